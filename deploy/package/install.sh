@@ -42,6 +42,9 @@ fail() {
 }
 have() { command -v "$1" >/dev/null 2>&1; }
 
+# Fedora also has an apt package, and Debian a dnf package.
+uses_apt() { have apt-get && { ! have dnf || [ -s /var/lib/dpkg/status ]; }; }
+
 parse() {
 	from='' token=${MUSTER_JOIN_TOKEN:-} role='' settings='' start=yes inspect='' timeout=120
 	while [ $# -gt 0 ]; do
@@ -94,13 +97,13 @@ check_machine() {
 	[ -d /run/systemd/system ] ||
 		fail "this machine does not run systemd, which the package needs. On Alpine and similar systems, install and start containerd, unpack the release's archive, and run \`muster start\`"
 	# A 32-bit system may run a 64-bit kernel, as Raspberry Pi OS does.
-	if have apt-get; then architecture=$(dpkg --print-architecture); else architecture=$(uname -m); fi
+	if uses_apt; then architecture=$(dpkg --print-architecture); else architecture=$(uname -m); fi
 	case $architecture:$(uname -m) in
 	amd64:* | arm64:* | x86_64:* | aarch64:*) ;;
 	*:x86_64 | *:aarch64) fail "this system is $architecture, although its kernel is 64-bit; Muster needs a 64-bit operating system (amd64 or arm64)" ;;
 	*) fail "Muster supports amd64 and arm64, not $architecture" ;;
 	esac
-	if have apt-get; then
+	if uses_apt; then
 		pattern="muster_[^/ ]*_$architecture\\.deb"
 	elif have dnf; then
 		pattern="muster-[^/ ]*\\.$(uname -m)\\.rpm"
@@ -167,7 +170,7 @@ choose_service() {
 		fi
 	done
 	if [ -n "$member" ] && [ -n "$token" ] && ! read_config | grep -qxF "join: $token"; then
-		fail "this machine already belongs to a cluster; omit --join, or delete its cluster data with \`muster uninstall\` first"
+		fail "this machine already belongs to a cluster; omit --join. To rejoin with its data, as after a restore, add 'join: TOKEN' to $config and restart $service.service; see docs/how-to/backup-and-restore.md. To delete its pods and cluster data instead, run \`muster uninstall\` first"
 	fi
 	[ "$service" != muster-agent ] || [ -n "$token$member" ] || read_settings | grep -Eq '^join(-file)?:' ||
 		fail "a node needs --join TOKEN; run \`muster token create --role node\` on a server"
@@ -196,13 +199,26 @@ save_proxy() {
 
 # check_containerd_package fails if dnf cannot satisfy the package's dependency, as on RHEL, Rocky Linux and AlmaLinux.
 check_containerd_package() {
-	if have apt-get || rpm --quiet -q --whatprovides containerd; then return; fi
+	if uses_apt || rpm --quiet -q --whatprovides containerd; then return; fi
 	providers=$(dnf -q -y repoquery --whatprovides containerd) || fail 'dnf cannot read its repositories; see its message above'
 	[ -z "$providers" ] || return 0
 	distribution=$(sed -nE 's/^ID="?(fedora|rhel)"?$/\1/p' /etc/os-release || true)
 	fail "Muster's package needs a containerd package, and no enabled repository has one. Install it from Docker's repository, then try again:
   curl -fsSL -o /etc/yum.repos.d/docker-ce.repo https://download.docker.com/linux/${distribution:-centos}/docker-ce.repo
   dnf install containerd.io"
+}
+
+# check_containerd_version keeps a node that could not run pods from joining. The agent has the same minimum, and
+# also checks a containerd at another socket.
+check_containerd_version() {
+	if [ -n "$member" ] || [ "$service" = muster-server ] || read_settings | grep -q '^containerd:'; then return; fi
+	found=$(containerd --version 2>/dev/null | awk '{sub(/^v/, "", $3); print $3}')
+	case $found in 0.* | 1.[0-5].*) ;; *) return 0 ;; esac
+	if uses_apt; then upgrade="apt update && apt install --only-upgrade '^containerd'"; else upgrade="dnf upgrade 'containerd*'"; fi
+	fail "containerd $found ($(command -v containerd)) is too old. Upgrade it to 1.6 or later, then try again:
+  $upgrade
+  systemctl restart containerd
+If your distribution has no newer version, install containerd.io from Docker's repository."
 }
 
 fetch() {
@@ -273,13 +289,16 @@ install_deb() {
 		*reinstreq* | *half-installed) apt-get "$@" --no-install-recommends --reinstall install $name ;;
 		esac
 	done
+	# After a rollback, the version in use is older than the installed package.
+	in_use=$(readlink -f /usr/bin/muster | tr - '~')
+	[ "$in_use" != "/usr/libexec/muster/$(dpkg-deb --field "$work/$package" Version)/muster" ] || set -- "$@" --allow-downgrades
 	apt-get "$@" --no-install-recommends install "$work/$package"
 }
 
 # The package depends on containerd, so the package manager installs containerd if it is missing.
 install_package() {
 	if have containerd; then say 'installing Muster'; else say 'installing Muster and containerd'; fi
-	if have apt-get; then
+	if uses_apt; then
 		install_deb
 	else
 		dnf -q -y install "$work/$package"
@@ -386,6 +405,7 @@ main() {
 	choose_service
 	read_proxy
 	check_containerd_package
+	check_containerd_version
 	if [ -n "$inspect" ]; then
 		printf '%s\n' "architecture=$architecture" "pattern=$pattern" "service=$service" "member=$member" \
 			"data_dir=$data_dir" "server_dir=$server_dir" "node_dir=$node_dir"
@@ -397,6 +417,7 @@ main() {
 	download
 	versions=$(echo /usr/libexec/muster/*)
 	install_package
+	check_containerd_version # The package manager may have just installed containerd.
 	save_proxy
 	configure
 	if [ -z "$start" ]; then

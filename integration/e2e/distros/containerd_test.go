@@ -15,7 +15,17 @@ LC_ALL=C sed -i.original "s/${version//./\\.}/1.5.${version##*.}/g" /usr/bin/con
 func TestOldContainerd(t *testing.T) {
 	m := machines.New(t).BootFresh(t, "host", "10.0.0.1")
 	m.Must(t, ageContainerd)
-	m.Must(t, fails(installer(t, "deb", "1.0.0")), "is too old", "apt install --only-upgrade")
+	install := installer(t, "deb", "1.0.0")
+	m.Must(t, fails(install+"--inspect"), "is too old")
+	m.Must(t, fails(install)+"; test ! -e /usr/bin/muster", "is too old", "apt install --only-upgrade")
+	m.Must(t, install+"--inspect --role server")
+
+	// On Debian 11, the old containerd arrives as a dependency.
+	m.Must(t, `mv /usr/bin/containerd /root; echo 'DPkg::Post-Invoke {"cp -n /root/containerd /usr/bin"};' >/etc/apt/apt.conf.d/containerd`)
+	m.Must(t, fails(install)+"; test ! -e /var/lib/muster/server", "installing Muster and containerd", "is too old")
+
+	// Only the agent knows which containerd is behind a configured socket.
+	m.Must(t, fails(install+"--set containerd=/run/containerd/containerd.sock"), "is too old", "apt install --only-upgrade")
 	m.Wait(t, hostProblem+"; kubectl get nodes", "ContainerdTooOld", "NotReady")
 	m.Must(t, identifyAs("fedora"))
 	m.Must(t, fails("muster doctor"), "dnf upgrade")
