@@ -2,12 +2,15 @@ package machine
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -95,6 +98,7 @@ func (r *run) dial(ctx context.Context, config sdk.Config, timeout time.Duration
 			return fmt.Errorf("log in to the cluster: %w", err)
 		}
 	}
+	sawOtherCA := watchCA(&config)
 	r.client, err = sdk.Dial(config)
 	if err != nil {
 		return err
@@ -106,11 +110,33 @@ func (r *run) dial(ctx context.Context, config sdk.Config, timeout time.Duration
 	case codes.OK:
 		return nil
 	case codes.DeadlineExceeded, codes.Unavailable:
+		if sawOtherCA() {
+			return fmt.Errorf("%w with a certificate from the kubeconfig's CA: check the current context. "+
+				"After a restore or a CA rotation, get a new kubeconfig with `muster machine init SERVER`, which keeps that server's cluster", errUnreachable)
+		}
 		return fmt.Errorf("%w: check that the servers are running. If a firewall blocks their port 6443, list a server as the first machine, "+
 			"or use `muster machine add --via SERVER`. The server's sshd must allow TCP forwarding",
 			errUnreachable)
 	}
 	return grpccall.Wrap("list members", err)
+}
+
+// watchCA returns a function that reports whether a server had an unknown CA. gRPC keeps only the text of that error.
+func watchCA(config *sdk.Config) (sawOtherCA func() bool) {
+	var seen atomic.Bool
+	if config.TLS == nil || config.TLS.VerifyConnection == nil {
+		return seen.Load
+	}
+	verify := config.TLS.VerifyConnection
+	config.TLS = config.TLS.Clone()
+	config.TLS.VerifyConnection = func(state tls.ConnectionState) error {
+		err := verify(state)
+		if errors.As(err, &x509.UnknownAuthorityError{}) {
+			seen.Store(true)
+		}
+		return err
+	}
+	return seen.Load
 }
 
 // disconnect keeps the closed client, whose calls fail.

@@ -43,9 +43,13 @@ type facts struct {
 	// member is nil unless the machine is in a cluster.
 	member  *join.Membership
 	running bool
+	// lostServer is true if a member with both roles has only its node's data, as during a recovery.
+	lostServer bool
 	// version is that of a member's package, or empty.
 	version string
 }
+
+func (f facts) needsToken() bool { return f.member == nil || f.lostServer }
 
 // inspect logs in to a machine and reads its facts.
 func (r *run) inspect(ctx context.Context, m *machine) (err error) {
@@ -105,6 +109,7 @@ func (m *machine) readInstallation(ctx context.Context, script []byte) error {
 	m.version = values["version"]
 	m.Role = map[string]Role{"muster": Both, "muster-server": Server, "muster-agent": Node}[values["service"]]
 	m.running = m.session.Do(ctx, "systemctl --quiet is-active "+shell.Quote(values["service"])) == nil
+	m.lostServer = m.Role == Both && values["member"] == "muster-agent"
 	dir := m.serverDir
 	if values["member"] == "muster-agent" {
 		dir = values["node_dir"]

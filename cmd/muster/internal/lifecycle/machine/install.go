@@ -40,7 +40,7 @@ func (r *run) step(ctx context.Context, m *machine, title, script string) error 
 // installCommand calls a shell function, so the token is no process's argument.
 func (r *run) installCommand(m *machine, token string, options ...string) string {
 	options = append(options, "--from", ".", "--timeout", strconv.Itoa(int(r.Timeout/time.Second)))
-	if m != r.first && m.member == nil {
+	if m != r.first && m.needsToken() {
 		options = append(options, "--set", joinSetting)
 	}
 	command := shell.Join(slices.Concat([]string{"run_install", token}, m.options(options...))...)
@@ -90,7 +90,7 @@ func (r *run) install(ctx context.Context, m *machine) error {
 func (r *run) start(ctx context.Context, m *machine) error {
 	var failure error
 	switch {
-	case m.member != nil:
+	case !m.needsToken():
 		return r.step(ctx, m, "checking", r.installCommand(m, ""))
 	case m == r.first:
 		failure = r.step(ctx, m, "creating the cluster", r.installCommand(m, ""))
@@ -141,7 +141,7 @@ func (m *machine) joinOrder() int {
 	switch {
 	case m.Role == Node:
 		return 2
-	case m.member == nil:
+	case m.needsToken():
 		return 1
 	}
 	return 0

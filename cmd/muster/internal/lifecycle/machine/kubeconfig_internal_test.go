@@ -1,6 +1,8 @@
 package machine
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"reflect"
 	"slices"
 	"testing"
@@ -59,5 +61,17 @@ func TestRemoteAddresses(t *testing.T) {
 	got := remoteAddresses([]string{"localhost:7443", "127.0.0.1:6440", "10.0.0.1:6443", "10.0.0.1:6442", "api.example.com:443"})
 	if !slices.Equal(got, []string{"10.0.0.1:6442", "10.0.0.1:6443", "api.example.com:443"}) {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestOtherCAIsNoticed(t *testing.T) {
+	own := adminPair(t)
+	for peer, want := range map[*pki.KeyPair]bool{own: false, adminPair(t): true} {
+		config := kubeconfig.Access{KeyPair: own}.Client()
+		sawOtherCA := watchCA(&config)
+		err := config.TLS.VerifyConnection(tls.ConnectionState{PeerCertificates: []*x509.Certificate{peer.Leaf()}})
+		if err == nil || sawOtherCA() != want { // Neither peer is a server.
+			t.Errorf("got %t with the error %v, want %t with an error", sawOtherCA(), err, want)
+		}
 	}
 }

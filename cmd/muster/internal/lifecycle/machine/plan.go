@@ -76,7 +76,8 @@ func (p *plan) decide() error {
 func (p *plan) identify(m *machine) error {
 	if m.member != nil {
 		if m.member.ClusterID != p.cluster.id {
-			return errors.New("the machine belongs to another cluster: omit it, or run `muster leave` or `muster uninstall` there first")
+			return errors.New("the machine belongs to another cluster. After a restore, keep its data and rejoin it with a token: " +
+				"see docs/how-to/backup-and-restore.md. Otherwise omit it, or run `muster leave` or `muster uninstall` there first, which deletes its pods")
 		}
 		if m.Name != "" && m.Name != m.member.Name {
 			return fmt.Errorf("the machine has already joined as %q, and cannot be renamed", m.member.Name)
@@ -182,7 +183,8 @@ func (p *plan) checkUnique(m *machine) error {
 	mayShare := m.Role == Node && m.Settings[overlayKey] == wireGuard && p.isRemote(m)
 	for _, other := range others {
 		if other.name == m.Name {
-			return fmt.Errorf("another machine is also named %s: choose a name with --name, or write %s,name=NAME", m.Name, m.Destination)
+			return fmt.Errorf("another machine is also named %s: choose a name with --name, or write %s,name=NAME. "+
+				"To replace a lost machine, remove it from the cluster first: see docs/how-to/node-maintenance.md", m.Name, m.Destination)
 		}
 		if other.address == m.subnet.Addr() && (other.server || !mayShare) {
 			return fmt.Errorf("machine %q also has the address %s: choose an address with --address, or write %s,address=IP",

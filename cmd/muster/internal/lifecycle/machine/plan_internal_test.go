@@ -64,7 +64,7 @@ func TestPlan(t *testing.T) {
 			change: func(m *machine) { m.translated = netip.MustParseAddr("203.0.113.1") }},
 		"member": {cluster: plain, machines: "a 203.0.113.1/24", want: "[] []",
 			change: func(m *machine) { m.member = &join.Membership{Name: "first", ClusterID: "own"} }},
-		"other cluster": {cluster: plain, machines: "a 203.0.113.2/24", want: "another cluster",
+		"other cluster": {cluster: plain, machines: "a 203.0.113.2/24", want: "another cluster. After a restore, keep its data",
 			change: func(m *machine) { m.member = &join.Membership{Name: "a", ClusterID: "other"} }},
 	} {
 		p := plan{cluster: test.cluster, machines: inspected(t, test.machines)}

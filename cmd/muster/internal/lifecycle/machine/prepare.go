@@ -19,6 +19,9 @@ func (r *run) prepareInit(ctx context.Context) error {
 	if r.first.Role == Node {
 		return r.first.wrap(errors.New("the first machine creates the cluster, so it cannot be a node of this or another cluster: list a server first"))
 	}
+	if r.first.lostServer {
+		return r.first.wrap(errors.New("the machine's node belongs to a cluster, but its server has no data: list a working server first, or restore a backup"))
+	}
 	if r.first.member != nil {
 		r.say(r.first, "already a server; continuing with its cluster")
 		r.cluster.id = r.first.member.ClusterID
