@@ -67,7 +67,8 @@ modules: setup-go
 	@scripts/go-download ./cmd/muster
 
 muster: modules
-	@scripts/go-build bin/muster ./cmd/muster -ldflags '$(LDFLAGS)'
+	@scripts/embed-log-writer build/log-writer
+	@scripts/go-build bin/muster ./cmd/muster -overlay build/log-writer/overlay.json -ldflags '$(LDFLAGS)'
 
 kubectl: setup-go
 	@scripts/go-download ./integration/cmd/kubectl

@@ -52,6 +52,12 @@ func (l *Listener) Accept() (*os.File, error) {
 // Close interrupts Accept. The socket's file remains.
 func (l *Listener) Close() error { return l.socket.Close() }
 
+// Exists reports whether a log writer has ever listened in dir.
+func Exists(dir string) bool {
+	_, err := os.Lstat(path.Join(dir, socket))
+	return err == nil
+}
+
 // Dial attaches to the console in dir.
 func Dial(dir string) (*os.File, error) { return open(dir, syscall.Connect) }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"os"
 	"path/filepath"
 	"sync"
@@ -13,12 +12,10 @@ import (
 
 	"github.com/containerd/containerd/api/types/runc/options"
 	"github.com/containerd/containerd/v2/client"
-	"github.com/containerd/containerd/v2/pkg/cio"
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/logs/console"
-	"github.com/musterhq/muster/agent/logs/writer"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/runtime/containerd/stdin"
 	"github.com/musterhq/muster/internal/linux/safedir"
@@ -48,26 +45,6 @@ func (r *Runtime) prepareConsole(s sandboxRecord, id string, c runtime.Container
 	opts.BinaryName, err = stdin.Prepare(dir, r.cfg.LogWriter[0], s.OCI.Command())
 	return opts, err
 }
-
-// taskIO makes the shim start the log writer and read a terminal's input.
-func (r *Runtime) taskIO(podUID, id string, c runtime.ContainerConfig) cio.Creator {
-	dir := r.state.consoleDir(podUID, id)
-	arg := writer.Config{Path: c.LogPath, Console: dir, Losses: r.cfg.LogLosses}.Arg()
-	uri := url.URL{Scheme: "binary", Path: r.cfg.LogWriter[0], RawQuery: url.Values{r.cfg.LogWriter[1]: {arg}}.Encode()}
-	config := cio.Config{Terminal: c.TTY, Stdout: uri.String(), Stderr: uri.String()}
-	if c.TTY && c.Stdin {
-		config.Stdin = filepath.Join(dir, console.Stdin)
-	}
-	return func(string) (cio.IO, error) { return shimIO{config}, nil }
-}
-
-// shimIO is I/O that the shim handles entirely, outside this process.
-type shimIO struct{ config cio.Config }
-
-func (s shimIO) Config() cio.Config { return s.config }
-func (shimIO) Cancel()              {}
-func (shimIO) Wait()                {}
-func (shimIO) Close() error         { return nil }
 
 // Attach implements runtime.Sessions.
 func (r *Runtime) Attach(ctx context.Context, podUID, containerID string, s runtime.Streams) error {

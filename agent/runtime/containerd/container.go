@@ -115,10 +115,10 @@ func (r *Runtime) create(ctx context.Context, s sandboxRecord, id string, c runt
 }
 
 // start creates and starts the task. As in Kubernetes, a container that runc cannot start has exited with
-// code 128. Only a failure of containerd itself is an error.
+// code 128. Only a failure of containerd or of the standalone log writer is an error.
 func (r *Runtime) start(ctx context.Context, s sandboxRecord, ctr client.Container, c runtime.ContainerConfig) (runtime.Container, error) {
 	podUID, rec := s.PodUID, exitRecord{StartedAt: time.Now()}
-	task, err := newTask(ctx, ctr, r.taskIO(podUID, ctr.ID(), c))
+	task, err := r.newLoggedTask(ctx, podUID, ctr, c)
 	if err == nil {
 		r.reweigh(s.CgroupPath)
 		// Taken before the start: a short process may have ended right after it.
@@ -133,7 +133,7 @@ func (r *Runtime) start(ctx context.Context, s sandboxRecord, ctr client.Contain
 	} else {
 		err = fmt.Errorf("failed to create containerd task: %w", err)
 	}
-	if ctx.Err() != nil || errdefs.IsUnavailable(err) {
+	if ctx.Err() != nil || errdefs.IsUnavailable(err) || errors.Is(err, errStandaloneWriter) {
 		return runtime.Container{}, fmt.Errorf("start container %s: %w", c.Name, err)
 	}
 	rec.FinishedAt, rec.ExitCode, rec.Err = time.Now(), startErrorCode, startMessage(err)

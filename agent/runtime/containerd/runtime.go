@@ -23,6 +23,7 @@ import (
 	"k8s.io/utils/lru"
 	"tags.cncf.io/container-device-interface/pkg/cdi"
 
+	"github.com/musterhq/muster/agent/logs/writer/unpack"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/runtime/containerd/registry"
 )
@@ -42,6 +43,8 @@ type Config struct {
 	// container's output on the descriptors 3 and 4; the log's path is added.
 	// The command must be an absolute path. It is also the wrapper of package stdin.
 	LogWriter []string
+	// StandaloneLogWriter is a gzipped binary that replaces LogWriter's command where it can be executed. It may be empty.
+	StandaloneLogWriter string
 	// LogLosses is the named pipe that log writers report losses to; none if empty.
 	LogLosses string
 	// Reaper is the command that runs as PID 1 in pods with shareProcessNamespace: the absolute path of a
@@ -77,6 +80,8 @@ type Runtime struct {
 	imageStore
 	executor
 	handlerFinder
+
+	standaloneWriter *unpack.Binary
 
 	leaser *leaser
 	state  stateDir
@@ -125,6 +130,8 @@ func New(cfg Config) (*Runtime, error) {
 		imageStore:    imageStore{connection: conn, leaser: leaser, layers: newLocks(), parsed: lru.New(maxParsedImages)},
 		executor:      executor{connection: conn, run: rand.Text()},
 		handlerFinder: handlerFinder{connection: conn},
+
+		standaloneWriter: unpack.New(cfg.StandaloneLogWriter, filepath.Join(cfg.StateDir, "log-writer"), cfg.Logger),
 	}, nil
 }
 

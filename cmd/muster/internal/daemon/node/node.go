@@ -368,7 +368,7 @@ func (c *Config) runtime(member func() *join.Membership, pair *pki.KeyPair) (*co
 	}
 	return containerd.New(containerd.Config{
 		Address: c.Containerd, StateDir: c.runtimeDir(), LogWriter: []string{self, reexec.LogWriter}, LogLosses: c.logLosses(),
-		Reaper: []string{self, reexec.Reaper}, Snapshotter: c.Snapshotter,
+		StandaloneLogWriter: standaloneLogWriter, Reaper: []string{self, reexec.Reaper}, Snapshotter: c.Snapshotter,
 		Mirrors: func() []containerd.Mirror { return c.mirrors(member(), pair) }, RegistryConfig: c.RegistryConfig, Logger: c.Logger,
 		MirrorCredentials: image.NewNodeCredentials(kubeletDir, c.Logger).ForMirror,
 	})
