@@ -1,6 +1,6 @@
 //go:build long
 
-// Package podstart_test compares the start of pods with the start of containers in containerd alone.
+// Package podstart_test compares the start time and the memory of pods with containerd alone and with Docker.
 package podstart_test
 
 import (
