@@ -71,7 +71,7 @@ test('deploys dropped files, and updates the project from its stored input', { t
   await button(page, 'Review changes').click()
   await expect(dialog(page).locator('ins', { hasText: '8888' }).first()).toBeVisible()
   await inspect(page, 'compose-update')
-  await confirm(page, 'Review their removal')
+  await confirm(page, 'Review the removal')
   await confirm(page, 'Deploy')
   await expectProjectPage(page, 'notes')
   await expect(() => expect(inApp()).toBe('hunter1 hunter2$# second')).toPass()
@@ -84,7 +84,7 @@ test('reports mistakes and failures, and keeps the input', { tag }, async ({ pag
   await page.goto(`/deploy?mode=compose&ns=${namespace}`)
   await paste(page, 'Compose file', project(service('app', '    prots: ["80:80"]\n')))
   await button(page, 'Review changes').click()
-  await expect(page.getByRole('alert')).toContainText('prots')
+  await expect(page.locator('.notice.bad')).toContainText('prots')
   await inspect(page, 'compose-rejected')
 
   await paste(
@@ -93,7 +93,7 @@ test('reports mistakes and failures, and keeps the input', { tag }, async ({ pag
     project(service('app').replace('sleep, "9999"', 'sh, -c, "echo no license; exit 3"').replace('always', '"no"')),
   )
   await reviewAndDeploy(page)
-  await expect(page.getByRole('alert')).toContainText('no license', { timeout: 90_000 })
+  await expect(page.locator('.notice.bad')).toContainText('no license', { timeout: 90_000 })
   await inspect(page, 'compose-failed')
   await button(page, 'Back to the form').click()
   await expect(field(page, 'Compose file')).toContainText('exit 3')

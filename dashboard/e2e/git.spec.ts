@@ -94,7 +94,7 @@ test('confirms the host keys, and shows the deploy key for SSH', { tag }, async 
   await inspect(page, 'git-host-keys')
   await button(page, 'Trust these keys').click()
   const key = await page.getByRole('figure', { name: 'Deploy key' }).innerText()
-  await expect(page.getByRole('alert')).toBeHidden()
+  await expect(page.locator('.notice.bad')).toBeHidden()
   await inspect(page, 'git-deploy-key')
   await control(page, 'authorize', key)
   await button(page, 'Continue').click()

@@ -102,7 +102,9 @@ forEachUser(() => {
     const expectEntries = await sign(page, '8089', 'Grace')
     await deleteWithVolumes(page)
     await link(page, 'Deploy again').click()
-    await reviewAndDeploy(page)
+    await button(page, 'Review changes').click()
+    await expect(dialog(page)).toContainText('any new volume starts empty')
+    await confirm(page, 'Deploy')
     await expectProjectPage(page, 'guestbook')
     await expectEntries([])
 

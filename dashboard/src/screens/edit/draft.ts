@@ -6,6 +6,9 @@ import { toast } from '../../ui/Toasts'
 /** Drafts may contain Secrets, so they are kept only in memory. */
 const drafts = new Store<Record<string, unknown>>({})
 
+/** The drafts that the user has deployed, which are kept in case the deployment fails. */
+const submitted = new WeakSet<object>()
+
 addEventListener('beforeunload', (event) => {
   if (Object.values(drafts.get()).some(Boolean)) event.preventDefault()
 })
@@ -28,9 +31,14 @@ export function useDraft<Draft>(name: string) {
   const { key, ...stored } = useStoredDraft<Draft>(name)
   useEffect(
     () => () => {
-      if (drafts.get()[key]) toast('Your changes are not applied. The editor keeps them until you close this tab.')
+      const left = drafts.get()[key]
+      if (left && !submitted.has(left))
+        toast('Your changes are not applied. The editor keeps them until you close this tab.')
     },
     [key],
   )
-  return stored
+  const markSubmitted = () => {
+    if (stored.draft) submitted.add(stored.draft)
+  }
+  return { ...stored, markSubmitted }
 }

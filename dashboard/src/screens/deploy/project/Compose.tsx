@@ -2,7 +2,9 @@ import { FileUp } from 'lucide-react'
 import { type DragEvent, useEffect, useEffectEvent, useRef, useState } from 'react'
 import { FileTrigger } from 'react-aria-components'
 import { flushSync } from 'react-dom'
+import { Link } from 'wouter'
 import { toApiError } from '../../../api/errors'
+import { query } from '../../../api/http'
 import type { project } from '../../../api/messages'
 import { Button } from '../../../ui/Button'
 import { closeDialog, openDialog } from '../../../ui/Dialog'
@@ -37,6 +39,16 @@ function StoredNotice({ stored }: Existing) {
   )
 }
 
+const EmptyVolumesNotice = ({ namespace }: { namespace: string }) => (
+  <Notice>
+    The project was deleted, and any new volume starts empty. To continue with the old data, first{' '}
+    <Link className="deploy-example" href={`/volumes${query({ ns: namespace })}`}>
+      restore the deleted volumes
+    </Link>
+    .
+  </Notice>
+)
+
 /** The steps of `muster compose up`: the input, the dry run and the deployment. */
 function useCompose(existing: Existing | undefined) {
   const initial = composeForm(existing?.stored)
@@ -46,7 +58,7 @@ function useCompose(existing: Existing | undefined) {
   const element = useRef<HTMLFormElement>(null)
   const [found, setFound] = useState<project.Result>()
   const [reviewed, setReviewed] = useState<Run>()
-  const { deployment, follow, isRetry, back } = useDeployment(state.discard)
+  const { deployment, follow, isRetry, back } = useDeployment(state)
   const inspection = useCheck()
   const { pending, check } = useCheck()
   const handOver = useHandover('manifests', () => state.change({ text: initial.text }))
@@ -81,10 +93,11 @@ function useCompose(existing: Existing | undefined) {
     const orphans = form.removeOrphans ? [] : (run.result?.orphans ?? [])
     openDialog(
       <ProjectReview run={run} updating={!!existing || isRetry(run)} deploy={deploy}>
+        {existing && !run.result?.exists && <EmptyVolumesNotice namespace={namespace} />}
         {orphans.length > 0 && (
           <div className="row wrap">
             <span className="grow">No longer in the file: {orphans.join(', ')}</span>
-            <Button onPress={removeOrphans}>Review their removal</Button>
+            <Button onPress={removeOrphans}>Review the removal</Button>
           </div>
         )}
       </ProjectReview>,
@@ -152,7 +165,7 @@ export default function Compose({ existing }: { existing?: Existing }) {
         >
           {!existing && (
             <div className="deploy-fields deploy-halves">
-              <Field label="Name" hint="Optional if the file has the key name." {...field('name')} />
+              <Field label="Name" hint="Unless the file names the project." {...field('name')} />
               <Field label="Namespace" placeholder={namespace || "The project's name"} {...field('namespace')} />
             </div>
           )}

@@ -80,7 +80,7 @@ export default function Git({ existing }: { existing?: Existing }) {
   const namespace = existing?.namespace ?? (form.namespace.trim() || defaultNamespace)
   const element = useRef<HTMLFormElement>(null)
   const [reviewed, setReviewed] = useState<Run>()
-  const { deployment: attempt, follow: proceed, isRetry, back } = useDeployment<Attempt>(state.discard)
+  const { deployment: attempt, follow: proceed, isRetry, back } = useDeployment<Attempt>(state)
   const { pending, check } = useCheck()
 
   const review = async () => {

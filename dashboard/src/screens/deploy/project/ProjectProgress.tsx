@@ -30,15 +30,16 @@ function stateOf({ finished, error, result }: Run): keyof typeof looks {
 }
 
 /** The deployment that a form has started. Its end is reported even after the user has left the page. */
-export function useDeployment<D extends Deployment>(discard: () => void) {
+export function useDeployment<D extends Deployment>(draft: { markSubmitted(): void; discard(): void }) {
   const [last, setLast] = useState<D>()
   const [shown, setShown] = useState(false)
   const follow = async (deployment: D) => {
+    draft.markSubmitted()
     setLast(deployment)
     setShown(true)
     const state = stateOf(await deployment.workflow.outcome)
     if (state === 'asking') return
-    if (state === 'done') discard()
+    if (state === 'done') draft.discard()
     toast(`${deployment.reviewed.result?.name} ${looks[state].text}.`, state === 'done' ? 'done' : 'error')
   }
   const previous = last?.reviewed.result
@@ -81,7 +82,7 @@ export function ProjectProgress({ kind, deployment: { reviewed, workflow }, onBa
         <RunReport run={{ ...run, warnings }} />
         {noted.map(({ service, url, note }) => (
           <Notice key={`${service} ${url}`}>
-            <strong>{url || service}</strong>: {note}
+            {service}: <strong>{url}</strong> {note}
           </Notice>
         ))}
         {(state === 'asking' || state === 'failed') && nextStep?.(run)}

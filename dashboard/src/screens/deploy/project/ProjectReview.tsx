@@ -13,6 +13,10 @@ const linesOf = (diff: string) =>
     .split('\n')
     .map((line) => (line.startsWith('@@') ? '…' : line))
 
+/** A deletion must not be overlooked below a long diff. */
+const deletionsFirst = (changes: project.Change[]) =>
+  changes.toSorted((a, b) => Number(b.verb === 'delete') - Number(a.verb === 'delete'))
+
 /** A new object's diff is folded, because it only repeats the user's input. */
 function ChangeItem({ change: { verb, subject, diff } }: { change: project.Change }) {
   const title = (
@@ -58,8 +62,8 @@ export function ProjectReview({ run, updating, deploy, children }: Props) {
       </p>
       {collides && (
         <Notice tone="warn">
-          {name} already exists. Your input replaces its settings, and uses its volumes. To keep both, choose another
-          name and namespace.
+          {name} already exists. Your input replaces its settings and variables, and uses its volumes. To keep both,
+          choose another name and namespace.
         </Notice>
       )}
       {confirmation && (
@@ -72,7 +76,7 @@ export function ProjectReview({ run, updating, deploy, children }: Props) {
       <Notes run={run} />
       {changes.length > 0 && (
         <ul className="run-list deploy-changes" aria-label="Changes">
-          {changes.map((change) => (
+          {deletionsFirst(changes).map((change) => (
             <ChangeItem key={`${change.verb} ${change.subject}`} change={change} />
           ))}
         </ul>

@@ -1,6 +1,6 @@
 import type { project } from '../../../api/messages'
 import { formatOf } from '../../edit/manifests'
-import { flagsForm, flagsOf } from './flags'
+import { flagsForm, flagsOf, noDomains } from './flags'
 
 export interface TextFile {
   path: string
@@ -28,7 +28,7 @@ export function composeRequest(form: ComposeForm, initial: ComposeForm) {
   const { removeOrphans, pull, ignoreLocalChanges } = form
   const flags = flagsOf(form)
   // The project would otherwise remember a domain that the user has removed from the field.
-  if (initial.domains && form.domains !== initial.domains) flags.domains.unshift('none')
+  if (initial.domains && form.domains !== initial.domains) flags.domains.unshift(noDomains)
   const input: project.ComposeInput = {
     file: form.text,
     envFile: form.env,

@@ -18,7 +18,7 @@ type KeysOf<Form, Value> = { [Key in keyof Form]: Form[Key] extends Value ? Key 
 /** The state of a project's form. Any field can hold a password, so none is in the URL or in the browser's storage. */
 export function useForm<Form extends object>(mode: 'compose' | 'git', initial: Form, existing: Existing | undefined) {
   const name = existing ? `${mode} ${existing.namespace}/${existing.stored.name}` : mode
-  const { ready, draft, setDraft, discard } = useDraft<Partial<Form>>(name)
+  const { ready, draft, setDraft, discard, markSubmitted } = useDraft<Partial<Form>>(name)
   const form: Form = { ...initial, ...draft }
   const change = (fields: Partial<Form>) => {
     const changed = Object.entries({ ...draft, ...fields }).filter(
@@ -33,6 +33,7 @@ export function useForm<Form extends object>(mode: 'compose' | 'git', initial: F
     change,
     dirty: !!draft,
     discard,
+    markSubmitted,
     field: (key: KeysOf<Form, string>) => ({ value: form[key] as string, onChange: setter(key) }),
     checkbox: (key: KeysOf<Form, boolean>) => ({ checked: form[key] as boolean, onChange: setter(key) }),
   }
