@@ -12,6 +12,7 @@ import (
 )
 
 func main() {
+	serveIfWorker()
 	if err := failpoint.FromEnvironment(); err != nil {
 		_, _ = fmt.Fprintln(logging.AtLevel(os.Stderr, slog.LevelError), "muster:", err)
 		os.Exit(1)

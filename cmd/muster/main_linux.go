@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime"
 
+	"github.com/musterhq/muster/cmd/muster/internal/daemon/projectworker"
 	_ "github.com/musterhq/muster/cmd/muster/internal/reexec" // Its subcommands run from init and never reach main.
 	_ "github.com/musterhq/muster/cmd/muster/internal/reexec/wireguard"
 	"github.com/musterhq/muster/internal/linux/timerslack"
@@ -22,3 +23,6 @@ func tuneServer() {
 		_, _ = fmt.Fprintln(logging.AtLevel(os.Stderr, slog.LevelWarn), "muster: setting the timer slack failed, so the server will use more CPU time:", err)
 	}
 }
+
+// serveIfWorker does not return in the worker process of a server.
+func serveIfWorker() { projectworker.ServeIfInvoked() }

@@ -4,3 +4,6 @@ package main
 
 // tuneServer does nothing, because servers run only on Linux.
 func tuneServer() {}
+
+// serveIfWorker does nothing, because only servers have worker processes.
+func serveIfWorker() {}

@@ -162,6 +162,13 @@ func (c tenants) probes(t *testing.T) map[string][]probe {
 		"view.ViewService/Search":              {{request: `{"text": "x"}`, filters: true}},
 		"view.ViewService/ListNamespaces":      {{request: anywhere, filters: true}},
 
+		"view.ViewService/WatchProject": each(`{"kind": "compose", "namespace": "victim", "name": "x"}`, `{"kind": "helm", "namespace": "victim", "name": "x"}`),
+
+		"project.ProjectService/DeployCompose": each(`{"namespace": "victim", "input": {"file": "x"}, "dryRun": true}`),
+		"project.ProjectService/AddGitSource":  each(`{"name": "victim", "settings": {"url": "x"}, "dryRun": true}`),
+		"project.ProjectService/Act":           each(`{"kind": "KIND_COMPOSE", "namespace": "victim", "name": "x", "action": "ACTION_DELETE"}`),
+		"project.ProjectService/GetInput":      each(`{"kind": "KIND_COMPOSE", "namespace": "victim", "name": "x"}`),
+
 		"volume.ReplicaService/Replicate": each(&volumev1.ReplicateRequest{Volumes: ref}),
 		"volume.ReplicaService/Confirm":   each(&volumev1.ConfirmRequest{Volumes: ref}),
 		"volume.ReplicaService/Renew": {{request: &volumev1.RenewRequest{Volumes: ref}, granted: func(response []byte) bool {

@@ -76,6 +76,8 @@ type Config struct {
 	// DashboardHost, if not empty, publishes the dashboard through the ingress, with a certificate from the ACME
 	// issuer DashboardIssuer. The leader's values apply.
 	DashboardHost, DashboardIssuer string
+	// ProjectWorker runs the requests of ProjectService, which fail without it.
+	ProjectWorker ProjectWorker
 	// Authority is the cluster CA, which signs the certificates of joining members. Every server has it.
 	Authority *pki.CA
 	// KeyPair is this server's certificate.

@@ -273,7 +273,11 @@ func TestDashboardCallsAreAudited(t *testing.T) {
 			continue
 		}
 		method := fmt.Sprintf("/%s/%s", m.Parent().FullName(), m.Name())
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+s.dashboard+"/muster/rpc"+method, strings.NewReader(`{"text": "a", "resource": "pods"}`))
+		body := `{"text": "a", "resource": "pods"}`
+		if m.Name() == "WatchProject" {
+			body = `{"kind": "compose", "namespace": "default", "name": "a"}`
+		}
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+s.dashboard+"/muster/rpc"+method, strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -32,6 +32,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/logsearch"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/promapi"
+	"github.com/musterhq/muster/services/apiserver/internal/features/projectactions"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery"
 	"github.com/musterhq/muster/services/apiserver/internal/features/resourcemetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
@@ -57,6 +58,7 @@ type features struct {
 	meter     *resourcemetrics.Meter
 	trash     *transfer.Trash
 	recovery  *recovery.Service
+	projects  *projectactions.Service
 	dashboard dashboardState
 
 	prometheus     *promapi.Handler
@@ -124,13 +126,14 @@ func (s *Server) registerFeatures() {
 		seriesv1.RegisterSeriesServiceServer(s.grpc, timeseries.NewService(f.metricsHistory.Own()))
 	}
 	s.registerDashboard()
+	s.registerProjects()
 }
 
 // featureLoops returns the features' background work. runReplica runs the journal.
 func (s *Server) featureLoops() []loop {
 	f := &s.features
 	loops := []loop{s.serveDashboard, f.images.Run, f.images.CatchUp, f.backups.Run, f.restores.Run, f.metricsHistory.Run, f.meter.Run}
-	loops = append(loops, f.views.Run, f.alerts.Run, f.recovery.Run)
+	loops = append(loops, f.views.Run, f.alerts.Run, f.recovery.Run, f.projects.Run)
 	if f.customMetrics != nil {
 		loops = append(loops, f.customMetrics.Run)
 	}

@@ -122,10 +122,8 @@ func (f *gitAddFlags) parse(c *cobra.Command, args []string) error {
 	if f.given.Interval.Duration == 0 {
 		return errors.New("--interval must not be 0: to stop polling, use `muster git suspend`")
 	}
-	for _, domain := range f.given.Compose.Domains {
-		if domain != "" && !strings.Contains(domain, "=") {
-			return fmt.Errorf("--domain %q: use SERVICE[:PORT]=HOST, or an empty value to remove all domains", domain)
-		}
+	if err := gitsource.ValidateDomains(withoutEmpty(f.given.Compose.Domains)); err != nil {
+		return err
 	}
 	example := settings.Settings{URL: "any"}
 	f.edit(c, &example)

@@ -12,8 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/compose/unattended"
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource/checkout"
+	"github.com/musterhq/muster/cmd/muster/internal/gitsource"
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
 	"github.com/musterhq/muster/internal/userfile"
 )
@@ -61,10 +60,8 @@ func (f *gitAddFlags) checkCredentials(c *cobra.Command) error {
 	if c.Flags().Changed("host-key") && len(f.options.Fingerprints) == 0 {
 		return errors.New("--host-key is empty")
 	}
-	for _, fingerprint := range f.options.Fingerprints {
-		if !strings.HasPrefix(fingerprint, "SHA256:") {
-			return errors.New("--host-key needs a fingerprint that begins with SHA256:, as `ssh-keygen -l` prints it; for a whole key, use --known-hosts-file")
-		}
+	if err := gitsource.ValidateFingerprints(f.options.Fingerprints); err != nil {
+		return err
 	}
 	var fromStdin []string
 	for _, file := range gitFileFlags {
@@ -104,25 +101,13 @@ func (f *gitAddFlags) readCredentials(c *cobra.Command) error {
 			secrets[key] = []byte(valueOf(c, flag))
 		}
 	}
-	if err := checkGitEnvFile(secrets[settings.EnvFile]); err != nil {
+	if err := gitsource.ValidateEnvFile(secrets[settings.EnvFile]); err != nil {
 		return err
 	}
 	f.options.Secrets = secrets
 	f.given.CA = public["ca-file"]
 	f.given.KnownHosts = public["known-hosts-file"]
-	if strings.Contains(f.given.CA, "PRIVATE KEY-----") {
-		return errors.New("--ca-file contains a private key, which would be visible in the source's settings: supply only certificates")
-	}
-	return nil
-}
-
-func checkGitEnvFile(content []byte) error {
-	rejection, isRejected := errors.AsType[*checkout.Error](checkout.CheckContent(".env", content))
-	if isRejected {
-		return fmt.Errorf("--env-file is not plain text (%s): decrypt the file, and pipe the result to --env-file -", rejection.Reason)
-	}
-	_, err := unattended.ParseVariables(content)
-	return err
+	return gitsource.ValidateCA(f.given.CA)
 }
 
 // readGitFile returns nil for an empty flag. Its errors omit the path, which may be a mistakenly pasted credential.

@@ -25,7 +25,9 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/published"
 	"github.com/musterhq/muster/internal/process/wait"
+	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 )
 
 const (
@@ -39,25 +41,6 @@ const (
 	// ingressTimeout lets a cluster's first Ingress start the proxies.
 	ingressTimeout = 5 * time.Minute
 )
-
-// The well-known ports of HTTPS, and of the protocols that are not HTTP.
-var (
-	httpsPorts = []int32{443, 8443, 9443}
-	tcpPorts   = []int32{21, 22, 25, 53, 389, 587, 993, 1433, 1883, 3306, 4222, 5432, 5672, 6379, 9092, 11211, 27017}
-)
-
-// schemeOf guesses the protocol of a port, so that a terminal can open the URL.
-func schemeOf(p exposure.Publisher) string {
-	switch {
-	case p.Protocol == corev1.ProtocolUDP:
-		return "udp"
-	case slices.Contains(httpsPorts, p.TargetPort):
-		return "https"
-	case slices.Contains(tcpPorts, p.TargetPort):
-		return "tcp"
-	}
-	return "http"
-}
 
 // endpoint is a line of the result of `up`.
 type endpoint struct {
@@ -83,6 +66,12 @@ func (d *deployment) printAddresses(ctx context.Context) error {
 }
 
 func (d *deployment) printEndpoints(ctx context.Context, endpoints []*endpoint) error {
+	if d.Remote != nil {
+		for _, e := range endpoints {
+			d.Remote.Result.Endpoints = append(d.Remote.Result.Endpoints, &projectv1.Endpoint{Service: e.service, Url: e.url, Note: e.note})
+		}
+		return nil
+	}
 	limit := quickResponseLimit
 	if d.Wait {
 		limit = responseLimit
@@ -159,8 +148,8 @@ func (d *deployment) endpoints(s watched.Snapshot, exposed exposure.Exposure) (e
 			}
 		}
 		nodeIP := cmp.Or(exposed.ExternalIP(pods[i].Spec.NodeName), pods[i].Status.HostIP)
-		for _, p := range exposure.PublishersAt(s, pods[i], nodeIP) {
-			e := &endpoint{service: u.name(), url: schemeOf(p) + "://" + p.Address()}
+		for _, p := range published.Ports(watched.All[*corev1.Service](s), pods[i], nodeIP) {
+			e := &endpoint{service: u.name(), url: p.Scheme() + "://" + p.Address()}
 			if net.ParseIP(p.URL).IsLoopback() {
 				e.note = "(only on node " + pods[i].Spec.NodeName + ")"
 			} else if p.Protocol == corev1.ProtocolTCP {

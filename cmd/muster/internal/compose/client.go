@@ -43,6 +43,8 @@ type Client struct {
 	Out, Err io.Writer
 	// Unattended is set for a Git source.
 	Unattended *Unattended
+	// Remote is set for a user of the dashboard.
+	Remote *Remote
 
 	mu sync.Mutex
 	// reported has the last progress message of each service.
@@ -110,8 +112,13 @@ func (c *Client) report(service, text string) {
 	// Several goroutines report, each with its own snapshot and goal.
 	stages := []string{"starting", "started", "healthy"}
 	late := slices.Contains(stages, text) && slices.Index(stages, text) < slices.Index(stages, c.reported[service])
-	if text != "" && c.reported[service] != text && !late {
-		c.reported[service] = text
+	if text == "" || c.reported[service] == text || late {
+		return
+	}
+	c.reported[service] = text
+	if c.Remote != nil {
+		c.Remote.Progress(service, text)
+	} else {
 		_, _ = fmt.Fprintln(c.Err, objectdiff.Printable(service+": "+text))
 	}
 }
@@ -129,7 +136,9 @@ func (c *Client) warn(format string, args ...any) {
 func (c *Client) addWarning(w Warning) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.Unattended == nil {
+	if c.Remote != nil {
+		c.Remote.Warn(w.Message)
+	} else if c.Unattended == nil {
 		_, _ = fmt.Fprintln(c.Err, "Warning: "+w.Message)
 	} else if !slices.Contains(c.Unattended.Warnings, w) {
 		c.Unattended.Warnings = append(c.Unattended.Warnings, w)

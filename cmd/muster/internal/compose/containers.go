@@ -14,13 +14,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/musterhq/muster/cmd/muster/internal/compose/exposure"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/published"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -43,7 +43,7 @@ type Container struct {
 	State, Health, Status string
 	ExitCode              int32
 	Ports                 string
-	Publishers            []exposure.Publisher
+	Publishers            []published.Port
 	Node                  string
 
 	container string
@@ -120,7 +120,7 @@ func (c *Client) describe(s watched.Snapshot, pod *corev1.Pod, svc workload.Serv
 		Project:    c.Project,
 		Service:    svc.Name,
 		Node:       pod.Spec.NodeName,
-		Publishers: []exposure.Publisher{},
+		Publishers: []published.Port{},
 		container:  svc.Container,
 		index:      index,
 		created:    pod.CreationTimestamp.Time,
@@ -131,7 +131,7 @@ func (c *Client) describe(s watched.Snapshot, pod *corev1.Pod, svc workload.Serv
 		}
 	}
 	if !hasEnded(pod, svc) {
-		out.Publishers = append(out.Publishers, exposure.Publishers(s, pod)...)
+		out.Publishers = append(out.Publishers, published.Ports(watched.All[*corev1.Service](s), pod, pod.Status.HostIP)...)
 	}
 	var ports []string
 	for i, p := range out.Publishers {

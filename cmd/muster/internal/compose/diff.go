@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/compose/workload"
 	"github.com/musterhq/muster/internal/model/objectdiff"
+	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 )
 
 const (
@@ -28,11 +29,26 @@ const (
 // sensitive matches the names of variables whose values may have been interpolated into commands.
 var sensitive = regexp.MustCompile(`(?i)pass|secret|token|key|credential|auth|_pwd?$`)
 
+// changes are the steps of a dry run.
+type changes []*projectv1.Change
+
+func (c *changes) add(verb, format string, args ...any) {
+	*c = append(*c, &projectv1.Change{Verb: verb, Subject: fmt.Sprintf(format, args...)})
+}
+
+func (c changes) String() string {
+	var text strings.Builder
+	for _, change := range c {
+		fmt.Fprintf(&text, "Would %s %s\n%s", change.Verb, objectdiff.Printable(change.Subject), change.Diff)
+	}
+	return text.String()
+}
+
 // printDiff prints what `up` would do.
 func (d *deployment) printDiff(results []result) error {
-	var out strings.Builder
+	var out changes
 	if d.newNamespace {
-		fmt.Fprintf(&out, "Would create namespace/%s\n", d.Namespace)
+		out.add("create", "namespace/%s", d.Namespace)
 	}
 	mask := d.masker()
 	for _, r := range results {
@@ -41,20 +57,24 @@ func (d *deployment) printDiff(results []result) error {
 		}
 	}
 	d.describeActions(&out)
+	if d.Remote != nil {
+		d.Remote.Result.Changes = out
+		return nil
+	}
 	_, err := fmt.Fprint(d.Out, cmp.Or(out.String(), "No changes\n"))
 	return err
 }
 
-func (d *deployment) describeResult(out *strings.Builder, r result, mask *strings.Replacer) error {
+func (d *deployment) describeResult(out *changes, r result, mask *strings.Replacer) error {
 	k := r.key()
-	show := func(action string, before, after objectdiff.Object) {
+	show := func(verb, subject string, before, after objectdiff.Object) {
 		if diff := objectdiff.Unified(visible(before, k, mask), visible(after, k, mask)); diff != "" {
-			fmt.Fprintf(out, "Would %s\n%s", objectdiff.Printable(action), diff)
+			*out = append(*out, &projectv1.Change{Verb: verb, Subject: subject, Diff: diff})
 		}
 	}
 	live := d.before[k]
 	if live == nil {
-		show("create "+k.String(), nil, r.fields.Object)
+		show("create", k.String(), nil, r.fields.Object)
 		return nil
 	}
 	stored, err := storedFields(r.done, r.index)
@@ -67,14 +87,14 @@ func (d *deployment) describeResult(out *strings.Builder, r result, mask *string
 	}
 	switch {
 	case d.objectToReplace(r.manifest) == nil:
-		show("update "+k.String(), before, stored.Object)
+		show("update", k.String(), before, stored.Object)
 		editors := strings.Join(drift.Managers(stored), ", ")
-		show(fmt.Sprintf("keep changes to %s that are not in the Compose file (by %s)", k, editors), drift.Without(stored), stored.Object)
+		show("keep", fmt.Sprintf("changes to %s that are not in the Compose file (by %s)", k, editors), drift.Without(stored), stored.Object)
 	case k.Kind == "Job" && !jobChanged(live, r.typed):
-		fmt.Fprintf(out, "Would run %s again\n", k)
+		out.add("run", "%s again", k)
 	default:
 		asLive := strings.NewReplacer(stored.GetName(), live.GetName(), string(stored.GetUID()), string(live.GetUID()))
-		show("replace "+k.String(), before, masked(stored.Object, asLive.Replace).(objectdiff.Object))
+		show("replace", k.String(), before, masked(stored.Object, asLive.Replace).(objectdiff.Object))
 	}
 	return nil
 }
@@ -91,7 +111,7 @@ func (d *deployment) wouldStart(u *unit, svc workload.Service) bool {
 }
 
 // describeActions lists what the differences between objects do not show.
-func (d *deployment) describeActions(out *strings.Builder) {
+func (d *deployment) describeActions(out *changes) {
 	removed := slices.Clone(d.orphans)
 	remaining := maps.Clone(d.before)
 	var updated []string
@@ -99,27 +119,27 @@ func (d *deployment) describeActions(out *strings.Builder) {
 		removed = append(removed, u.predecessors...)
 		updated = append(updated, workload.ServiceLabel(u.workload))
 		if d.recreates(u) && d.before[watched.KeyOf(u.workload)] != nil {
-			fmt.Fprintf(out, "Would restart %s\n", watched.KeyOf(u.workload))
+			out.add("restart", "%s", watched.KeyOf(u.workload))
 		}
 		for _, s := range u.services {
 			if d.wouldStart(u, s) {
-				fmt.Fprintf(out, "Would start service %s\n", s.Name)
+				out.add("start", "service %s", s.Name)
 			}
-			if d.file.Services[s.Name].Build != nil && !d.NoBuild {
+			if d.file.Services[s.Name].Build != nil && !d.NoBuild && !d.inCluster() {
 				d.report(s.Name, "a dry run builds nothing, so the diff omits any new image")
 			}
 		}
 	}
 	d.describeMounts(out)
 	for _, claim := range slices.Sorted(maps.Keys(d.fills)) {
-		fmt.Fprintf(out, "Would copy %s into %s\n", d.fills[claim], watched.Key{Kind: claimKind, Name: claim})
+		out.add("copy", "%s into %s", d.fills[claim], watched.Key{Kind: claimKind, Name: claim})
 	}
 	for _, u := range removed {
 		delete(remaining, watched.KeyOf(u.workload))
-		fmt.Fprintf(out, "Would delete %s\n", watched.KeyOf(u.workload))
+		out.add("delete", "%s", watched.KeyOf(u.workload))
 	}
 	for _, o := range d.outdated(remaining, updated) {
-		fmt.Fprintf(out, "Would delete %s\n", watched.KeyOf(o))
+		out.add("delete", "%s", watched.KeyOf(o))
 	}
 }
 

@@ -181,7 +181,7 @@ func NoteImport(ctx context.Context, api *sdk.Client, namespace, name, path stri
 // would lack the container's later writes. The paths in copiedEarlier only cause a warning.
 func (d *deployment) checkContainers(ctx context.Context, toCopy, copiedEarlier []*fill) error {
 	fills := slices.Concat(toCopy, copiedEarlier)
-	if len(fills) == 0 || d.Unattended != nil {
+	if len(fills) == 0 || d.inCluster() {
 		return nil
 	}
 	danger := "the copy could be incomplete"

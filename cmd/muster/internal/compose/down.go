@@ -94,6 +94,7 @@ func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confi
 		return err
 	}
 	c.warnOfRemovedNeighbours(r)
+	c.describeRemoval(before, r)
 	if err := confirm(c.describeDown(r.units, r.claims), len(r.claims) > 0); err != nil {
 		return err
 	}

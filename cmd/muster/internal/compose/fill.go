@@ -38,7 +38,7 @@ type fill struct {
 }
 
 func (d *deployment) newFill(v translate.Volume) *fill {
-	return &fill{path: v.Upload, name: d.shortPath(v.Upload), committed: d.Unattended != nil, user: d.file.Services[v.Services[0]].User}
+	return &fill{path: v.Upload, name: d.shortPath(v.Upload), committed: d.inCluster(), user: d.file.Services[v.Services[0]].User}
 }
 
 func (f *fill) String() string {

@@ -49,7 +49,10 @@ func (s *imageProvider) provide(ctx context.Context, svc workload.Service) error
 		s.provideUnattended(ctx, config)
 		return nil
 	}
-	isBuilt := s.isBuilt(config)
+	if s.Remote != nil {
+		config.Build = nil
+	}
+	isBuilt := s.Remote == nil && s.isBuilt(config)
 	wantsPull := s.Pull || config.PullPolicy == types.PullPolicyAlways
 	mustBuild := s.Build && isBuilt
 	pulls := wantsPull && config.Image != "" && !mustBuild
@@ -121,7 +124,7 @@ func (s *imageProvider) pull(ctx context.Context, config types.ServiceConfig) er
 }
 
 func (s *imageProvider) currentDigest(ctx context.Context, config types.ServiceConfig) (string, error) {
-	if s.Unattended != nil { // Only the nodes have the logins.
+	if s.inCluster() { // Only the nodes have the logins.
 		return s.resolveOnNode(ctx, config)
 	}
 	tag := config.Image
@@ -267,7 +270,7 @@ func (s *imageProvider) upload(ctx context.Context, tool builder.Tool, config ty
 
 // adviseLocalImage says how to load an image that the nodes cannot pull, if it exists on this machine.
 func (d *deployment) adviseLocalImage(ctx context.Context, service string) error {
-	if d.Unattended != nil {
+	if d.inCluster() {
 		return nil
 	}
 	tag := d.file.Services[service].Image

@@ -35,6 +35,10 @@ func (d *deployment) choosePlace() error {
 	if previous == "" && d.Directories != InPlaceDirectories {
 		return nil
 	}
+	if d.Remote != nil {
+		return fmt.Errorf("the services' files are in %s on node %s, which is mounted in place: run `muster compose up` there",
+			previous, d.remembered.Node)
+	}
 	if d.nodes == nil {
 		return errors.New("mounting directories in place needs permission to list nodes, to verify that this machine is one")
 	}

@@ -3,8 +3,6 @@ package compose
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
@@ -58,19 +56,19 @@ func (d *deployment) translateWithMounts(ctx context.Context) error {
 }
 
 // describeMounts adds to the output of a dry run.
-func (d *deployment) describeMounts(out io.Writer) {
+func (d *deployment) describeMounts(out *changes) {
 	for _, u := range d.mounts.uploads {
-		_, _ = fmt.Fprintf(out, "Would upload %s (%s)\n", d.shortPath(u.Path), bytesize.Format(u.tree.Bytes))
+		out.add("upload", "%s (%s)", d.shortPath(u.Path), bytesize.Format(u.tree.Bytes))
 	}
 	for _, path := range d.missingDirectories() {
-		_, _ = fmt.Fprintf(out, "Would create the directory %s\n", path)
+		out.add("create", "the directory %s", path)
 	}
 	_, claims := d.renewal()
 	for _, claim := range claims {
-		_, _ = fmt.Fprintf(out, "Would replace %s, and move its data to the trash\n", watched.KeyOf(claim))
+		out.add("replace", "%s, and move its data to the trash", watched.KeyOf(claim))
 	}
 	for _, claim := range d.mounts.standbys {
-		_, _ = fmt.Fprintf(out, "Would apply the standby settings of %s\n", watched.Key{Kind: claimKind, Name: claim})
+		out.add("apply", "the standby settings of %s", watched.Key{Kind: claimKind, Name: claim})
 	}
 }
 

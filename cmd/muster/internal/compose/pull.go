@@ -133,7 +133,7 @@ func (s *imageProvider) resolveOnNode(ctx context.Context, config types.ServiceC
 	_, digest, found := strings.Cut(i.imageID, "@")
 	if !found {
 		cause := cmp.Or(i.readErr, errors.New("the node reports no digest"))
-		if s.Unattended != nil {
+		if s.inCluster() {
 			return "", cause
 		}
 		return "", fmt.Errorf("cannot check for a new image %s (%w): change the image's tag, or have an administrator "+

@@ -107,7 +107,12 @@ func (c *Client) stopServices(ctx context.Context, v *watched.View, u *unit, nam
 
 // noteLostFiles prints its line once for each command.
 func (c *Client) noteLostFiles() {
-	c.report("Note", "unlike in Docker, files outside volumes are not kept")
+	const note = "unlike in Docker, files outside volumes are not kept"
+	if c.Remote != nil {
+		c.warn(note)
+		return
+	}
+	c.report("Note", note)
 }
 
 // succeeded reports whether a workload has finished its work, so that there is nothing to stop.

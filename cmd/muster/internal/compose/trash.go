@@ -56,7 +56,11 @@ func (c *Client) trashed(ctx context.Context, claims []sdk.Object) (names, ids [
 // reportTrash prints the command that restores deleted PVCs.
 func (c *Client) reportTrash(ctx context.Context, claims []sdk.Object) {
 	names, ids := c.trashed(ctx, claims)
-	if len(ids) > 0 {
+	if c.Remote != nil {
+		for _, volume := range c.Remote.Result.Volumes {
+			volume.Trash = slices.Contains(names, volume.Name)
+		}
+	} else if len(ids) > 0 {
 		_, _ = fmt.Fprintf(c.Err,
 			"The data of %s is in the trash. To bring it back before the next up, run: muster volume trash restore %s -n %s\n",
 			strings.Join(names, ", "), strings.Join(ids, " "), c.Namespace)

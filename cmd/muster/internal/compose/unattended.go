@@ -106,6 +106,9 @@ func (d *deployment) checkUnset() error {
 
 // warnOfSource precedes a command that a Git source would reverse.
 func (c *Client) warnOfSource(ctx context.Context) {
+	if c.Remote != nil && c.Remote.ForSource {
+		return
+	}
 	stored, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.recordKey().Name)
 	if err != nil {
 		return

@@ -115,6 +115,7 @@ func (d *deployment) run(ctx context.Context) error {
 	d.printWarnings(nil)
 	d.holdOrphans(ctx)
 	d.warnOfOrphans()
+	d.describeToRemote(ctx)
 	if err := d.checkAttach(); err != nil {
 		return err
 	}
@@ -145,6 +146,7 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.applyObjects(ctx); err != nil {
 		return err
 	}
+	d.updateInput(ctx)
 	if err := d.requestHandovers(ctx, handovers); err != nil {
 		return err
 	}

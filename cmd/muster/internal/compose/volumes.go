@@ -74,7 +74,7 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 		if hasData(claim) || v.Upload != "" {
 			continue
 		}
-		if local == nil && v.DockerName != "" && d.DockerVolumes != IgnoreVolumes {
+		if local == nil && v.DockerName != "" && d.DockerVolumes != IgnoreVolumes && !d.inCluster() {
 			var err error
 			local, err = builder.Volumes(ctx)
 			if err != nil && d.DockerVolumes == ImportVolumes {
@@ -97,7 +97,7 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 			} else if f.files > 0 || isMissingExternal {
 				d.fills[v.Claim] = f
 			}
-		case claim != nil && claim.Annotations[unfilledAnnotation] != "" && d.Unattended != nil && v.DockerName != "":
+		case claim != nil && claim.Annotations[unfilledAnnotation] != "" && d.inCluster() && v.DockerName != "":
 			errs = append(errs, fmt.Errorf("the import into volume %s was interrupted: repeat `muster compose up` where Docker has the data", v.Claim))
 		case claim != nil && claim.Annotations[unfilledAnnotation] != "" && d.DockerVolumes != IgnoreVolumes:
 			undecided = append(undecided,
@@ -122,7 +122,7 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 // warnOfAnonymous reports Docker's data that no import copies, until the project is deployed. An anonymous volume can
 // hide the part of a named volume where a database has its files.
 func (d *deployment) warnOfAnonymous(ctx context.Context) {
-	if d.DockerVolumes == IgnoreVolumes || len(d.deployed(withoutUnstarted(d.before))) > 0 {
+	if d.DockerVolumes == IgnoreVolumes || d.inCluster() || len(d.deployed(withoutUnstarted(d.before))) > 0 {
 		return
 	}
 	for _, v := range builder.AnonymousVolumes(ctx, d.Project) {

@@ -56,9 +56,14 @@ func (c *Client) Add(ctx context.Context, o AddOptions) error {
 	if err := a.prepare(ctx); err != nil {
 		return err
 	}
+	c.result().Namespace = a.spec.Namespace
+	c.result().Exists = a.stored != nil
 	pinned, err := a.pinHostKeys(ctx)
 	if err != nil {
 		return err
+	}
+	if o.DryRun && c.Remote != nil {
+		return a.preview(ctx)
 	}
 	if o.DryRun {
 		return a.printManifests(ctx)
@@ -72,7 +77,8 @@ func (c *Client) Add(ctx context.Context, o AddOptions) error {
 	}
 	c.report("Source %s %s in namespace %s.", o.Name, outcome, a.spec.Namespace)
 	a.warnOfNamespace(ctx)
-	if a.generatedKey {
+	c.result().DeployKey = a.spec.publicKey(a.spec.Secrets[settings.SSHKey])
+	if a.generatedKey && c.Remote == nil {
 		c.report("%s", a.keyInstructions())
 	}
 	if !pinned {
@@ -200,7 +206,8 @@ func (a *addition) checkLostSecret() error {
 
 // confirmURL protects a working source from a user who meant to add a second source.
 func (a *addition) confirmURL() error {
-	if a.stored == nil || a.stored.Status.Commit.ID == "" || a.stored.Settings.URL == a.spec.Settings.URL || a.options.DryRun {
+	onlyPrints := a.options.DryRun && a.Remote == nil
+	if a.stored == nil || a.stored.Status.Commit.ID == "" || a.stored.Settings.URL == a.spec.Settings.URL || onlyPrints {
 		return nil
 	}
 	return a.confirm(fmt.Sprintf("Source %s already deploys %s.\nThis changes its repository to %s.",
@@ -217,6 +224,8 @@ func (a *addition) finish(ctx context.Context) error {
 	switch {
 	case a.stored.requests.Suspended:
 		a.report("The source is suspended: run `%s` to deploy.", a.spec.command("resume"))
+		return nil
+	case a.generatedKey && a.Remote != nil:
 		return nil
 	case a.generatedKey && !(a.options.Wait && a.options.WaitForKey):
 		a.report("Then run `%s` to deploy immediately and see the result.", a.spec.command("sync"))
@@ -240,6 +249,6 @@ func (a *addition) finish(ctx context.Context) error {
 	if err := a.reportResult(ctx, a.stored, result); err != nil {
 		return err
 	}
-	a.report("New commits are deployed automatically. Follow them with `%s`.", a.spec.command("status"))
+	a.reportWithHint("New commits are deployed automatically.", "Follow them with `%s`.", a.spec.command("status"))
 	return nil
 }

@@ -24,13 +24,29 @@ type Client struct {
 	Out, Err io.Writer
 	// Confirm shows a plan, and returns an error unless the user accepts it.
 	Confirm func(plan string) error
+	// Remote is set for a user of the dashboard.
+	Remote *Remote
 }
 
 func (c *Client) report(format string, args ...any) { printLine(c.Out, format, args...) }
 
 func (c *Client) note(format string, args ...any) { printLine(c.Err, format, args...) }
 
-func (c *Client) warn(format string, args ...any) { printLine(c.Err, "Warning: "+format, args...) }
+func (c *Client) warn(format string, args ...any) {
+	if c.Remote != nil {
+		c.Remote.Warn(printable(fmt.Sprintf(format, args...)))
+		return
+	}
+	printLine(c.Err, "Warning: "+format, args...)
+}
+
+// reportWithHint adds the next command for a user who has a terminal.
+func (c *Client) reportWithHint(text, hint string, args ...any) {
+	if c.Remote == nil {
+		text += " " + fmt.Sprintf(hint, args...)
+	}
+	c.report("%s", text)
+}
 
 func (c *Client) confirm(plan string) error { return c.Confirm(printable(plan)) }
 

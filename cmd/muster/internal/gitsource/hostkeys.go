@@ -14,6 +14,8 @@ import (
 // scanTimeout is short, because the runner can scan a server that this machine cannot reach.
 const scanTimeout = 10 * time.Second
 
+const interceptionWarning = "Unless the operator has replaced the keys, the connection is intercepted."
+
 // pinHostKeys sets the spec's host keys. It returns false if the runner must scan them.
 func (a *addition) pinHostKeys(ctx context.Context) (pinned bool, err error) {
 	o := a.options
@@ -25,7 +27,9 @@ func (a *addition) pinHostKeys(ctx context.Context) (pinned bool, err error) {
 		keys, err := fetch.ParseHostKeys([]byte(a.spec.Settings.KnownHosts), u)
 		a.spec.Settings.KnownHosts = knownHosts(keys) // The user's file may list many other servers.
 		return true, err
-	case !o.DryRun && a.stored != nil && a.stored.State == Failed && a.stored.failsWith(gitstatus.CauseHostKey):
+	case a.Remote != nil:
+		return false, nil // A server connects to no address that a user has given.
+	case !o.DryRun && a.stored != nil && a.stored.State == gitstatus.SourceFailed && a.stored.failsWith(gitstatus.CauseHostKey):
 		return false, nil // The host name may lead this machine to another server.
 	}
 	scanCtx, cancel := context.WithTimeout(ctx, scanTimeout)
@@ -82,8 +86,12 @@ func (a *addition) confirmHostKeys(keys []fetch.HostKey) error {
 		return fmt.Errorf("no host key matches --host-key. %sCheck the URL and the fingerprint: the connection may be intercepted", offer)
 	}
 	isPinned := func(key fetch.HostKey) bool { return strings.Contains(a.spec.Settings.KnownHosts, key.Line) }
-	if a.spec.Settings.KnownHosts != "" && !slices.ContainsFunc(keys, isPinned) {
-		offer += "None of them is a pinned key. Unless the operator has replaced the keys, the connection is intercepted.\n"
+	haveChanged := a.spec.Settings.KnownHosts != "" && !slices.ContainsFunc(keys, isPinned)
+	if len(a.options.Fingerprints) == 0 && a.Remote != nil {
+		return a.offerHostKeys(keys, haveChanged)
+	}
+	if haveChanged {
+		offer += "None of them is a pinned key. " + interceptionWarning + "\n"
 	}
 	if len(a.options.Fingerprints) == 0 {
 		if err := a.confirm(offer + "Compare them with the fingerprints that the server's operator publishes."); err != nil {

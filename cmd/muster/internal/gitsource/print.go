@@ -85,7 +85,7 @@ func (s *Source) details() (lines []string) {
 	}
 	for _, path := range s.targetPaths() {
 		t := s.Status.Targets[path]
-		if hasFailed(t) {
+		if t.HasFailed() {
 			lines = append(lines, "Error: "+describeTargetFailure(path, t))
 		}
 		if isBusy(t) && t.Progress != "" {

@@ -14,18 +14,6 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// State summarizes a source.
-type State string
-
-// The states of a source.
-const (
-	Suspended  State = "Suspended"
-	NotRunning State = "NotRunning"
-	Failed     State = "Failed"
-	Syncing    State = "Syncing"
-	Deployed   State = "Deployed"
-)
-
 // ID identifies a source.
 type ID struct {
 	Name      string `json:"name"`
@@ -47,7 +35,7 @@ func (id ID) command(verb string) string {
 // Source is what the cluster knows about a source. It contains no credentials.
 type Source struct {
 	ID
-	State    State             `json:"state"`
+	State    gitstatus.Summary `json:"state"`
 	Settings settings.Settings `json:"settings"`
 	Status   gitstatus.Status  `json:"status"`
 	// RunnerProblem says why the runner does not run. Status may then be outdated.
@@ -79,27 +67,17 @@ func (c *Client) read(ctx context.Context, id ID) (*Source, error) {
 		s.Status.Failure = &gitstatus.Failure{Cause: gitstatus.CauseSettings, Message: err.Error()}
 	}
 	s.runner, s.RunnerProblem, err = c.inspectRunner(ctx, s)
-	s.State = s.state()
+	s.State = s.Status.Summarize(gitstatus.Circumstances{
+		Suspended:  s.requests.Suspended,
+		Request:    s.requests.ID,
+		RunnerDown: s.runner == runnerAbsent || s.runner == runnerFailing,
+	})
 	return s, err
 }
 
 func (c *Client) readStatus(ctx context.Context, id ID) (gitstatus.Status, error) {
 	configMap, err := getOptional[*corev1.ConfigMap](ctx, c, id.Namespace, gitstatus.StatusName(id.Name))
 	return gitstatus.Of(configMap), err
-}
-
-func (s *Source) state() State {
-	switch {
-	case s.requests.Suspended:
-		return Suspended
-	case s.runner == runnerAbsent, s.runner == runnerFailing:
-		return NotRunning
-	case s.Status.Failure != nil, s.count(hasFailed) > 0:
-		return Failed
-	case s.Status.Commit.ID == "", s.Status.Finished < s.requests.ID, s.Status.Reading != nil, s.count(isBusy) > 0:
-		return Syncing
-	}
-	return Deployed
 }
 
 func (s *Source) failsWith(cause gitstatus.Cause) bool {
@@ -129,11 +107,6 @@ func isBusy(t gitstatus.Target) bool { return t.State.Busy() }
 func isDeployed(t gitstatus.Target) bool { return t.State == gitstatus.Deployed }
 
 func hasVanished(t gitstatus.Target) bool { return t.State == gitstatus.Vanished }
-
-// hasFailed is also true for a state that this version does not know.
-func hasFailed(t gitstatus.Target) bool {
-	return t.Failure != nil || !(isBusy(t) || isDeployed(t) || hasVanished(t))
-}
 
 // deployKey returns "" if the source has no SSH key, or if the Secret cannot be read.
 func (c *Client) deployKey(ctx context.Context, id ID) string {

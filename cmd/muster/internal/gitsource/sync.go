@@ -80,7 +80,7 @@ func (c *Client) reportResult(ctx context.Context, before, s *Source) error {
 		old := before.Status.Targets[path]
 		wasForced := s.Status.Forced > before.Status.Forced
 		switch {
-		case hasFailed(target):
+		case target.HasFailed():
 			failures = append(failures, describeTargetFailure(path, target))
 		case hasVanished(target):
 			continue
@@ -102,10 +102,11 @@ func (c *Client) reportResult(ctx context.Context, before, s *Source) error {
 	if err := c.sourceError(ctx, s); err != nil {
 		return err
 	}
+	c.result().Deployed = true
 	c.report("Commit %s is deployed.", s.describeCommit())
 	if skipped > 0 {
-		c.report("Skipped %s without checking the cluster. `%s --force` applies all targets again.",
-			quantity(skipped, "unchanged target"), s.command("sync"))
+		c.reportWithHint("Skipped "+quantity(skipped, "unchanged target")+" without checking the cluster.",
+			"`%s --force` applies all targets again.", s.command("sync"))
 	}
 	return nil
 }
@@ -132,7 +133,7 @@ func (c *Client) Suspend(ctx context.Context, name string) error {
 	if s.count(isBusy) > 0 {
 		c.warn("commit %s may be partly deployed: see `%s`", s.describeCommit(), s.command("status"))
 	}
-	c.report("Source %s suspended. To deploy again, run `%s`.", name, s.command("resume"))
+	c.reportWithHint("Source "+name+" suspended.", "To deploy again, run `%s`.", s.command("resume"))
 	return nil
 }
 
@@ -157,6 +158,6 @@ func (c *Client) Resume(ctx context.Context, name string) error {
 	} else {
 		c.warnOfRunner(s)
 	}
-	c.report("Source %s resumed. To wait for the newest commit, run `%s`.", name, s.command("sync"))
+	c.reportWithHint("Source "+name+" resumed.", "To wait for the newest commit, run `%s`.", s.command("sync"))
 	return nil
 }

@@ -21,34 +21,10 @@ import (
 // write stores the spec, a new request and all missing objects in one transaction. Existing objects keep the user's
 // changes, such as the runner's resources.
 func (a *addition) write(ctx context.Context) error {
-	var tx sdk.Transaction
-	_, err := a.metadataOf(ctx, a.spec.newNamespace())
-	if apierrors.IsNotFound(err) {
-		tx.Create(a.spec.newNamespace())
-	} else if err != nil && !apierrors.IsForbidden(err) {
-		return err
-	}
-	missing, err := a.missingObjects(ctx)
+	tx, first, err := a.transaction(ctx)
 	if err != nil {
-		return explainRejection(a.spec.ID, err)
-	}
-	if a.secret == nil {
-		a.secret = &corev1.Secret{ObjectMeta: a.spec.meta()}
-	}
-	if a.stored == nil {
-		a.stored, err = a.newSource(ctx)
-		if err != nil {
-			return err
-		}
-	}
-	a.secret.Data = a.spec.Secrets
-	if err := a.stored.prepareRequest(poll); err != nil {
 		return err
 	}
-	a.stored.configMap.Data[settings.Key] = a.spec.Settings.Encode()
-	first := tx.Len()
-	tx.Add(createOrUpdate(a.secret), createOrUpdate(a.stored.configMap))
-	tx.Add(missing...)
 	done, err := tx.Commit(ctx, a.API)
 	if err != nil {
 		return explainRejection(a.spec.ID, err)
@@ -62,6 +38,39 @@ func (a *addition) write(ctx context.Context) error {
 	}
 	a.stored.configMap, err = sdk.Stored[*corev1.ConfigMap](done, first+1)
 	return err
+}
+
+// transaction returns the writes, and the index of the Secret's operation, which precedes that of the settings.
+func (a *addition) transaction(ctx context.Context) (*sdk.Transaction, int, error) {
+	var tx sdk.Transaction
+	_, err := a.metadataOf(ctx, a.spec.newNamespace())
+	if apierrors.IsNotFound(err) {
+		tx.Create(a.spec.newNamespace())
+	} else if err != nil && !apierrors.IsForbidden(err) {
+		return nil, 0, err
+	}
+	missing, err := a.missingObjects(ctx)
+	if err != nil {
+		return nil, 0, explainRejection(a.spec.ID, err)
+	}
+	if a.secret == nil {
+		a.secret = &corev1.Secret{ObjectMeta: a.spec.meta()}
+	}
+	if a.stored == nil {
+		a.stored, err = a.newSource(ctx)
+		if err != nil {
+			return nil, 0, err
+		}
+	}
+	a.secret.Data = a.spec.Secrets
+	if err := a.stored.prepareRequest(poll); err != nil {
+		return nil, 0, err
+	}
+	a.stored.configMap.Data[settings.Key] = a.spec.Settings.Encode()
+	first := tx.Len()
+	tx.Add(createOrUpdate(a.secret), createOrUpdate(a.stored.configMap))
+	tx.Add(missing...)
+	return &tx, first, nil
 }
 
 // newSource reads any status that has outlived its settings, so that the first request does not look finished.

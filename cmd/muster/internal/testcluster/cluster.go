@@ -69,6 +69,7 @@ type cluster struct {
 func (c *cluster) start(ctx context.Context) error {
 	ready := make(chan struct{})
 	c.server.TestCluster.Ready = ready
+	c.server.ProjectWorker = projectWorker()
 	if err := c.configure(); err != nil {
 		return err
 	}

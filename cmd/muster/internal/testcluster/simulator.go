@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
@@ -78,6 +79,9 @@ func (s *simulator) syncPod(ctx context.Context, pod *corev1.Pod) error {
 		setPhase(pod, corev1.PodRunning, corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Now()}})
 	case ready != nil && ready.Reason == gatesNotReady && gatesPass(pod):
 		setCondition(pod, corev1.PodReady, true)
+	case !dockercompat.RequestsDone(pod): // No container reacts, but `muster compose stop` waits for the acknowledgement.
+		setCondition(pod, dockercompat.RequestsHandled, true)
+		podstate.Condition(pod, dockercompat.RequestsHandled).Message = dockercompat.RequestsDigest(pod.Annotations)
 	default:
 		return nil
 	}

@@ -21,12 +21,12 @@ func mentionTrash(r *Request, manager string) {
 	}
 	switch obj := r.Old.(type) {
 	case *corev1.PersistentVolumeClaim:
-		if obj.DeletionTimestamp == nil && goesToTrash(r, obj) {
+		if obj.DeletionTimestamp == nil && goesToTrash(r.View.Peek, obj) {
 			r.Warn(fmt.Sprintf(format, "PersistentVolumeClaim "+obj.Name, "volume trash restore "+obj.Name+" -n "+obj.Namespace))
 		}
 	case *corev1.Namespace:
 		for found := range r.View.List("persistentvolumeclaims", obj.Name) {
-			if claim := decodeFound[corev1.PersistentVolumeClaim](found, true); claim != nil && goesToTrash(r, claim) {
+			if claim := decodeFound[corev1.PersistentVolumeClaim](found, true); claim != nil && goesToTrash(r.View.Peek, claim) {
 				r.Warn(fmt.Sprintf(format, "each local volume", "undo namespace/"+obj.Name))
 				return
 			}
@@ -34,12 +34,21 @@ func mentionTrash(r *Request, manager string) {
 	}
 }
 
-func goesToTrash(r *Request, claim *corev1.PersistentVolumeClaim) bool {
-	pv := peekVolume(r, claim.Spec.VolumeName)
+// Peek reads a stored object without making it a precondition.
+type Peek func(resource, namespace, name string) (Found, bool)
+
+// GoesToTrash reports whether the deletion of a PVC moves its data to the trash, unless the node has disabled its trash.
+func GoesToTrash(peek Peek, namespace, name string) bool {
+	claim := decodeFound[corev1.PersistentVolumeClaim](peek("persistentvolumeclaims", namespace, name))
+	return claim != nil && goesToTrash(peek, claim)
+}
+
+func goesToTrash(peek Peek, claim *corev1.PersistentVolumeClaim) bool {
+	pv := decodeFound[corev1.PersistentVolume](peek("persistentvolumes", "", claim.Spec.VolumeName))
 	if pv == nil || volumebinding.LocalHost(pv) == "" || pv.Annotations[localvolume.AnnotationPath] == "" {
 		return false
 	}
-	node := decodeFound[corev1.Node](r.View.Peek("nodes", "", volumebinding.LocalHost(pv)))
+	node := decodeFound[corev1.Node](peek("nodes", "", volumebinding.LocalHost(pv)))
 	if node != nil && !slices.Contains(node.Status.DeclaredFeatures, nodefeatures.Level5) {
 		return false
 	}

@@ -80,6 +80,8 @@ type Authenticator struct {
 	// The keys are hashes of certificates, so that the caches keep nothing of a closed connection.
 	verified *lru.Cache[[sha256.Size]byte, struct{}]
 	users    *lru.Cache[[sha256.Size]byte, access.User]
+	// delegations has the users of the tokens from Delegate.
+	delegations delegations
 }
 
 // NewAuthenticator returns an Authenticator.
@@ -217,6 +219,9 @@ func (a *Authenticator) Review(ctx context.Context, secret string, audiences []s
 
 // verifyUserToken returns the user of a token that is not a service account token.
 func (a *Authenticator) verifyUserToken(ctx context.Context, secret string) (access.User, error) {
+	if user, ok := a.delegations.user(secret); ok {
+		return user, nil
+	}
 	if user, ok := a.config.TokenFile.user(ctx, secret); ok {
 		return user, nil
 	}

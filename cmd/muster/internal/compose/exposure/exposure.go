@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/published"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -50,14 +51,10 @@ func (e Exposure) HasPorts() bool { return slices.ContainsFunc(e.services, docke
 // Settled reports whether each pool address is on a node that runs its service.
 func (e Exposure) Settled() bool { return !slices.ContainsFunc(e.services, e.isRelayed) }
 
-func selects(service *corev1.Service, pod *corev1.Pod) bool {
-	return len(service.Spec.Selector) > 0 && labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(pod.Labels))
-}
-
 // nodesOf returns the names of the nodes that run a Service's pods, sorted.
 func (e Exposure) nodesOf(service *corev1.Service) (names []string) {
 	for _, pod := range e.pods {
-		if selects(service, pod) {
+		if published.Selects(service, pod) {
 			names = append(names, pod.Spec.NodeName)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/published"
 )
 
 // publishedOnSecondNode returns a service that runs on n2, and has the addresses of n1 and n2.
@@ -27,8 +28,10 @@ func publishedOnSecondNode() Exposure {
 
 func TestPrintedAddressIsOnThePodsNode(t *testing.T) {
 	service := publishedOnSecondNode().services[0]
+	service.Spec.Ports = []corev1.ServicePort{{Port: 80}}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: service.Spec.Selector}}
 	for nodeIP, want := range map[string]string{"192.0.2.2": "192.0.2.2", "192.0.2.3": "192.0.2.1"} {
-		if got := balancerAddress(service, nodeIP); got != want {
+		if got := published.Ports([]*corev1.Service{service}, pod, nodeIP)[0].URL; got != want {
 			t.Errorf("on node %s: got %s, want %s", nodeIP, got, want)
 		}
 	}

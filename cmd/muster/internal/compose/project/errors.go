@@ -195,6 +195,7 @@ func (p *Project) locate(message string, known Path) string {
 		return p.Describe(path, fmt.Sprintf("unknown key '%s'%s%s", found[1], found[2], advice))
 	}
 	if found := missingValue.FindStringSubmatch(message); found != nil {
+		p.noteMissing(found[1], true)
 		return p.Describe(path.At(found[1]), message+"; set "+found[1]+" "+p.VariableOrigins())
 	}
 	if path == nil && known != nil { // Such messages end with the value.
@@ -218,7 +219,8 @@ func splitPath(text string) (path Path) {
 
 func (p *Project) envFileAdvice() string {
 	if p.InRepository() {
-		return "commit the file, or name .env and supply its variables with `muster git add --env-file`"
+		return p.Wording("commit the file, or name .env and supply its variables with `muster git add --env-file`",
+			"add the file, or name .env and fill in the project's variables")
 	}
 	return "create the file, or set required: false"
 }

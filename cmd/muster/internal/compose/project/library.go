@@ -2,7 +2,6 @@ package project
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -52,6 +51,7 @@ var unsetVariable = regexp.MustCompile(`^The "(.*)" variable is not set.*`)
 func (h warningHook) Fire(entry *logrus.Entry) error {
 	if found := unsetVariable.FindStringSubmatch(entry.Message); found != nil {
 		h.project.Unset = append(h.project.Unset, found[1])
+		h.project.noteMissing(found[1], false)
 	}
 	origins := "in .env"
 	if h.project.InRepository() {
@@ -96,7 +96,7 @@ func (l *projectLoader) model(ctx context.Context) (model map[string]any, err er
 			_, hasHome := variables("HOME")
 			isInHome := strings.HasPrefix(text, "$HOME/") || strings.HasPrefix(text, "${HOME}/")
 			if isInHome && !hasHome && l.project.InRepository() {
-				return "", errors.New("$HOME is outside the repository; use a named volume, or a relative path")
+				return "", fmt.Errorf("$HOME is outside %s; use a named volume, or a relative path", l.project.place())
 			}
 			value, err := template.Substitute(text, func(name string) (value string, isSet bool) {
 				value, isSet = variables(name)
@@ -119,7 +119,7 @@ func (l *projectLoader) load(ctx context.Context, adjust func(*loader.Options)) 
 		return nil, err
 	}
 	if l.project.InRepository() {
-		if err := rejectHomeMounts(model); err != nil {
+		if err := l.project.rejectHomeMounts(model); err != nil {
 			return nil, err
 		}
 	}

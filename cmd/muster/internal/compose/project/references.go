@@ -82,7 +82,7 @@ func (c *referenceChecker) checkFile(ctx context.Context, s scope, path string) 
 		return nil
 	}
 	if err != nil {
-		return locatedError{fmt.Errorf("%w: commit the file, or correct its path", err)}
+		return locatedError{fmt.Errorf("%w: %s the file, or correct its path", err, c.supply())}
 	}
 	text, err := os.ReadFile(path) // The library parses the bytes as they are.
 	if err != nil {
@@ -136,7 +136,7 @@ func (c *referenceChecker) checkDocument(ctx context.Context, s scope, path stri
 		return err
 	}
 	if s.isIncluded || s.isBase { // The library expands ~ in these files.
-		if err := rejectHomeMounts(model); err != nil {
+		if err := c.rejectHomeMounts(model); err != nil {
 			return err
 		}
 	}
@@ -241,7 +241,7 @@ func (c *referenceChecker) scopeOf(outer scope, include types.IncludeConfig) (sc
 }
 
 // rejectHomeMounts rejects the mounts of a home directory, which a repository does not have.
-func rejectHomeMounts(model any) error {
+func (p *Project) rejectHomeMounts(model any) error {
 	children, _ := model.([]any)
 	if node, ok := model.(map[string]any); ok {
 		source, _ := node["source"].(string)
@@ -249,14 +249,14 @@ func rejectHomeMounts(model any) error {
 			source, _ = node["device"].(string)
 		}
 		if strings.HasPrefix(source, "~") {
-			return locatedError{fmt.Errorf("%s is outside the repository: mount a named volume, or a relative path", source)}
+			return locatedError{fmt.Errorf("%s is outside %s: mount a named volume, or a relative path", source, p.place())}
 		}
 		for _, key := range slices.Sorted(maps.Keys(node)) {
 			children = append(children, node[key])
 		}
 	}
 	for _, child := range children {
-		if err := rejectHomeMounts(child); err != nil {
+		if err := p.rejectHomeMounts(child); err != nil {
 			return err
 		}
 	}

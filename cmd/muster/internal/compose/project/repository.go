@@ -26,10 +26,35 @@ type Repository struct {
 	Variables map[string]string
 	// Name takes the place of the directory's name.
 	Name string
+	// Pasted is true if the files come from the dashboard's form, and not from Git.
+	Pasted bool
+	// Missing, if set, receives each use of a variable without a value, also if Load fails.
+	Missing func(name string, required bool)
 }
 
-// InRepository reports whether the project's user can only commit, or change the flags of a Git source.
+// InRepository reports whether the project is confined to a Repository.
 func (p *Project) InRepository() bool { return p.repository != nil }
+
+// FromGit reports whether the project's user can only commit, or change the flags of a Git source.
+func (p *Project) FromGit() bool { return p.InRepository() && !p.repository.Pasted }
+
+// Wording chooses between the texts for a Git source and for pasted files.
+func (p *Project) Wording(git, pasted string) string {
+	if p.FromGit() {
+		return git
+	}
+	return pasted
+}
+
+// place names the Repository in messages, and supply is the verb for adding a file to it.
+func (p *Project) place() string  { return p.Wording("the repository", "the project") }
+func (p *Project) supply() string { return p.Wording("commit", "add") }
+
+func (p *Project) noteMissing(name string, required bool) {
+	if p.InRepository() && p.repository.Missing != nil {
+		p.repository.Missing(name, required)
+	}
+}
 
 // Check rejects a path that the project may not read.
 func (p *Project) Check(path string) error {
@@ -37,7 +62,7 @@ func (p *Project) Check(path string) error {
 		return nil
 	}
 	if path != filepath.Clean(path) { // After a symlink, .. has another meaning for the kernel.
-		return locatedError{fmt.Errorf("%s is not in the repository: use a relative path", path)}
+		return locatedError{fmt.Errorf("%s is not in %s: use a relative path", path, p.place())}
 	}
 	if err := p.repository.Check(path); err != nil {
 		return locatedError{err}
@@ -48,7 +73,7 @@ func (p *Project) Check(path string) error {
 // VariableOrigins says where the user can set a variable.
 func (p *Project) VariableOrigins() string {
 	if p.InRepository() {
-		return "in .env or with `muster git add --env-file`"
+		return p.Wording("in .env or with `muster git add --env-file`", "in the project's variables")
 	}
 	return "in .env or in the shell"
 }
@@ -113,7 +138,8 @@ func (p *Project) discoverInRepository(options Options) (*cli.ProjectOptions, er
 			return nil, err
 		}
 		if _, err := os.Stat(path); err != nil {
-			return nil, fmt.Errorf("%s does not exist: commit the file, or correct COMPOSE_FILE or `muster git add --compose-file`", path)
+			return nil, fmt.Errorf("%s does not exist: %s the file, or correct COMPOSE_FILE%s",
+				path, p.supply(), p.Wording(" or `muster git add --compose-file`", ""))
 		}
 		found.ConfigPaths = append(found.ConfigPaths, path)
 	}
@@ -162,10 +188,10 @@ func (p *Project) envFiles(dir string, names []string) (paths []string, _ error)
 func (p *Project) resolve(dir, name string) (string, error) {
 	isRemote := strings.Contains(name, "://") || strings.HasPrefix(name, "git@")
 	if isRemote { // The URL may have a password.
-		return "", locatedError{errors.New("remote files are not supported in include and extends: commit a copy of the file")}
+		return "", locatedError{fmt.Errorf("remote files are not supported in include and extends: %s a copy of the file", p.supply())}
 	}
 	if filepath.IsAbs(name) || strings.HasPrefix(name, "~") {
-		return "", locatedError{fmt.Errorf("%s is outside the repository: commit the file, and use a relative path", name)}
+		return "", locatedError{fmt.Errorf("%s is outside %s: %s the file, and use a relative path", name, p.place(), p.supply())}
 	}
 	path := filepath.Join(dir, name)
 	return path, p.Check(path)

@@ -41,7 +41,7 @@ func (c *container) mountLocal(m mount) {
 	case project.IsRejection(err):
 		c.reject(m.at, "%v", err)
 	case missing && mustExist:
-		c.reject(m.at, "%s does not exist; create the file, or a directory", short)
+		c.reject(m.at, "%s does not exist; %s", short, c.advice("create the file, or a directory", "commit the file", "add the file"))
 	case c.options.Mounts.InPlace && (root != "" || c.fitsOnlyNode()):
 		c.mountInPlace(m, root)
 	case err != nil && !missing && (root == "" || fileName().MatchString(m.Source)): // Only a directory's mount is known without reading.
@@ -50,7 +50,7 @@ func (c *container) mountLocal(m mount) {
 		c.mountWritten(m, root)
 	case missing:
 		c.warn(m.at, "%s does not exist, so %s is empty; %s", short, m.Target,
-			c.advice("create the directory, and run up again", "commit its files"))
+			c.advice("create the directory, and run up again", "commit its files", "add its files"))
 		c.warnOfHiddenWrites(m)
 		c.mountFiles(m, nil)
 	default:
@@ -94,11 +94,11 @@ func (t *translator) writtenRoot(source string) string {
 func (c *container) mountWritten(m mount, root string) {
 	isFirst := c.claims[c.bindName(root)] == nil
 	claim := c.mountCopy(m, root)
-	state := "is copied only once " + c.advice("(unless you use :ro or --directories in-place)", "(with :ro, it follows commits)")
+	state := "is copied only once " + c.advice("(unless you use :ro or --directories in-place)", "(with :ro, it follows commits)", "(unless you use :ro)")
 	if claim.Upload == "" {
 		state = "does not exist, and is not created"
 	}
-	isExpected := claim.Upload == "" && c.project.InRepository() // Data directories are not committed.
+	isExpected := claim.Upload == "" && c.project.FromGit() // Data directories are not committed.
 	if isFirst && !isExpected {
 		c.warn(m.at, "%s %s; the service's files go to a PVC: get them with `muster volume export %s DIRECTORY -n %s`",
 			c.project.Local[root], state, claim.Claim, c.options.Namespace)
@@ -202,7 +202,8 @@ func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, 
 			c.reject(declared.At("file"), "%v", err)
 		} else if err != nil {
 			c.reject(declared.At("file"), "cannot read the file: %v; %s", err,
-				c.advice("create it, or correct the path", "commit it, or use environment with a variable of `muster git add --env-file`"))
+				c.advice("create it, or correct the path", "commit it, or use environment with a variable of `muster git add --env-file`",
+					"add the file, or use environment with a variable"))
 		}
 		if ref.Mode != nil || ref.UID != "" || ref.GID != "" {
 			c.warn(m.at, "uid, gid and mode have no effect on a file, as in Docker Compose; change the file's permissions")

@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/ports"
+	"github.com/musterhq/muster/internal/model/published"
 )
 
 // Limits on the ports of a service: those that its Service lists, although it forwards all, and those that it publishes.
@@ -75,7 +76,7 @@ func (t *translator) knownPorts(s *service) []corev1.ServicePort {
 		list = appendNew(list, servicePort(corev1.ProtocolTCP, number, number))
 	}
 	if len(list) == 0 { // A Service with a cluster IP needs a port.
-		return []corev1.ServicePort{{Name: "all", Protocol: corev1.ProtocolTCP, Port: 1, TargetPort: intstr.FromInt32(1)}}
+		return []corev1.ServicePort{published.Placeholder()}
 	}
 	return list
 }

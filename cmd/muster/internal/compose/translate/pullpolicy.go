@@ -33,7 +33,7 @@ func (t *translator) checkImageSources() {
 		switch {
 		case err != nil:
 			t.reject(s.at.At("pull_refresh_after"), "the pull interval is invalid; write a duration such as 12h or 1d")
-		case interval > 0 && !t.project.InRepository():
+		case interval > 0 && !t.project.FromGit():
 			t.warn(s.at.At("pull_policy"), "pull_policy %s updates the image regularly only if you deploy with `muster git add`; "+
 				"to update it now, run `muster compose up --pull always`", s.PullPolicy)
 		}
@@ -49,10 +49,11 @@ func (t *translator) checkImageSources() {
 // checkBuild accepts a build section only if the service asks for a pull. Otherwise anyone could own the image's name in a
 // public registry, and a commit of new code would seem to be deployed.
 func (t *translator) checkBuild(s *service) {
+	deployer := t.project.Wording("a Git source", "the dashboard")
 	if s.Image == "" || s.PullPolicy == "" || s.PullPolicy == types.PullPolicyBuild {
-		t.reject(s.at.At("build"), "a Git source does not build images; build and push the image in CI, name it in image, "+
-			"and remove build or set pull_policy: missing")
+		t.reject(s.at.At("build"), "%s does not build images; build and push the image in CI, name it in image, "+
+			"and remove build or set pull_policy: missing", deployer)
 		return
 	}
-	t.warn(s.at.At("build"), "build has no effect in a Git source, which pulls %s", s.Image)
+	t.warn(s.at.At("build"), "build has no effect in %s, which pulls %s", deployer, s.Image)
 }

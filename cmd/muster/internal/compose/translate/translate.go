@@ -112,10 +112,10 @@ func (t *translator) warn(at project.Path, format string, args ...any) {
 	t.plan.Warnings = appendNew(t.plan.Warnings, t.project.Describe(at, fmt.Sprintf(format, args...)))
 }
 
-// advice chooses between the remedies for a user of `up` and for the user of a Git source.
-func (t *translator) advice(byHand, inRepository string) string {
+// advice chooses between the remedies for a user of `up`, of a Git source and of the dashboard.
+func (t *translator) advice(byHand, git, pasted string) string {
 	if t.project.InRepository() {
-		return inRepository
+		return t.project.Wording(git, pasted)
 	}
 	return byHand
 }

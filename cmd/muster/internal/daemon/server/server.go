@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
+	"github.com/musterhq/muster/cmd/muster/internal/daemon/projectworker"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
@@ -196,6 +197,7 @@ func (s *controlPlane) load() error {
 		DashboardPort:      s.config.DashboardPort,
 		DashboardHost:      s.config.DashboardHost,
 		DashboardIssuer:    s.config.DashboardIssuer,
+		ProjectWorker:      projectworker.Run,
 		Backups:            s.config.backups(),
 		History:            s.config.History,
 		ActedOn:            actedOn(),

@@ -41,6 +41,9 @@ const (
 	MemoryLimit = 768 << 20
 )
 
+// SecretKeys returns all keys of the Secret.
+func SecretKeys() []string { return []string{SSHKey, Username, Token, Proxy, EnvFile} }
+
 // Settings say what a source deploys.
 type Settings struct {
 	URL string `json:"url"`

@@ -1,11 +1,14 @@
 package worker
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // Limits apply to one call. Memory and CPU are enforced only on Linux.
@@ -71,4 +74,15 @@ func (m meter) pair(file string, index int) (first, second int64) {
 	first, _ = strconv.ParseInt(fields[index], 10, 64)
 	second, _ = strconv.ParseInt(fields[index+1], 10, 64)
 	return first, second
+}
+
+// Watch returns a *LimitError when a process exceeds a limit, or the cause when ctx ends.
+func Watch(ctx context.Context, pid int, limits Limits) error {
+	m := newMeter(pid, limits)
+	for wait.Sleep(ctx, sampleInterval) {
+		if err := m.check(); err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
 }

@@ -1,0 +1,156 @@
+package projectactions
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/musterhq/muster/internal/model/gitstatus"
+	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/admission"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+const deployments = "deployments.apps"
+
+// DeployCompose implements ProjectService.
+func (s *Service) DeployCompose(r *projectv1.DeployComposeRequest, stream projectv1.ProjectService_DeployComposeServer) error {
+	c := call{
+		method:    projectv1.ProjectService_DeployCompose_FullMethodName,
+		task:      &projectv1.Task{DeployCompose: r},
+		verb:      "patch",
+		resource:  deployments,
+		namespace: r.Namespace,
+		readOnly:  r.DryRun,
+		send: func(o *projectv1.TaskOutput) error {
+			return stream.Send(&projectv1.DeployComposeResponse{Event: o.Event})
+		},
+	}
+	if strings.TrimSpace(r.Input.GetFile()) == "" {
+		c.invalid = errors.New("the Compose file is empty")
+	}
+	return s.serve(stream.Context(), c)
+}
+
+// AddGitSource implements ProjectService.
+func (s *Service) AddGitSource(r *projectv1.AddGitSourceRequest, stream projectv1.ProjectService_AddGitSourceServer) error {
+	c := call{
+		method:    projectv1.ProjectService_AddGitSource_FullMethodName,
+		task:      &projectv1.Task{AddGitSource: r},
+		verb:      "get",
+		resource:  "secrets",
+		namespace: cmp.Or(r.Namespace, r.Name),
+		readOnly:  r.DryRun,
+		byRunner:  true,
+		send: func(o *projectv1.TaskOutput) error {
+			return stream.Send(&projectv1.AddGitSourceResponse{Event: o.Event})
+		},
+	}
+	if r.Settings.GetClusterAdmin() {
+		c.namespace = gitstatus.AdminNamespace
+		c.invalid = validateNamespace(r.Namespace)
+	}
+	if r.Name == "" || r.Settings.GetUrl() == "" {
+		c.invalid = errors.New("a source needs a name and a URL")
+	}
+	return s.serve(stream.Context(), c)
+}
+
+// Act implements ProjectService.
+func (s *Service) Act(r *projectv1.ActRequest, stream projectv1.ProjectService_ActServer) error {
+	c := call{
+		method:    projectv1.ProjectService_Act_FullMethodName,
+		task:      &projectv1.Task{Act: r},
+		invalid:   cmp.Or(validateProject(r.Kind, r.Namespace, r.Name), validateOptions(r)),
+		resource:  deployments,
+		namespace: r.Namespace,
+		send: func(o *projectv1.TaskOutput) error {
+			s.predictTrash(r.Namespace, o.Event.GetResult())
+			return stream.Send(&projectv1.ActResponse{Event: o.Event})
+		},
+	}
+	switch r.Action {
+	case projectv1.Action_ACTION_START, projectv1.Action_ACTION_STOP, projectv1.Action_ACTION_RESTART:
+		c.verb = "patch"
+	case projectv1.Action_ACTION_DELETE:
+		c.verb = "delete"
+		c.readOnly = r.Confirm == ""
+	case projectv1.Action_ACTION_SYNC, projectv1.Action_ACTION_SUSPEND, projectv1.Action_ACTION_RESUME:
+		c.verb = "update"
+		c.resource = "configmaps"
+		c.byRunner = true
+	default:
+		c.invalid = errors.New("the action is missing or unknown")
+	}
+	return s.serve(stream.Context(), c)
+}
+
+// GetInput implements ProjectService.
+func (s *Service) GetInput(ctx context.Context, r *projectv1.GetInputRequest) (*projectv1.GetInputResponse, error) {
+	var response *projectv1.GetInputResponse
+	c := call{
+		method:    projectv1.ProjectService_GetInput_FullMethodName,
+		task:      &projectv1.Task{GetInput: r},
+		invalid:   validateProject(r.Kind, r.Namespace, r.Name),
+		verb:      "get",
+		resource:  "secrets",
+		namespace: r.Namespace,
+		readOnly:  true,
+		send: func(o *projectv1.TaskOutput) error {
+			response = cmp.Or(o.Input, response)
+			return nil
+		},
+	}
+	if r.Kind == projectv1.Kind_KIND_GIT {
+		c.resource = "configmaps"
+	}
+	err := s.serve(ctx, c)
+	return response, err
+}
+
+func validateProject(kind projectv1.Kind, namespace, name string) error {
+	switch {
+	case kind != projectv1.Kind_KIND_COMPOSE && kind != projectv1.Kind_KIND_GIT:
+		return errors.New("kind must be KIND_COMPOSE or KIND_GIT")
+	case namespace == "", name == "", len(validation.IsValidLabelValue(name)) > 0:
+		return errors.New("the request needs the project's namespace and name")
+	}
+	return nil
+}
+
+func validateOptions(r *projectv1.ActRequest) error {
+	isGit := r.Kind == projectv1.Kind_KIND_GIT
+	deletes := r.Action == projectv1.Action_ACTION_DELETE
+	switch {
+	case r.Confirm != "" && !deletes:
+		return errors.New("confirm applies only to ACTION_DELETE")
+	case (r.Volumes || r.ForgetInput) && (isGit || !deletes):
+		return errors.New("volumes and forget_input apply only to the deletion of a Compose project")
+	case r.Force && r.Action != projectv1.Action_ACTION_SYNC:
+		return errors.New("force applies only to ACTION_SYNC")
+	case r.Resume && (!isGit || r.Action != projectv1.Action_ACTION_START):
+		return errors.New("resume applies only to the start of a Git source")
+	}
+	return nil
+}
+
+// predictTrash completes the preview of a deletion. A namespace's users cannot read the volumes and nodes that decide.
+func (s *Service) predictTrash(namespace string, result *projectv1.Result) {
+	if result.GetConfirmation() == nil {
+		return
+	}
+	view := s.config.Store.View()
+	peek := func(resource, namespace, name string) (admission.Found, bool) {
+		entry, ok := view.Get(state.Key{Resource: resource, Namespace: namespace, Name: name})
+		if !ok {
+			return admission.Found{}, false
+		}
+		return admission.Found{Value: entry.AppendValue(nil)}, true
+	}
+	for _, volume := range result.Volumes {
+		volume.Trash = volume.Deleted && admission.GoesToTrash(peek, namespace, volume.Name)
+	}
+}
