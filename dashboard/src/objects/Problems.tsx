@@ -152,10 +152,10 @@ interface RowStatusProps {
   variant?: 'badge'
 }
 
-/** A row's status, unless the row looks healthy and a problem concerns its object or the Service with its name. */
+/** A row's status, unless the row shows no failure and a problem concerns its object or the Service with its name. */
 export function RowStatus({ problems, row, variant }: RowStatusProps) {
   const { object, health, status } = row
-  const candidates = object && /HEALTHY|UNSPECIFIED/.test(health) ? problems : undefined
+  const candidates = object && /HEALTHY|PROGRESSING|UNSPECIFIED/.test(health) ? problems : undefined
   const service = object && Object.hasOwn(workloadKinds, object.resource) && { ...object, resource: 'services' }
   const own = candidates?.find((problem) => object && concerns(problem, object))
   const problem = own ?? candidates?.find(({ subject }) => service && same(subject, service))
