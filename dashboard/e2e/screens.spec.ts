@@ -2,6 +2,8 @@
 // the directory SCREENSHOTS. CLUSTER_STATE selects the screens.
 import type { Page } from '@playwright/test'
 import { accessibilityFindings, expect, kubectl, test } from './fixtures'
+import { choose } from './forms'
+import { createManyProjects } from './projects'
 
 type Screen = [name: string, path: string | (() => string), prepare?: (page: Page) => Promise<unknown>]
 
@@ -23,6 +25,19 @@ const always: Screen[] = [
   ['cluster', '/cluster'],
 ]
 
+const forms: Screen[] = [
+  ['deploy-compose', '/deploy?mode=compose'],
+  ['deploy-git', '/deploy?mode=git'],
+]
+
+const blog = '/projects/compose/apps/blog'
+
+const search = (text: string, result: string) => async (page: Page) => {
+  await page.keyboard.press('Control+k')
+  await page.getByRole('textbox', { name: 'Search objects and actions' }).fill(text)
+  await page.getByRole('menuitem', { name: result }).first().waitFor()
+}
+
 const byState: Record<string, Screen[]> = {
   empty: [
     ['logs', '/logs'],
@@ -31,10 +46,34 @@ const byState: Record<string, Screen[]> = {
     ['resources', '/resources'],
     ['list', '/resources/ingresses.networking.k8s.io'],
     ['missing', '/applications/deployments.apps/default/missing'],
+    ...forms,
+    ['missing-project', '/projects/compose/default/missing'],
+    ['missing-volume', '/volumes/default/missing'],
+    ['metrics', '/metrics'],
+    ['metrics-query', '/metrics?query=missing_metric'],
     ['receiver', '/alerts', press('Add a receiver')],
     ['join', '/nodes', press('Add a node')],
   ],
   busy: [],
+  projects: [
+    ['project-search', '/', search('wiki', 'Compose project')],
+    ['compose', blog],
+    ['compose-logs', `${blog}?tab=logs`],
+    ['compose-changes', `${blog}?tab=changes`],
+    ['compose-service', '/applications/deployments.apps/apps/db'],
+    ['compose-stopped', '/projects/compose/apps/wiki-0'],
+    ['compose-stop', blog, press('Stop')],
+    ['compose-delete', blog, (page) => choose(page, 'Delete')],
+    ['compose-from-git', '/projects/compose/apps/forum'],
+    ['git', '/projects/git/apps/platform'],
+    ['helm', '/projects/helm/apps/cache'],
+    ...forms,
+    [
+      'volume',
+      () => `/volumes/apps/${kubectl(['get', 'pvc', '-n', 'apps', '-o', 'jsonpath={.items[0].metadata.name}'])}`,
+    ],
+    ['metrics-query', '/metrics?query=kube_deployment_spec_replicas'],
+  ],
   healthy: [
     ['logs', '/logs'],
     ['node', '/nodes/node1'],
@@ -59,15 +98,7 @@ const byState: Record<string, Screen[]> = {
         await press('Review changes')(page)
       },
     ],
-    [
-      'palette',
-      '/',
-      async (page) => {
-        await page.keyboard.press('Control+k')
-        await page.getByRole('textbox', { name: 'Search objects and actions' }).fill('storefront')
-        await page.getByRole('menuitem', { name: 'Logs of storefront' }).waitFor()
-      },
-    ],
+    ['palette', '/', search('storefront', 'Logs of storefront')],
     ['drain', '/nodes/node1', press('Drain')],
   ],
   broken: [
@@ -101,6 +132,8 @@ async function capture(page: Page, name: string) {
   }
 }
 
+if (state === 'projects') test('projects are created', { tag: '@screens' }, createManyProjects)
+
 for (const [name, path, prepare] of [...always, ...(byState[state] ?? [])]) {
   test(`${state} ${name}`, { tag: '@screens' }, async ({ page, expectedErrors }) => {
     if (name === 'configure') expectedErrors.push(/status of 404/)
@@ -112,7 +145,7 @@ for (const [name, path, prepare] of [...always, ...(byState[state] ?? [])]) {
 }
 
 test.describe(() => {
-  if (state === 'busy') return
+  if (state === 'busy' || state === 'projects') return
   test.use({ user: state === 'empty' ? null : 'tenant' })
   const [name, path] =
     state === 'empty' ? ['login', '/'] : state === 'healthy' ? ['forbidden', '/pods?ns=shop'] : ['tenant', '/']
