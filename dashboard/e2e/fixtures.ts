@@ -115,7 +115,7 @@ async function replaceAssets(context: BrowserContext, directory: string) {
   await context.route(`${origin}/**`, async (route) => {
     const { pathname } = new URL(route.request().url())
     if (pathname.startsWith('/assets/')) return route.fulfill({ path: directory + pathname })
-    if (!route.request().isNavigationRequest()) return route.fallback()
+    if (!route.request().isNavigationRequest() || pathname.startsWith('/muster/')) return route.fallback()
     const headers = (await route.fetch()).headers()
     const nonce = /'nonce-([^']+)'/.exec(headers['content-security-policy'] ?? '')?.[1] ?? ''
     await route.fulfill({
