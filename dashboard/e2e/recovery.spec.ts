@@ -118,7 +118,7 @@ test('finds and restores the volume of a deleted namespace', async ({ page, name
   await expectRow(namespace, 'first')
 })
 
-test('an interrupted download fails', { tag: '@outage' }, async ({ page, namespace }) => {
+test('an interrupted download fails', { tag: '@nodeloss' }, async ({ page, namespace }) => {
   test.slow()
   deploy(namespace)
   shell(namespace, 'busybox dd if=/dev/urandom of=/data/large bs=1M count=400')
@@ -133,7 +133,7 @@ test('an interrupted download fails', { tag: '@outage' }, async ({ page, namespa
   }
 })
 
-test('promotes the standby after a node failure', { tag: '@outage' }, async ({ page, namespace }) => {
+test('promotes the standby after a node failure', { tag: '@nodeloss' }, async ({ page, namespace }) => {
   test.slow()
   deploy(namespace, 'first')
   const pv = kubectl(['get', 'pvc', 'data', '-n', namespace, '-o', 'jsonpath={.spec.volumeName}'])

@@ -675,7 +675,7 @@ export declare namespace recovery {
     effects: string[]
     warnings: string[]
   }
-  type Source = 'SOURCE_UNSPECIFIED' | 'SOURCE_SNAPSHOT' | 'SOURCE_BACKUP' | 'SOURCE_TRASH'
+  type Source = 'SOURCE_UNSPECIFIED' | 'SOURCE_SNAPSHOT' | 'SOURCE_BACKUP' | 'SOURCE_TRASH' | 'SOURCE_COPY'
 }
 
 export declare namespace scheduler {

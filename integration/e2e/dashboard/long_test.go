@@ -14,7 +14,7 @@ import (
 )
 
 // special matches the browser tests that need a dedicated cluster or environment.
-const special = "@(screens|outage|benchmark|churn|oidc|compose|git)"
+const special = "@(screens|outage|nodeloss|benchmark|churn|oidc|compose|git)"
 
 func TestAll(t *testing.T) {
 	b := newBrowser(t, 1, 2)
@@ -29,6 +29,7 @@ func TestServerKilled(t *testing.T) {
 	b.test(t, "--grep", "@outage")
 	b.env = append(b.env, "KILL_LEADER=1")
 	b.test(t, "--grep", "@failover")
+	b.test(t, "--grep", "@nodeloss") // These tests kill the nodes of the scenario, so they run last.
 }
 
 // capture checks the screens for a state of the cluster with axe, and saves screenshots in build/screenshots.

@@ -208,6 +208,12 @@ func TestRestoreAfterTheNamespaceIsGone(t *testing.T) {
 		}
 
 		s.deleteNamespace()
+		s.deploy(1)
+		s.restore("trash") // The data leaves the trash, so its copy must be a restore point.
+		s.restore("pvc", "--in-place")
+		s.expect("second", 2)
+
+		s.deleteNamespace()
 		s.restore("backup")
 		s.deploy(1)
 		s.expect("first", 1)
@@ -236,6 +242,8 @@ func TestReplacedDataStaysWithoutATrash(t *testing.T) {
 		s.restore("backup", "--in-place")
 		s.expect("first", 2)
 		s.expectIn(shopClaim+"-swap", "second")
+		s.restore("pvc", "--in-place")
+		s.expect("second", 3)
 	})
 }
 
@@ -250,7 +258,7 @@ func TestRejectedAndCancelledRestoresChangeNothing(t *testing.T) {
 			}
 		}
 		rejects("choose another name", "--as", shopClaim)
-		rejects("RFC 1123", "--as", "Not/A/Name")
+		rejects("lowercase letters", "--as", "Not/A/Name")
 
 		s.Nodes[0].Stop() // The data cannot arrive.
 		s.restore("backup", "--in-place", "--wait=false")

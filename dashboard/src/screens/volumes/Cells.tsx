@@ -1,9 +1,10 @@
 import { Link } from 'wouter'
 import type { backup, view } from '../../api/messages'
 import { formatBytes, sentence } from '../../lib/format'
+import { volumeLink } from '../../lib/links'
 import { Meter, Status } from '../../ui/Status'
 import { Age } from '../../ui/Time'
-import { type ClaimName, type Volume, volumeLink } from './volumes'
+import type { ClaimName, Volume } from './volumes'
 import './volumes.css'
 
 const standbyStyles: Record<Volume['standby']['state'], view.Health> = {
@@ -26,7 +27,7 @@ const backupStyles: Record<backup.VolumeState, [view.Health, string]> = {
 }
 
 export const Claim = ({ namespace, name }: ClaimName) => (
-  <Link href={volumeLink({ namespace, name })}>
+  <Link href={volumeLink(namespace, name)}>
     <span className="muted">{namespace}/</span>
     {name}
   </Link>

@@ -29,9 +29,7 @@ export function DeletedVolumes({ deleted }: { deleted: Remote<recovery.ListPoint
         <Loaded remote={deleted} lines={1}>
           {({ gaps }) => (
             <>
-              {all.length === 0 ? (
-                <p className="volume-none muted">A deleted volume is listed here for as long as you can restore it.</p>
-              ) : (
+              {all.length > 0 && (
                 <SimpleTable
                   label="Deleted volumes"
                   rows={rows.slice(0, maxRows)}
@@ -44,6 +42,10 @@ export function DeletedVolumes({ deleted }: { deleted: Remote<recovery.ListPoint
                   ]}
                 />
               )}
+              <p className="volume-hint muted small">
+                A deleted volume is listed for as long as you can restore it. If a new volume has its name, the earlier
+                data is on the page of that volume.
+              </p>
               <Gaps gaps={gaps.filter(({ cause }) => cause !== 'CAUSE_NOT_INSTALLED')} />
             </>
           )}

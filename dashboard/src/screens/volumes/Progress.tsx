@@ -40,6 +40,7 @@ function DeleteCopy({
   const dialog = (
     <Dialog title={`${label}?`} action={{ label: 'Delete the copy', run, danger: true }}>
       <p>This deletes PVC {copy}, into which the data is restored first. The volume keeps its present data.</p>
+      <p>If the data came from the trash, you then find it under the deleted volume {copy}.</p>
     </Dialog>
   )
   return (

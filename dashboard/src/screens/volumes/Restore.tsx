@@ -4,12 +4,12 @@ import { query, rpc } from '../../api/http'
 import type { recovery } from '../../api/messages'
 import { useRpc } from '../../api/remote'
 import { formatDateTime, sentence } from '../../lib/format'
+import { volumeLink } from '../../lib/links'
 import { useSettled } from '../../lib/url'
 import { Dialog } from '../../ui/Dialog'
 import { Field } from '../../ui/Field'
 import { Loading, Notice } from '../../ui/States'
 import { noVolume } from './Progress'
-import { volumeLink } from './volumes'
 
 const method = 'muster.recovery.v1.RecoveryService/Restore'
 
@@ -59,7 +59,7 @@ export function RestoreDialog({ point, exists }: { point: recovery.Point; exists
   const run = async () => {
     const { target, replacedVolume } = await rpc(method, { ...request, target: plan?.target })
     const restored = inPlace ? claim : target
-    const link = volumeLink({ namespace, name: restored }) + query({ replaces: replacedVolume || noVolume })
+    const link = volumeLink(namespace, restored) + query({ replaces: replacedVolume || noVolume })
     navigate(link, { replace: restored === claim })
   }
   return (
@@ -67,10 +67,10 @@ export function RestoreDialog({ point, exists }: { point: recovery.Point; exists
       title={`Restore ${claim}`}
       action={{ label: inPlace ? 'Replace data' : 'Restore', run, danger: inPlace, disabled: !plan || !ready }}
     >
-      <p>
-        {time && <strong>{formatDateTime(time)} </strong>}
-        <span className="muted">{description}</span>
-      </p>
+      <div>
+        {time && <strong>{formatDateTime(time)}</strong>}
+        <p className="muted">{description}</p>
+      </div>
       {exists && <Mode inPlace={inPlace} onChange={setInPlace} />}
       {!inPlace && <Field label="Name of the new volume" value={name} placeholder={plan?.target} onChange={setName} />}
       {plan && <Plan {...plan} />}

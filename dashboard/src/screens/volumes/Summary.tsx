@@ -5,6 +5,7 @@ import { useObjects } from '../../api/objects'
 import { describeDenial, useAllowed } from '../../api/permissions'
 import { formatBytes } from '../../lib/format'
 import { detailsLink, objectLink } from '../../lib/links'
+import { ButtonLink } from '../../ui/Button'
 import { Card, Facts } from '../../ui/Page'
 import { Backup, Standby, Usage } from './Cells'
 import { useUsage, type useVolumes } from './load'
@@ -45,7 +46,11 @@ export function Details({ volume, claim }: { volume: Volume; claim: PersistentVo
   return (
     <Card
       title="Details"
-      actions={<Link href={detailsLink({ resource: 'persistentvolumeclaims', namespace, name })}>All fields</Link>}
+      actions={
+        <ButtonLink variant="quiet" href={detailsLink({ resource: 'persistentvolumeclaims', namespace, name })}>
+          All fields
+        </ButtonLink>
+      }
     >
       <Facts
         facts={[

@@ -1,4 +1,4 @@
-import { Archive, Camera, History, Trash2 } from 'lucide-react'
+import { Archive, Camera, Copy, History, Trash2 } from 'lucide-react'
 import type { recovery } from '../../api/messages'
 import { formatBytes, formatDateTime } from '../../lib/format'
 import { Button } from '../../ui/Button'
@@ -14,6 +14,7 @@ const sources = {
   SOURCE_SNAPSHOT: [Camera, 'Snapshot'],
   SOURCE_BACKUP: [Archive, 'Backup'],
   SOURCE_TRASH: [Trash2, 'Trash'],
+  SOURCE_COPY: [Copy, 'Copy'],
 } as const
 
 function Point({ point, exists }: { point: recovery.Point; exists: boolean }) {

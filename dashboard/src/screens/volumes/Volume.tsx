@@ -72,7 +72,7 @@ export default function Volume() {
               <Notice>
                 {recoverable
                   ? 'This volume was deleted. Restore it under its former name, and then deploy its application again.'
-                  : 'No volume has this name.'}
+                  : 'No volume has this name now.'}
               </Notice>
             )}
             <Card title="Restore points" flush>

@@ -23,6 +23,7 @@ const nouns = [
   ['SOURCE_TRASH', 'in the trash', 'in the trash'],
   ['SOURCE_SNAPSHOT', 'snapshot', 'snapshots'],
   ['SOURCE_BACKUP', 'backup', 'backups'],
+  ['SOURCE_COPY', 'copy', 'copies'],
 ] as const
 
 /** Counts the points that can be restored, such as "1 in the trash, 3 backups". */

@@ -58,9 +58,6 @@ export interface ClaimName {
 
 export const keyOf = ({ namespace, name }: ClaimName) => `${namespace}/${name}`
 
-export const volumeLink = ({ namespace, name }: ClaimName) =>
-  `/volumes/${encodeURIComponent(namespace)}/${encodeURIComponent(name)}`
-
 /** Limits the rows of a table of volumes. */
 export const maxRows = 200
 

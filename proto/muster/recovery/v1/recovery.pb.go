@@ -37,6 +37,8 @@ const (
 	Source_SOURCE_BACKUP Source = 2
 	// SOURCE_TRASH is a node's trash. A restore moves the data out of the trash.
 	Source_SOURCE_TRASH Source = 3
+	// SOURCE_COPY is a PVC that an earlier restore has created. A restore clones its present data.
+	Source_SOURCE_COPY Source = 4
 )
 
 // Enum value maps for Source.
@@ -46,12 +48,14 @@ var (
 		1: "SOURCE_SNAPSHOT",
 		2: "SOURCE_BACKUP",
 		3: "SOURCE_TRASH",
+		4: "SOURCE_COPY",
 	}
 	Source_value = map[string]int32{
 		"SOURCE_UNSPECIFIED": 0,
 		"SOURCE_SNAPSHOT":    1,
 		"SOURCE_BACKUP":      2,
 		"SOURCE_TRASH":       3,
+		"SOURCE_COPY":        4,
 	}
 )
 
@@ -207,7 +211,7 @@ func (Phase) EnumDescriptor() ([]byte, []int) {
 // Point is the data that a PVC had at one time.
 type Point struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// id is snapshot/NAME, backup/FILE or trash/NODE/ID.
+	// id is snapshot/NAME, backup/FILE, trash/NODE/ID or pvc/NAME.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// source is where the data is.
 	Source Source `protobuf:"varint,2,opt,name=source,proto3,enum=muster.recovery.v1.Source" json:"source,omitempty"`
@@ -215,7 +219,7 @@ type Point struct {
 	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// claim is the PVC's name.
 	Claim string `protobuf:"bytes,4,opt,name=claim,proto3" json:"claim,omitempty"`
-	// time is when the PVC had the data. It is unset for an orphaned volume.
+	// time is when the PVC had the data, or when a copy was created. It is unset for an orphaned volume.
 	Time *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=time,proto3" json:"time,omitempty"`
 	// expires is when the trash deletes the data, if ever.
 	Expires *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expires,proto3" json:"expires,omitempty"`
@@ -530,7 +534,7 @@ type RestoreRequest struct {
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// claim is the PVC that had the data.
 	Claim string `protobuf:"bytes,2,opt,name=claim,proto3" json:"claim,omitempty"`
-	// point is the ID of one of that PVC's restore points.
+	// point is the ID of one of that PVC's restore points, or pvc/NAME for any other PVC of the namespace.
 	Point string `protobuf:"bytes,3,opt,name=point,proto3" json:"point,omitempty"`
 	// target is the PVC to create. It defaults to claim if no such PVC exists, and otherwise to an unused name.
 	Target string `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
@@ -873,12 +877,13 @@ const file_muster_recovery_v1_recovery_proto_rawDesc = "" +
 	"\x05phase\x18\x01 \x01(\x0e2\x19.muster.recovery.v1.PhaseR\x05phase\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x12\n" +
 	"\x04copy\x18\x03 \x01(\tR\x04copy\x12\x16\n" +
-	"\x06volume\x18\x04 \x01(\tR\x06volume*Z\n" +
+	"\x06volume\x18\x04 \x01(\tR\x06volume*k\n" +
 	"\x06Source\x12\x16\n" +
 	"\x12SOURCE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSOURCE_SNAPSHOT\x10\x01\x12\x11\n" +
 	"\rSOURCE_BACKUP\x10\x02\x12\x10\n" +
-	"\fSOURCE_TRASH\x10\x03*[\n" +
+	"\fSOURCE_TRASH\x10\x03\x12\x0f\n" +
+	"\vSOURCE_COPY\x10\x04*[\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fCAUSE_DENIED\x10\x01\x12\x17\n" +

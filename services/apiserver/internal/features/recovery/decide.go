@@ -49,6 +49,8 @@ func decide(view state.View, r replacement, now time.Time) step {
 		return step{}
 	case now.After(r.Deadline):
 		return r.fail("the data was not complete within a day")
+	case awaitsPod(view, copied):
+		return r.fail("PVC " + copied.Name + " could not get a volume")
 	}
 	pv := stored.BoundVolume(view, copied)
 	if pv == nil || awaitsData(copied, pv) {
@@ -152,6 +154,9 @@ func (s *step) bind(view state.View, c *claim, pv *corev1.PersistentVolume) {
 	delete(c.Annotations, volumebinding.AnnotationSelectedNode)
 	c, pv = volumebinding.Bind(c, pv)
 	pv.Spec.ClaimRef.ResourceVersion = stored.Revision(view, claims, c) // By this, the namespace owns the data in the trash.
+	if volumebinding.Size(pv.Spec.Capacity) > volumebinding.Size(c.Spec.Resources.Requests) {
+		c.Status.AllocatedResources = pv.Spec.Capacity // Quotas count this.
+	}
 	s.claims = append(s.claims, c)
 	s.volumes = append(s.volumes, pv)
 }

@@ -29,15 +29,13 @@ func (j *job) planReplacement(ctx context.Context) error {
 	if j.view.Level() < level {
 		return rejection("an in-place restore requires feature level %d: upgrade all servers, and run `muster member raise-level`", level)
 	}
-	for _, r := range replacements(j.view, c.Namespace) {
-		if r.Failure == "" && (r.Claim.UID == c.UID || r.Copy.UID == c.UID) {
-			return rejection("PVC %s is already being restored: wait for that restore, or cancel it by deleting PVC %s", r.Claim.Name, r.Copy.Name)
-		}
+	if r, busy := activeReplacement(j.view, c); busy {
+		return rejection("PVC %s is already being restored through PVC %s: wait for that restore", r.Claim.Name, r.Copy.Name)
 	}
 	if err := checkReplaceable(j.view, c); err != nil {
 		return rejection("%v", err)
 	}
-	j.effect("When that data is complete, it replaces the data of PVC %s. Until then, nothing else changes.", c.Name)
+	j.effect("When that data is complete, it replaces the data of PVC %q. Until then, nothing else changes.", c.Name)
 	j.describePods()
 	j.describeFormer(ctx)
 	return nil
@@ -94,17 +92,17 @@ func (j *job) describeFormer(ctx context.Context) {
 	pv := stored.BoundVolume(j.view, j.present)
 	j.keepFormer = true // A PVC without a volume may still get one.
 	if pv == nil {
-		j.effect("PVC %s has no data now, so PVC %s is then removed.", j.present.Name, j.response.GetTarget())
+		j.effect("PVC %q has no data now, so PVC %q is then removed.", j.present.Name, j.response.GetTarget())
 		return
 	}
 	j.response.ReplacedVolume = pv.Name
 	days := j.Trash.Retention(ctx, pv)
 	if days == 0 || !goesToTrash(pv) {
-		j.effect("The trash would not keep the replaced data, so that data stays in PVC %s until you delete that PVC.", j.response.GetTarget())
+		j.effect("The trash would not keep the replaced data, so that data stays in PVC %q until you delete that PVC.", j.response.GetTarget())
 		return
 	}
 	j.keepFormer = false
-	j.effect("The replaced data goes to the trash until %s, unless the node needs the disk space. PVC %s is removed.",
+	j.effect("The replaced data goes to the trash until %s, unless the node needs the disk space. PVC %q is removed.",
 		time.Now().UTC().AddDate(0, 0, days).Format(time.DateOnly), j.response.GetTarget())
 }
 

@@ -26,6 +26,7 @@ const (
 	fromSnapshot = recoveryv1.Source_SOURCE_SNAPSHOT
 	fromBackup   = recoveryv1.Source_SOURCE_BACKUP
 	fromTrash    = recoveryv1.Source_SOURCE_TRASH
+	fromCopy     = recoveryv1.Source_SOURCE_COPY
 
 	denied       = recoveryv1.Cause_CAUSE_DENIED
 	notInstalled = recoveryv1.Cause_CAUSE_NOT_INSTALLED
@@ -53,6 +54,7 @@ func (s *Service) ListPoints(ctx context.Context, r *recoveryv1.ListPointsReques
 	l.addSnapshots(ctx)
 	l.addBackups(ctx)
 	l.addTrash(ctx)
+	l.addCopies(ctx)
 	slices.SortStableFunc(l.response.GetPoints(), func(a, b *recoveryv1.Point) int {
 		return b.GetTime().AsTime().Compare(a.GetTime().AsTime())
 	})

@@ -34,6 +34,7 @@ func (s *Service) GetProgress(ctx context.Context, request *recoveryv1.GetProgre
 	case r.Failure != "":
 		out.Phase = recoveryv1.Phase_PHASE_FAILED
 		out.Message = "The data was not replaced, because " + strings.TrimRight(r.Failure, ". ") + ". PVC " + r.Copy.Name + " remains."
+		out.Message += s.warningOf(ctx, view, c.Namespace, r.Copy)
 	case r.Exchanged:
 		out.Phase = recoveryv1.Phase_PHASE_RESTARTING
 		out.Message = cmp.Or(decide(view, r, time.Now()).waiting, "The former pods have terminated.")
@@ -44,7 +45,7 @@ func (s *Service) GetProgress(ctx context.Context, request *recoveryv1.GetProgre
 		out.Phase = recoveryv1.Phase_PHASE_IDLE
 	case awaitsPod(view, c):
 		out.Phase = recoveryv1.Phase_PHASE_AWAITING_POD
-		out.Message = "PVC " + c.Name + " gets its data when a pod uses the PVC."
+		out.Message = "PVC " + c.Name + " gets its data when a pod uses the PVC." + s.warningOf(ctx, view, c.Namespace, ref{c.Name, c.UID})
 	default:
 		out.Message = "PVC " + c.Name + " is waiting for the data." + s.warningOf(ctx, view, c.Namespace, ref{c.Name, c.UID})
 	}

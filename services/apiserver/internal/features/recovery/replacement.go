@@ -67,6 +67,16 @@ func replacements(view state.View, namespace string) (all []replacement) {
 	return all
 }
 
+// activeReplacement returns the unfinished replacement that involves a PVC.
+func activeReplacement(view state.View, c *claim) (replacement, bool) {
+	for _, r := range replacements(view, c.Namespace) {
+		if r.Failure == "" && (r.Claim.UID == c.UID || r.Copy.UID == c.UID) {
+			return r, true
+		}
+	}
+	return replacement{}, false
+}
+
 // find returns one of the replacement's PVCs, or nil if it was deleted.
 func (r replacement) find(view state.View, wanted ref) *claim {
 	c := claimOf(view, r.Namespace, wanted.Name)

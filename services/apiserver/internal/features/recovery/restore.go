@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
@@ -90,10 +91,13 @@ func (j *job) plan(ctx context.Context) (planned creation, err error) {
 	j.response.Target = j.targetName()
 	var changes []objects.Change
 	switch {
+	case len(validation.IsDNS1123Subdomain(j.response.GetTarget())) > 0:
+		return planned, status.Error(codes.InvalidArgument,
+			"a PVC's name has up to 253 lowercase letters, digits, hyphens and dots, and begins and ends with a letter or a digit")
 	case r.GetInPlace() && j.present == nil:
 		return planned, rejection("PVC %s does not exist, so it has no data to replace: restore it as a new PVC", r.GetClaim())
 	case j.namespace == nil:
-		j.effect("Namespace %s is created.", r.GetNamespace())
+		j.effect("Namespace %q is created.", r.GetNamespace())
 		changes = append(changes, objects.Change{Target: j.target(namespaces, "", ""), Create: j.newNamespace()})
 	case j.namespace.DeletionTimestamp != nil:
 		return planned, rejection("namespace %s is being deleted: restore the volume when the namespace is gone", r.GetNamespace())
@@ -103,6 +107,9 @@ func (j *job) plan(ctx context.Context) (planned creation, err error) {
 	planned, err = j.resolve(ctx)
 	if err != nil {
 		return planned, err
+	}
+	if planned.claim.Name != r.GetClaim() {
+		metav1.SetMetaDataAnnotation(&planned.claim.ObjectMeta, annotationCopyOf, r.GetClaim())
 	}
 	changes = append(changes, objects.Change{Target: j.target(claims, r.GetNamespace(), ""), Create: planned.claim})
 	if _, err := j.Objects.Transact(ctx, changes, true); err != nil {

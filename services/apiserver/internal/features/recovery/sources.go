@@ -33,7 +33,7 @@ type creation struct {
 // resolve finds the request's point.
 func (j *job) resolve(ctx context.Context) (creation, error) {
 	prefix, name, _ := strings.Cut(j.request.GetPoint(), "/")
-	source, known := map[string]recoveryv1.Source{"snapshot": fromSnapshot, "backup": fromBackup, "trash": fromTrash}[prefix]
+	source, known := map[string]recoveryv1.Source{"snapshot": fromSnapshot, "backup": fromBackup, "trash": fromTrash, "pvc": fromCopy}[prefix]
 	if !known || name == "" {
 		return creation{}, j.unknownPoint()
 	}
@@ -45,6 +45,8 @@ func (j *job) resolve(ctx context.Context) (creation, error) {
 		return j.resolveSnapshot(ctx, name)
 	case fromBackup:
 		return j.resolveBackup(ctx, name)
+	case fromCopy:
+		return j.resolveCopy(name)
 	default:
 		return j.resolveTrash(ctx, name)
 	}
@@ -89,7 +91,7 @@ func (j *job) resolveSnapshot(ctx context.Context, name string) (creation, error
 		return creation{}, rejection("%s", p.GetUnavailable())
 	}
 	c := claimFromSnapshot(snapshot, j.response.GetTarget(), j.present)
-	j.effect("PVC %s is created with the data of the snapshot.", c.Name)
+	j.effect("PVC %q is created with the data of the snapshot.", c.Name)
 	return creation{c, func(ctx context.Context) error { return j.create(ctx, claims, c) }}, nil
 }
 
@@ -122,9 +124,9 @@ func (j *job) resolveBackup(ctx context.Context, file string) (creation, error) 
 	}
 	c := prepared.Claim
 	if c.Name == j.request.GetClaim() { // The scheduler knows which node suits the PVC's pod.
-		j.effect("PVC %s is created, and gets the data of the backup before its first pod starts.", c.Name)
+		j.effect("PVC %q is created, and gets the data of the backup before its first pod starts.", c.Name)
 	} else {
-		j.effect("PVC %s is created with the data of the backup.", c.Name)
+		j.effect("PVC %q is created with the data of the backup.", c.Name)
 		var host string
 		if j.request.GetInPlace() {
 			host = usableHost(j.view, j.present)
@@ -155,6 +157,6 @@ func (j *job) resolveTrash(ctx context.Context, name string) (creation, error) {
 	if entry.GetEmpty() {
 		j.warn("The volume had no files at that time.")
 	}
-	j.effect("PVC %s is created, and the data moves from the trash into that PVC.", c.Name)
-	return creation{c, func(ctx context.Context) error { return j.Trash.Begin(ctx, request) }}, nil
+	j.effect("The data moves from the trash into the new PVC %q.", c.Name)
+	return creation{c, func(ctx context.Context) error { return j.Trash.Begin(ctx, request, c.Annotations) }}, nil
 }

@@ -58,6 +58,8 @@ type restorer struct {
 	volume string
 	// detached skips the wait for the data.
 	detached bool
+	// annotations are added to the new PVC.
+	annotations map[string]string
 }
 
 // Restore implements TrashService.
@@ -67,9 +69,9 @@ func (t *Trash) Restore(ctx context.Context, r *trashv1.RestoreRequest) (*trashv
 	return &trashv1.RestoreResponse{Volume: job.volume}, err
 }
 
-// Begin is Restore for a PVC that does not exist, but does not wait for the node.
-func (t *Trash) Begin(ctx context.Context, r *trashv1.RestoreRequest) error {
-	return t.restore(ctx, &restorer{Service: t.service, request: r, detached: true})
+// Begin is Restore for a PVC that does not exist, but does not wait for the node. The PVC gets the annotations.
+func (t *Trash) Begin(ctx context.Context, r *trashv1.RestoreRequest, annotations map[string]string) error {
+	return t.restore(ctx, &restorer{Service: t.service, request: r, detached: true, annotations: annotations})
 }
 
 // Preview returns the entry that Begin would restore for the caller, and the PVC that Begin would create.
@@ -202,6 +204,9 @@ func (r *restorer) newClaim(existing *claim) *claim {
 		size = max(size, volumebinding.Size(existing.Status.Capacity)) // No node may have granted its request.
 	case was.GetNamespace() == c.Namespace && was.GetName() == c.Name:
 		c.Labels, c.Annotations = was.GetLabels(), was.GetAnnotations()
+	}
+	for key, value := range r.annotations {
+		metav1.SetMetaDataAnnotation(&c.ObjectMeta, key, value)
 	}
 	for _, mode := range volume.GetAccessModes() {
 		c.Spec.AccessModes = append(c.Spec.AccessModes, corev1.PersistentVolumeAccessMode(mode))
