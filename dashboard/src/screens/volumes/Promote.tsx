@@ -1,10 +1,10 @@
-import type { Node } from 'kubernetes-types/core/v1'
-import { patchObject, useObjects } from '../../api/objects'
+import type { Node, PersistentVolume } from 'kubernetes-types/core/v1'
+import { getObject, patchObject, useObjects } from '../../api/objects'
 import { Button } from '../../ui/Button'
 import { Dialog, openDialog } from '../../ui/Dialog'
 import { Notice } from '../../ui/States'
 import { toast } from '../../ui/Toasts'
-import { promotionPatch, type Volume } from './volumes'
+import { placementOf, promotionPatch, type Volume } from './volumes'
 
 const resource = 'persistentvolumes'
 
@@ -18,7 +18,14 @@ export function useReadyHosts(enabled: boolean) {
 
 function PromoteDialog({ volume: { name, node, standby, pv }, ready }: { volume: Volume; ready: boolean }) {
   const run = async () => {
-    await patchObject({ resource, name: pv?.metadata?.name ?? '' }, promotionPatch(pv, ready))
+    // The controller records the node's failure in the volume, often while this dialog is open.
+    const ref = { resource, name: pv?.metadata?.name ?? '' }
+    const latest = await getObject<PersistentVolume>(ref)
+    const placement = placementOf(latest)
+    if (placement.epoch !== placementOf(pv).epoch || placement.standby !== standby.node) {
+      throw new Error('The volume or its standby has moved. Close this dialog, and check the volume again.')
+    }
+    await patchObject(ref, promotionPatch(latest, ready))
     toast(`Requested the promotion of the standby of ${name}.`)
   }
   return (
