@@ -6,14 +6,24 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"syscall"
 
 	"github.com/musterhq/muster/agent/logs/writer"
 )
 
 func main() {
+	useOneProcessor()
 	if err := run(os.Args[1:]); err != nil {
 		_, _ = fmt.Fprintln(os.Stderr, "muster: log writer:", err)
 		os.Exit(1)
+	}
+}
+
+// useOneProcessor restarts the process with GOMAXPROCS=1, which containerd cannot set. The runtime allocates memory for
+// each core before main, and runtime.GOMAXPROCS only allocates more.
+func useOneProcessor() {
+	if os.Getenv("GOMAXPROCS") == "" {
+		_ = syscall.Exec(os.Args[0], os.Args, []string{"GOMAXPROCS=1"}) // After a failure, this process does the work.
 	}
 }
 
