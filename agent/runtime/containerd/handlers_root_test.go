@@ -73,6 +73,29 @@ func TestHandlerInstalledLater(t *testing.T) {
 	}
 }
 
+func TestNewDefaultHandlerAppliesOnlyToNewPods(t *testing.T) {
+	d := startDaemon(t)
+	r := d.runtime(t)
+	importBusybox(t, r)
+	sandbox(t, r, "old")
+	run(t, r, "old", runtime.ContainerConfig{Command: []string{"serve"}})
+	binary := d.dir + "/other"
+	must(t, os.WriteFile(binary, []byte("#!/bin/sh\nexec runc \"$@\"\n"), 0o700))
+	const config = "[plugins.cri.containerd]\ndefault_runtime_name = 'other'\nruntimes.other.options.BinaryName = %q"
+	must(t, os.WriteFile(d.dir+"/config.toml", fmt.Appendf(nil, config, binary), 0o600))
+	for uid, want := range map[string]string{"old": "", "new": binary} {
+		sandbox(t, r, uid)
+		c := run(t, r, uid, runtime.ContainerConfig{Command: []string{"serve"}})
+		_, _, err := r.Exec(t.Context(), uid, c.ID, []string{"exit", "0"}, poll.Limit)
+		must(t, err)
+		got, err := os.ReadFile(filepath.Join(d.dir, "state/io.containerd.runtime.v2.task/muster", c.ID, "runtime"))
+		if err != nil || string(got) != want {
+			t.Errorf("pod %s has the runtime %q, %v; want %q", uid, got, err, want)
+		}
+		must(t, r.RemoveSandbox(t.Context(), uid))
+	}
+}
+
 func TestQoSCgroups(t *testing.T) {
 	d := startDaemon(t)
 	r := d.runtime(t)
