@@ -124,8 +124,9 @@ bench-growth: setup-cluster build ## Measure clusters of up to 5,000 simulated a
 bench-overload: setup-cluster build ## Stall, restart and overload a server with 5,000 simulated agents, and measure its recovery; ARGS='-run stall=15 -rounds 1'; needs root
 	$(BENCH) -suite overload -systems muster $(ARGS)
 
-bench-podstart: images ## Compare the start of 1 and 110 pods with containerd alone; ARGS='-benchtime 1x'; needs root
-	go test -tags e2e,long -run '^$$' -bench PodStart -benchtime 3x -timeout 15m ./integration/e2e/podstart $(ARGS)
+bench-podstart: images debian-docker ## Compare pod starts with containerd alone, and a pod's cost with Docker and BASELINE=COMMIT; ARGS='-benchtime 1x'; needs root
+	go test -tags e2e,long -run '^$$' -bench Pod -benchtime 3x -timeout 15m ./integration/e2e/podstart $(ARGS) \
+		$(if $(BASELINE),-baseline "$(BASELINE)=$$(scripts/released $(BASELINE) $(BUILD))")
 
 bench-install: setup-machines images ## Measure the time from the install script to a responding Service, on new machines; ARGS='-benchtime 1x'; needs root
 	@$(TOOL) -n nfpm >/dev/null

@@ -101,7 +101,8 @@ func Suites() []Suite {
 		// The default rate can saturate two cores, and a recovery needs spare capacity.
 		target("bench-overload", "", figures("overload")).With("-churn-rate 10"),
 		target("bench-store", "", figures("store")).With(`-run "put/members=3/callers=64|list|watchers=1000"`),
-		target("bench-podstart", "", figures("podstart")),
+		target("bench-podstart", "", figures("podstart")).With("-bench PodStart"),
+		Suite{"bench-podcost", "", "make bench-podstart", figures("podcost")}.With("-bench PodCost"),
 		target("bench-install", "", figures("install")),
 		target("bench-ingress", "", figures("ingress")),
 		target("bench-dashboard", "", goBenchmarks),

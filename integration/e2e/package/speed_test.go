@@ -4,6 +4,7 @@ package package_test
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,11 @@ import (
 	"github.com/musterhq/muster/integration/bench/report"
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/integration/framework/machines"
+)
+
+var (
+	prebuilt = flag.String("muster", "", "absolute path of a binary that BenchmarkInstall packages, instead of building the checkout")
+	idleOnly = flag.Bool("idle-only", false, "BenchmarkInstall omits the quick start")
 )
 
 // goal is the longest acceptable time from the install script to a response.
@@ -47,7 +53,7 @@ for writer in $(pgrep -f '^[^ ]*muster container-log'); do memory 'Private_(Clea
 // BenchmarkInstall measures the time from the install script to a response of deploy/examples, on a
 // new machine each time. It then runs the quick start with little memory. (make bench-install)
 func BenchmarkInstall(b *testing.B) {
-	out := buildPackages(b)
+	out := packagesToMeasure(b)
 	run(b, out, "sh", "-c", `ln -s "$0/build/images" "$0/deploy/examples" .`, harness.Root())
 	took := map[string][]time.Duration{}
 	site := machines.New(b)
@@ -73,7 +79,10 @@ func BenchmarkInstall(b *testing.B) {
 		b.StartTimer()
 	}
 	machine.Crash(b)
-	rows := onSmallMachine(b, site, out)
+	var rows []report.Row
+	if !*idleOnly {
+		rows = onSmallMachine(b, site, out)
+	}
 	for i := range rests[0] {
 		slices.SortFunc(rests, func(x, y []report.Row) int { return cmp.Compare(x[i].Value, y[i].Value) })
 		rows = append(rows, rests[len(rests)/2][i])
@@ -87,6 +96,16 @@ func BenchmarkInstall(b *testing.B) {
 	if err := report.Write(os.Stdout, filepath.Join(harness.Root(), "build", "bench"), "install", rows); err != nil {
 		b.Fatal(err)
 	}
+}
+
+func packagesToMeasure(b *testing.B) string {
+	if *prebuilt == "" {
+		return buildPackages(b)
+	}
+	out := b.TempDir()
+	run(b, out, filepath.Join(harness.Root(), "integration", "e2e", "ssh", "testdata", "pack"), out, "full", *prebuilt)
+	run(b, out, "sed", "-i", "s|^release_url=''|release_url='"+releaseURL+"'|", "install.sh")
+	return out
 }
 
 // atRest measures a machine that runs the examples and is asked nothing.

@@ -39,6 +39,9 @@ func TestQuickStart(t *testing.T) {
 	}
 
 	checkClusterIP(t, c)
+	if _, err := harness.Output(t.Context(), "pgrep", "-f", "/log-writer/muster container-log"); err != nil {
+		t.Errorf("no container uses the standalone log writer, which `make muster` embeds: %v", err)
+	}
 
 	if _, err := c.Dev(t.Context(), "kill", "server1"); err != nil {
 		t.Fatal(err)

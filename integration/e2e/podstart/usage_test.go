@@ -53,7 +53,7 @@ func BenchmarkPodCost(b *testing.B) {
 		name, path, _ := strings.Cut(*baseline, "=")
 		run(name, func(b *testing.B) starter { return newPodsOf(b, path) })
 	}
-	// Docker runs last, because it leaves its firewall rules behind.
+	// Docker leaves its firewall rules behind, so it runs last, in the last file of the package.
 	run("docker", func(b *testing.B) starter { return newDocker(b) })
 	harness.Must(b, results.Print(os.Stdout))
 	harness.Must(b, report.Save(filepath.Join(harness.Root(), "build", "bench"), "podcost", results))
