@@ -5,6 +5,8 @@ import { choose, confirm, expectProjectPage, field, inspect, link, paste, review
 const tag = '@compose'
 const methods = 'muster.project.v1.ProjectService'
 
+test.describe.configure({ timeout: 240_000 })
+
 const service = (name: string, extra = '') =>
   `  ${name}:\n    image: busybox\n    command: [sleep, "9999"]\n    restart: always\n    stop_grace_period: 1s\n${extra}`
 const project = (...services: string[]) => `name: notes\nservices:\n${services.join('')}`

@@ -8,7 +8,7 @@ type Repository = Record<'control' | 'https' | 'ssh' | 'username' | 'token' | 'c
 const tag = '@git'
 const repository: Repository = JSON.parse(process.env.TEST_REPOSITORY ?? '{}')
 
-test.describe.configure({ timeout: 240_000 })
+test.describe.configure({ timeout: 300_000 })
 
 const control = async (page: Page, action: 'commit' | 'authorize', data: string) =>
   expect(await page.request.post(`${repository.control}/${action}`, { data })).toBeOK()
@@ -91,13 +91,15 @@ test('confirms the host keys, and shows the deploy key for SSH', { tag }, async 
   await field(page, 'Repository URL').fill(repository.ssh)
   await reviewAndDeploy(page)
   await expect(page.getByText(repository.fingerprint, { exact: true })).toBeVisible({ timeout: 100_000 })
-  await inspect(page, 'git-host-keys')
-  await button(page, 'Trust these keys').click()
   const key = await page.getByRole('figure', { name: 'Deploy key' }).innerText()
   await expect(page.locator('.notice.bad')).toBeHidden()
   await inspect(page, 'git-deploy-key')
+
+  // The user forgets to add the key at first.
+  await button(page, 'Trust the host keys and deploy').click()
+  await expect(page.locator('.notice.bad')).toContainText('rejected the SSH key')
   await control(page, 'authorize', key)
-  await button(page, 'Continue').click()
+  await button(page, 'Try again').click()
   await expectProjectPage(page, 'shop')
   await expectText(namespace, 'v3 none')
 })

@@ -5,7 +5,7 @@ import { openDialog } from '../../../ui/Dialog'
 import { Facts } from '../../../ui/Page'
 import { Loading } from '../../../ui/States'
 import type { Run } from '../../projects/actions/run'
-import { act, addGitSource, start, type Workflow } from '../../projects/actions/workflow'
+import { addGitSource, start } from '../../projects/actions/workflow'
 import { focusFirstError } from '../Fields'
 import { type Existing, useCheck, useDefaultNamespace, useForm } from './form'
 import { DeployKey, GitFields } from './GitFields'
@@ -18,8 +18,6 @@ type Request = RequestOf<typeof addGitSource>
 
 interface Attempt extends Deployment {
   request: Request
-  /** The key of an earlier step, which a sync does not return. */
-  deployKey?: string
 }
 
 const Proceed = (props: { onPress(): void; children: string }) => (
@@ -30,13 +28,11 @@ const Proceed = (props: { onPress(): void; children: string }) => (
 
 /** Asks the questions of `muster git add`. */
 function NextStep({ run, attempt, proceed }: { run: Run; attempt: Attempt; proceed(next: Attempt): void }) {
-  const { confirmation, hostKeys = [] } = run.result ?? {}
-  const deployKey = run.result?.deployKey || attempt.deployKey
-  const follow = (workflow: Workflow, request = attempt.request) =>
-    proceed({ ...attempt, workflow, request, deployKey })
+  const { confirmation, deployKey, hostKeys = [] } = run.result ?? {}
   const repeat = (answer: Request) => {
-    const request = { ...attempt.request, ...answer }
-    follow(start(addGitSource, request), request)
+    // A result has a deploy key once the source is stored. The user may have added that key to the repository.
+    const request = { ...attempt.request, newKey: attempt.request.newKey && !deployKey, ...answer }
+    proceed({ ...attempt, request, workflow: start(addGitSource, request) })
   }
   if (confirmation) {
     return (
@@ -46,29 +42,29 @@ function NextStep({ run, attempt, proceed }: { run: Run; attempt: Attempt; proce
       </>
     )
   }
-  if (hostKeys.length > 0) {
-    const trust = () =>
-      repeat({ hostKeys: hostKeys.map(({ fingerprint }) => fingerprint), newKey: false, rescan: false })
-    return (
-      <>
-        <p>
-          The Git server presents these SSH host keys. Compare the fingerprints with those that its operator publishes.
-        </p>
-        <Facts facts={hostKeys.map(({ type, fingerprint }) => [type, <code key={type}>{fingerprint}</code>])} />
-        <Proceed onPress={trust}>Trust these keys</Proceed>
-      </>
-    )
-  }
-  if (!deployKey) return null
-  const { name, namespace } = attempt.reviewed.result ?? {}
-  const sync = () => follow(start(act, { kind: 'KIND_GIT', namespace, name, action: 'ACTION_SYNC' }))
+  if (run.error) return <Proceed onPress={() => repeat({})}>Try again</Proceed>
+  const trust = () => repeat({ hostKeys: hostKeys.map(({ fingerprint }) => fingerprint), rescan: false })
   return (
     <>
-      <p>
-        The repository needs this deploy key, with read access. Add the key in the repository's settings, and continue.
-      </p>
-      <DeployKey text={deployKey} />
-      <Proceed onPress={sync}>Continue</Proceed>
+      {deployKey && (
+        <>
+          <p>
+            <strong>Add this deploy key</strong> in the repository's settings, unless it is already there. Read access
+            is enough.
+          </p>
+          <DeployKey text={deployKey} />
+        </>
+      )}
+      {hostKeys.length > 0 && (
+        <>
+          <p>
+            <strong>Compare these SSH host keys</strong> with the fingerprints that the Git server's operator publishes.
+          </p>
+          <Facts facts={hostKeys.map(({ type, fingerprint }) => [type, <code key={type}>{fingerprint}</code>])} />
+          <Proceed onPress={trust}>Trust the host keys and deploy</Proceed>
+        </>
+      )}
+      {deployKey && hostKeys.length === 0 && <Proceed onPress={() => repeat({})}>Continue</Proceed>}
     </>
   )
 }
@@ -85,8 +81,7 @@ export default function Git({ existing }: { existing?: Existing }) {
 
   const review = async () => {
     if (intervalError(form)) return focusFirstError(element.current)
-    // A cluster-wide source does not deploy to its own namespace, and keeps its targets' default.
-    const input = { ...gitRequest(form), namespace: existing && form.clusterAdmin ? '' : namespace }
+    const input = { ...gitRequest(form), namespace }
     const run = await check((signal) => start(addGitSource, { ...input, dryRun: true }, signal))
     setReviewed(run)
     if (!run || run.error) return
@@ -130,11 +125,7 @@ export default function Git({ existing }: { existing?: Existing }) {
           state={state}
           pending={pending}
           disabled={!form.url.trim()}
-          needs={
-            existing
-              ? { verb: 'update', resource: 'configmaps', namespace }
-              : { verb: 'create', resource: 'rolebindings.rbac.authorization.k8s.io', namespace }
-          }
+          needs={{ verb: existing ? 'get' : 'create', resource: 'rolebindings.rbac.authorization.k8s.io', namespace }}
         />
       </form>
     </div>

@@ -59,7 +59,10 @@ interface Props {
 export function ProjectProgress({ kind, deployment: { reviewed, workflow }, onBack, nextStep }: Props) {
   const run = useStore(workflow.state)
   const heading = useRef<HTMLHeadingElement>(null)
-  useEffect(() => heading.current?.focus(), [])
+  // The button that has started the workflow is gone.
+  useEffect(() => {
+    if (!run.finished) heading.current?.focus()
+  }, [run.finished])
   const { name = '', namespace } = reviewed.result ?? {}
   const link = objectLink({ resource: kind, namespace, name })
   const state = stateOf(run)

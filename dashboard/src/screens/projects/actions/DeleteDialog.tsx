@@ -105,6 +105,7 @@ export function DeleteDialog({ target }: { target: Target }) {
   return (
     <Dialog
       title={`Delete the ${compose ? 'project' : 'Git source'} ${target.name}?`}
+      wide={!compose}
       confirmText={volumes || forgetInput ? target.name : undefined}
       action={{
         label: 'Delete',
@@ -122,6 +123,12 @@ export function DeleteDialog({ target }: { target: Target }) {
             Also delete the stored Compose file and variables
           </Checkbox>
         </>
+      )}
+      {!compose && (
+        <Notice tone="warn">
+          The source's credentials and variables are deleted permanently. Its services keep running, and you can then
+          delete them under Applications.
+        </Notice>
       )}
       {!plan && <Loading />}
       {plan?.error && <Rejection error={plan.error} />}

@@ -85,11 +85,14 @@ function sourceItems(source: Target, suspended: boolean): Item[] {
   ]
 }
 
+/** A Git source has a RoleBinding, which the role edit can neither read nor delete. */
+const roleBindings = 'rolebindings.rbac.authorization.k8s.io'
+
 const updateItem = ({ kind, namespace, name }: Target): Item => ({
   children: kind === 'KIND_GIT' ? 'Edit source' : 'Update',
   icon: Pencil,
   href: `/deploy${query({ mode: kind === 'KIND_GIT' ? 'git' : 'compose', namespace, name, update: 'yes' })}`,
-  needs: { verb: 'get', resource: 'secrets', namespace },
+  needs: { verb: 'get', resource: kind === 'KIND_GIT' ? roleBindings : 'secrets', namespace },
 })
 
 const deleteItem = (target: Target): Item => ({
@@ -97,7 +100,11 @@ const deleteItem = (target: Target): Item => ({
   icon: Trash2,
   danger: true,
   secondary: true,
-  needs: { verb: 'delete', resource: 'deployments.apps', namespace: target.namespace },
+  needs: {
+    verb: 'delete',
+    resource: target.kind === 'KIND_GIT' ? roleBindings : 'deployments.apps',
+    namespace: target.namespace,
+  },
   onAction: () => openDialog(<DeleteDialog target={target} />),
 })
 
