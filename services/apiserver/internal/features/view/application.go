@@ -137,7 +137,9 @@ func (a *application) add(snap *snapshot, it *item) {
 func (s *snapshot) serviceOf(it *item) project.Service {
 	c := s.conditionOf(it)
 	isJob := it.entry.Key.Resource == jobs
-	return project.NewService(project.Condition{Health: c.health, Status: c.status}, it.marks, isJob)
+	service := project.NewService(project.Condition{Health: c.health, Status: c.status}, it.marks, isJob)
+	service.Ready = c.health == viewv1.Health_HEALTH_HEALTHY || s.ownConditionOf(it).health == viewv1.Health_HEALTH_HEALTHY
+	return service
 }
 
 func (a *application) condition(snap *snapshot) condition {

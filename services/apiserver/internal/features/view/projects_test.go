@@ -206,7 +206,7 @@ func TestProjectsStayInTheirNamespaces(t *testing.T) {
 		c.putSource("b", "other", composeTarget("a", "blog", gitstatus.Deployed))
 		c.putDeployment("b/web", inRelease("a", "cache"), 1, 1)
 		equal(t, "rows", c.applications("admin", "").summary(),
-			"compose:blog Ready 1/1, helm:cache Deployed, git:other Deployed, deployments.apps:web Ready 1/1")
+			"compose:blog Ready 1/1, helm:cache NoServices, git:other NoServices, deployments.apps:web Ready 1/1")
 	})
 }
 

@@ -24,6 +24,8 @@ type Condition struct {
 // Service is the state of a workload in a project.
 type Service struct {
 	Condition
+	// Ready is true if the workload is healthy, apart from failed requests.
+	Ready bool
 	// Stopped is true if a user has stopped the workload, and it has not been scaled up since.
 	Stopped bool
 	// OneOff is true for `muster compose run`, whose user has seen the result.
@@ -58,7 +60,7 @@ func (t *Tally) Add(s Service) {
 		return
 	case s.Stopped:
 		t.stopped++
-	case s.Health == healthy:
+	case s.Ready:
 		t.ready++
 	case s.isFailedJob():
 		t.failedJobs++
@@ -70,7 +72,7 @@ func (t *Tally) Add(s Service) {
 	}
 }
 
-// Ready returns the healthy services as "2/3", or "" if none is expected to run.
+// Ready returns the ready services as "2/3", or "" if none is expected to run.
 func (t Tally) Ready() string {
 	total := t.ready + t.unready + t.failedJobs + t.stopped
 	if total == 0 {
@@ -85,6 +87,8 @@ func (t Tally) Condition(deployment Condition) Condition {
 	switch {
 	case c == Condition{} && deployment == Condition{}:
 		return Condition{inactive, "NotDeployed"}
+	case c == Condition{} && deployment.Health == healthy: // The workloads may have been deleted since.
+		return Condition{inactive, "NoServices"}
 	case c == Condition{}, deployment.Health > max(c.Health, healthy):
 		return deployment
 	case c.Health == healthy && deployment.Health == inactive: // The services run, but get no updates.
