@@ -105,6 +105,7 @@ export function createManyProjects() {
   const others = Array.from({ length: 197 }, (_, i) =>
     projectWithoutPods(`${teams[Math.floor(i / 40)]}`, `${names[i % names.length]}-${i}`, i),
   )
+  muster(['volume', 'snapshot-api'])
   apply([
     ...teams.map((name) => ({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } })),
     ...helmRelease('apps', 'cache'),
@@ -114,4 +115,5 @@ export function createManyProjects() {
     ...others.flat(),
   ])
   composeBlog('apps', 'up', '--wait', '--domain', 'web=blog.localhost')
+  muster(['volume', 'snapshot', 'pvc/data', '-n', 'apps'])
 }

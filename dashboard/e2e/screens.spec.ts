@@ -68,10 +68,8 @@ const byState: Record<string, Screen[]> = {
     ['git', '/projects/git/apps/platform'],
     ['helm', '/projects/helm/apps/cache'],
     ...forms,
-    [
-      'volume',
-      () => `/volumes/apps/${kubectl(['get', 'pvc', '-n', 'apps', '-o', 'jsonpath={.items[0].metadata.name}'])}`,
-    ],
+    ['volume', '/volumes/apps/data'],
+    ['volume-restore', '/volumes/apps/data', press('Restore')],
     ['metrics-query', '/metrics?query=kube_deployment_spec_replicas'],
   ],
   healthy: [

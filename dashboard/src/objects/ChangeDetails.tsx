@@ -23,8 +23,14 @@ function EntryDiff({ entry }: { entry: history.Entry }) {
   return <Diff title={title} before={before} after={after} />
 }
 
+interface Props {
+  change: history.Change
+  namespace: string
+  readOnly?: boolean
+}
+
 /** The diffs of a transaction. It is loaded on demand, with the libraries for YAML and diffs. */
-export default function ChangeDetails({ change, namespace }: { change: history.Change; namespace: string }) {
+export default function ChangeDetails({ change, namespace, readOnly }: Props) {
   const { id, entries, time, client } = change
   const [first] = entries
   const scope = useAllowed(readHistory(namespace)) === false ? first?.namespace || (first?.name ?? '') : namespace
@@ -36,7 +42,7 @@ export default function ChangeDetails({ change, namespace }: { change: history.C
   return (
     <div className="activity-details">
       <div className="row wrap">
-        {reversible && (
+        {reversible && !readOnly && (
           <Button icon={Undo2} onPress={() => openDialog(<UndoDialog namespace={scope} id={id} />)}>
             Undo
           </Button>

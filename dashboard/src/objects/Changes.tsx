@@ -33,10 +33,12 @@ interface ChangeItemProps {
   /** Replace the icon of the action, and the age. */
   icon?: ReactNode
   time?: ReactNode
+  /** Omits Undo. */
+  readOnly?: boolean
 }
 
 /** One transaction, for a list of the class "activity". It expands to the diffs and Undo. */
-export function ChangeItem({ change, namespace, icon, time }: ChangeItemProps) {
+export function ChangeItem({ change, namespace, icon, time, readOnly }: ChangeItemProps) {
   const [open, setOpen] = useState(false)
   const { entries, user, impersonator, git } = change
   const entry = entries.find(({ resource }) => Object.hasOwn(workloadKinds, resource)) ?? entries[0]
@@ -72,7 +74,9 @@ export function ChangeItem({ change, namespace, icon, time }: ChangeItemProps) {
           <span className="activity-time">{time ?? <Age time={change.time} suffix=" ago" />}</span>
           <ChevronRight className="activity-chevron" />
         </summary>
-        <Suspense fallback={<Loading />}>{open && <ChangeDetails change={change} namespace={namespace} />}</Suspense>
+        <Suspense fallback={<Loading />}>
+          {open && <ChangeDetails change={change} namespace={namespace} readOnly={readOnly} />}
+        </Suspense>
       </details>
     </li>
   )
@@ -96,6 +100,8 @@ interface ChangeListProps {
   range?: TimeRange
   /** Shows only this many changes. Without it, the user can load more. */
   limit?: number
+  /** Omits Undo. */
+  readOnly?: boolean
 }
 
 /** The newest changes of an object, a namespace or the cluster, for a flush Card. */
@@ -106,6 +112,7 @@ export function ChangeList({
   only,
   range,
   limit,
+  readOnly,
 }: ChangeListProps) {
   const [size, setSize] = useState(limit ?? 50)
   const query = { namespace, resource: object?.resource, name: object?.name, ...filter }
@@ -124,13 +131,13 @@ export function ChangeList({
           ) : (
             <ol className="activity" aria-label="Changes">
               {changes.map((change) => (
-                <ChangeItem key={change.id} change={change} namespace={namespace} />
+                <ChangeItem key={change.id} change={change} namespace={namespace} readOnly={readOnly} />
               ))}
             </ol>
           )}
           {more && !limit && (
             <div className="activity-more">
-              {size < 800 && changes.length >= size ? (
+              {size < 800 && (only || changes.length >= size) ? (
                 <Button onPress={() => setSize(size * 2)}>Show older changes</Button>
               ) : (
                 <span className="muted">There may be older changes. Use a narrower filter to find them.</span>

@@ -47,7 +47,10 @@ const Evidence = ({ problem: { logLines, logSource } }: { problem: view.Problem 
 function Details({ problem, current }: { problem: view.Problem; current?: Ref }) {
   const { nextStep, command, subject, affected, affectedTotal, logLines } = problem
   const hasLogs = subject && (subject.resource === 'pods' || Object.hasOwn(workloadKinds, subject.resource))
-  const elsewhere = subject && !(current && same(subject, current))
+  // The subject of a Git source's problem is the ConfigMap with its status.
+  const target =
+    (subject?.resource === 'configmaps' && problem.projects?.find(({ resource }) => resource === 'git')) || subject
+  const elsewhere = subject && target && !(current && same(target, current))
   const mayOpen = useAllowed(elsewhere ? reading(subject) : undefined) !== false
   const shown = affected.slice(0, 3)
   return (
@@ -72,8 +75,8 @@ function Details({ problem, current }: { problem: view.Problem; current?: Ref })
           </ButtonLink>
         )}
         {elsewhere && mayOpen && (
-          <ButtonLink href={objectLink(subject)} icon={ArrowRight}>
-            Open {subject.kind}
+          <ButtonLink href={objectLink(target)} icon={ArrowRight}>
+            Open {target.kind}
           </ButtonLink>
         )}
         {command && <Command>{command}</Command>}

@@ -58,7 +58,7 @@ const Missing = ({ project: { kind, namespace } }: { project: Project }) => (
       title={`This ${projectTitles[kind]} is not deployed`}
       action={<ButtonLink href={`/volumes${query({ ns: namespace })}`}>Find deleted volumes</ButtonLink>}
     >
-      Check the name and the namespace. If it was deleted, Changes lists the deletion.
+      Check the name and the namespace, or look for its deletion under Changes.
     </Empty>
   </Card>
 )
@@ -71,7 +71,9 @@ function Overview({ project, problems }: { project: Project; problems: view.Prob
       {exists ? <Services project={project} problems={problems} /> : <Missing project={project} />}
       {volumes.length > 0 && (
         <Card title="Volumes" note={volumes.length} flush>
-          <VolumeTable claims={volumes} />
+          <div className="project-table project-volumes">
+            <VolumeTable claims={volumes} />
+          </div>
         </Card>
       )}
       {git && <Source git={git} nested={kind !== 'git'} />}
@@ -81,10 +83,17 @@ function Overview({ project, problems }: { project: Project; problems: view.Prob
 }
 
 function Changes({ project }: { project: Project }) {
-  const belongs = ({ before, after }: history.Entry) => isMarked(parseObject(after || before), project.markers)
+  // Each deployment creates and deletes pods that only pull images.
+  const belongs = ({ resource, before, after }: history.Entry) =>
+    resource !== 'pods' && isMarked(parseObject(after || before), project.markers)
   return (
     <Card flush>
-      <ChangeList key={JSON.stringify(project.markers)} namespace={scopeOf(project)} only={belongs} />
+      <ChangeList
+        key={JSON.stringify(project.markers)}
+        namespace={scopeOf(project)}
+        only={belongs}
+        readOnly={project.kind === 'helm'}
+      />
     </Card>
   )
 }

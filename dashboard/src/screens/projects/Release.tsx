@@ -3,7 +3,7 @@ import { Card, Facts } from '../../ui/Page'
 import { Age } from '../../ui/Time'
 
 export const Release = ({ helm }: { helm: view.HelmRelease }) => (
-  <Card title="Release" note="Read-only. Use helm to upgrade, roll back or uninstall it.">
+  <Card title="Release" note="Read-only">
     <Facts
       facts={[
         ['Chart', helm.chart ? `${helm.chart} ${helm.chartVersion}` : 'Unknown'],
@@ -13,5 +13,6 @@ export const Release = ({ helm }: { helm: view.HelmRelease }) => (
         ['Updated', <Age key="updated" time={helm.updated} suffix=" ago" />],
       ]}
     />
+    <p className="muted">To upgrade, roll back or uninstall this release, use Helm.</p>
   </Card>
 )

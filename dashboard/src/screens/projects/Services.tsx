@@ -54,7 +54,10 @@ export function Services({ project, problems }: { project: Project; problems: vi
   return (
     <Card title="Services" note={servicesTotal || ''} flush={services.length > 0}>
       {services.length === 0 ? (
-        <p className="muted">No workloads are deployed, or you may not list them.</p>
+        <p className="muted">
+          No workloads are deployed, or you may not list them.
+          {project.git?.state === 'Deployed' && ' To create deleted workloads again, choose Force sync.'}
+        </p>
       ) : (
         <div className="project-table">
           <SimpleTable
