@@ -70,7 +70,9 @@ func serve(o order, send func(message)) message {
 func enter(o order) (string, error) {
 	syscall.Umask(0o022) // The files' modes become those in the containers.
 	root := filepath.Join(o.Dir, "root")
-	name := filepath.Base(o.Dir)
+	// Messages shorten the project's directory to . and its parent to .., so both need names that no other path has.
+	random := filepath.Base(o.Dir)
+	name := filepath.Join("projects", random, random)
 	if err := os.MkdirAll(filepath.Join(root, name), 0o755); err != nil {
 		return "", err
 	}

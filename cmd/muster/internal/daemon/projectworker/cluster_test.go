@@ -12,6 +12,7 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -31,6 +32,7 @@ import (
 func TestMain(m *testing.M) {
 	projectworker.ServeIfInvoked()
 	probeIfInvoked()
+	syscall.Umask(0o022) // The CLI's files must have the modes of the worker's files.
 	options := testcluster.Options{Controllers: []string{"all"}, Scheduler: true, Nodes: 1, LoadBalancers: true, Logger: slog.New(slog.DiscardHandler)}
 	err := testcluster.Run(context.Background(), options, "", func(_ context.Context, path, _ string) error {
 		if err := os.Setenv("KUBECONFIG", path); err != nil {

@@ -142,6 +142,7 @@ func TestMistakesAreExplained(t *testing.T) {
 	}
 	for want, input := range map[string]*projectv1.ComposeInput{
 		"has no name":         {File: file, Variables: map[string]string{"WHO": "1", "IMAGE": "b"}},
+		" ../x is outside":    {File: "name: a\nservices: {a: {image: a, volumes: [../x:/x]}}"},
 		"within the project":  {File: file, Files: map[string]string{"../a": ""}},
 		"already has a file":  {File: file, Files: map[string]string{"./compose.yaml": ""}},
 		"larger than 512 KiB": {File: strings.Repeat("#", 600<<10)},
