@@ -104,7 +104,7 @@ func (d *deployment) compareCopy(f *fill, claim *corev1.PersistentVolumeClaim) e
 		d.warn("%v", d.outdatedCopy(f, claim.Name))
 	default:
 		d.digests[claim.Name] = f.digest
-		if starting && !d.IgnoreLocalChanges && !d.isLarge(claim.Name) {
+		if starting && d.Remote == nil && !d.IgnoreLocalChanges && !d.isLarge(claim.Name) {
 			d.warn("%s is not copied again, because volume %s already has data: to replace that data, run `%s` and `%s`",
 				f, claim.Name, d.downCommand(), d.replacement(f, claim.Name))
 		}
@@ -124,6 +124,7 @@ func (d *deployment) warnOfRemovedFiles(claim *corev1.PersistentVolumeClaim) {
 	switch {
 	case d.Unattended != nil:
 		d.compareCommitted("", noFiles, claim)
+	case d.Remote != nil: // Nobody pastes a data directory.
 	case d.IgnoreLocalChanges:
 		d.digests[claim.Name] = noFiles
 	case d.startsOn(claim), recorded != "" && recorded != noFiles:
@@ -144,6 +145,10 @@ func (f *fill) differsFrom(claim *corev1.PersistentVolumeClaim) bool {
 }
 
 func (d *deployment) outdatedCopy(f *fill, claim string) error {
+	if d.Remote != nil {
+		return fmt.Errorf("%s has changed, but is not copied, because volume %s already has data: mount configuration with :ro "+
+			"so that it follows your changes, or keep the volume's data with --ignore-local-changes", f, claim)
+	}
 	return fmt.Errorf("%s has changed, but is not copied, because volume %s already has data from an earlier `up`\n"+
 		"to replace the volume's data with the local files, run:\n  %s\n  %s\n"+
 		"to keep the volume's data, run:\n  %s --ignore-local-changes",

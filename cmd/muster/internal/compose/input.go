@@ -2,6 +2,8 @@ package compose
 
 import (
 	"context"
+	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,6 +21,8 @@ const (
 	inputField                      = "input.json"
 	projectField                    = "project"
 	outdatedField                   = "outdated"
+	unsetField                      = "unset"
+	beganField                      = "began"
 )
 
 // Input is what a Remote client last deployed.
@@ -27,6 +31,29 @@ type Input struct {
 	Content []byte
 	// Outdated is true if another kind of client has deployed the project since.
 	Outdated bool
+	// unset has the variables that had no value, and began is the start of that deployment.
+	unset []string
+	began time.Time
+}
+
+func inputOf(secret *corev1.Secret) Input {
+	if secret == nil || secret.Type != inputType {
+		return Input{}
+	}
+	data := secret.Data
+	began, _ := time.Parse(time.RFC3339Nano, string(data[beganField])) // The zero time replaces no deployment.
+	return Input{
+		Project:  string(data[projectField]),
+		Content:  data[inputField],
+		Outdated: len(data[outdatedField]) > 0,
+		unset:    strings.Fields(string(data[unsetField])),
+		began:    began,
+	}
+}
+
+func (c *Client) inputIn(s watched.Snapshot) Input {
+	secret, _ := s[c.inputKey()].(*corev1.Secret)
+	return inputOf(secret)
 }
 
 // inputKey has a dot, unlike the names of a project's objects.
@@ -42,7 +69,12 @@ func (d *deployment) updateInput(ctx context.Context) {
 	secret.Name = d.inputKey().Name
 	switch {
 	case d.Remote != nil:
-		secret.Data = map[string][]byte{inputField: d.Remote.Input, projectField: []byte(d.Project)}
+		secret.Data = map[string][]byte{
+			inputField:   d.Remote.Input,
+			projectField: []byte(d.Project),
+			unsetField:   []byte(strings.Join(d.Remote.Unset, " ")),
+			beganField:   []byte(d.began.Format(time.RFC3339Nano)),
+		}
 	case exists && stored.Type == inputType && len(stored.Data) > 0 && len(stored.Data[outdatedField]) == 0:
 		secret = stored.DeepCopy()
 		secret.Data[outdatedField] = []byte("true")
@@ -70,11 +102,7 @@ func (c *Client) inputSecret(ctx context.Context) (*corev1.Secret, error) {
 // Input returns the zero value if the project has no stored input.
 func (c *Client) Input(ctx context.Context) (Input, error) {
 	secret, err := c.inputSecret(ctx)
-	if secret == nil {
-		return Input{}, err
-	}
-	data := secret.Data
-	return Input{Project: string(data[projectField]), Content: data[inputField], Outdated: len(data[outdatedField]) > 0}, nil
+	return inputOf(secret), err
 }
 
 // ForgetInput deletes the stored input, if any.

@@ -1,8 +1,6 @@
 package compose
 
 import (
-	"context"
-
 	"github.com/musterhq/muster/cmd/muster/internal/compose/watched"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 )
@@ -12,6 +10,8 @@ import (
 type Remote struct {
 	// Input is what `up` stores for the next update.
 	Input []byte
+	// Unset has the variables that the project uses without a value.
+	Unset []string
 	// ForSource is true if the command is part of an action on the project's Git source.
 	ForSource bool
 	Progress  func(subject, text string)
@@ -26,13 +26,13 @@ type Remote struct {
 // inCluster reports whether this machine is not the user's, so that its Docker, logins and network must not be used.
 func (c *Client) inCluster() bool { return c.Unattended != nil || c.Remote != nil }
 
-func (d *deployment) describeToRemote(ctx context.Context) {
+func (d *deployment) describeToRemote() {
 	if d.Remote == nil {
 		return
 	}
-	d.warnOfSource(ctx)
+	d.warnOfPaste()
 	result := d.Remote.Result
-	result.Exists = len(d.deployed(d.before))+len(d.claims(d.before)) > 0
+	result.Exists = d.exists()
 	for _, u := range d.keptOrphans {
 		result.Orphans = append(result.Orphans, u.name())
 	}

@@ -64,7 +64,7 @@ func (c *Client) advice(byHand, unattended string) string {
 
 // prepareUnattended adapts the record to the source, and finds the autoscalers.
 func (d *deployment) prepareUnattended(ctx context.Context) error {
-	d.remembered.FromGit = d.Unattended != nil
+	d.remembered.FromGit = d.Unattended != nil || d.staysWithSource(ctx)
 	if d.Unattended == nil {
 		return nil
 	}
@@ -97,7 +97,7 @@ func (d *deployment) prepareUnattended(ctx context.Context) error {
 func (d *deployment) checkUnset() error {
 	lost := slices.DeleteFunc(slices.Clone(d.Unattended.Unset), func(name string) bool { return slices.Contains(d.remembered.Unset, name) })
 	d.remembered.Unset = d.Unattended.Unset
-	if len(lost) == 0 || len(d.deployed(d.before))+len(d.claims(d.before)) == 0 {
+	if len(lost) == 0 || !d.exists() {
 		return nil
 	}
 	return fmt.Errorf("the existing project would get empty values for %s: supply all variables with `muster git add --env-file`, "+

@@ -95,7 +95,7 @@ func (c *Client) Up(ctx context.Context, file File, options UpOptions) error {
 	err := c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
 		d.view = v
 		d.before = v.Now()
-		err := d.run(ctx)
+		err := d.runUntilReplaced(ctx)
 		d.concludeUnattended(err == nil)
 		return err
 	})
@@ -115,7 +115,7 @@ func (d *deployment) run(ctx context.Context) error {
 	d.printWarnings(nil)
 	d.holdOrphans(ctx)
 	d.warnOfOrphans()
-	d.describeToRemote(ctx)
+	d.describeToRemote()
 	if err := d.checkAttach(); err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (d *deployment) run(ctx context.Context) error {
 	}
 	volumeErr := d.planVolumes(ctx)
 	results, dryRunErr := d.dryRun(ctx)
-	if err := unchanged(d.checkOwners(), d.checkRenames(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {
+	if err := unchanged(d.checkOwners(), d.checkRenames(), d.checkPaste(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {
 		return err
 	}
 	if d.DryRun {

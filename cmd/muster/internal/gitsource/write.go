@@ -134,12 +134,17 @@ func explainRejection(id ID, err error) error {
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
 		return fmt.Errorf("another client changed source %s at the same time: repeat the command", id.Name)
 	case apierrors.IsForbidden(err) && id.isAdmin():
-		return fmt.Errorf("%s\nNothing was changed. You need the role cluster-admin for this source", sdk.Reason(err))
+		return forbidden(err, "You need the role cluster-admin for this source")
 	case apierrors.IsForbidden(err):
-		return fmt.Errorf("%s\nNothing was changed. A source needs an active namespace with free quota, in which you have the role admin",
-			sdk.Reason(err))
+		return forbidden(err, "A source needs an active namespace with free quota, in which you have the role admin")
 	}
 	return err
+}
+
+// forbidden adds advice to a denial, and keeps its type.
+func forbidden(denial error, advice string) error {
+	message := sdk.Reason(denial) + "\nNothing was changed. " + advice
+	return &apierrors.StatusError{ErrStatus: metav1.Status{Reason: metav1.StatusReasonForbidden, Message: message}}
 }
 
 func rejectsLevel5(err error) bool {

@@ -36,6 +36,7 @@ func (t *task) deployCompose(ctx context.Context, r *projectv1.DeployComposeRequ
 		return err
 	}
 	t.result.Namespace = client.Namespace
+	client.Remote.Unset = loaded.Unset
 	client.Remote.Input, err = protojson.Marshal(r.Input)
 	if err != nil {
 		return err
@@ -46,7 +47,6 @@ func (t *task) deployCompose(ctx context.Context, r *projectv1.DeployComposeRequ
 		Domains:            flags.GetDomains(),
 		Skip:               flags.GetSkip(),
 		Node:               flags.GetNode(),
-		Command:            "muster compose up",
 		Wait:               true,
 		Pull:               r.Pull,
 		DryRun:             r.DryRun,

@@ -98,7 +98,7 @@ func (c *container) mountWritten(m mount, root string) {
 	if claim.Upload == "" {
 		state = "does not exist, and is not created"
 	}
-	isExpected := claim.Upload == "" && c.project.FromGit() // Data directories are not committed.
+	isExpected := claim.Upload == "" && c.project.InRepository() // Data directories are neither committed nor pasted.
 	if isFirst && !isExpected {
 		c.warn(m.at, "%s %s; the service's files go to a PVC: get them with `muster volume export %s DIRECTORY -n %s`",
 			c.project.Local[root], state, claim.Claim, c.options.Namespace)

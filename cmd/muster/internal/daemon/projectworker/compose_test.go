@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/projecttask"
+	"github.com/musterhq/muster/internal/testing/poll"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -124,7 +125,7 @@ func TestTheWorkerHasOnlyTheCallersPermissions(t *testing.T) {
 	}
 	_, err := viewer.input(compose)
 	viewer.fails(outcome{err: err}, "PermissionDenied")
-	editor.fails(editor.add(&projectv1.AddGitSourceRequest{Settings: &projectv1.GitSettings{Url: gitURL}, DryRun: true}), "the role admin")
+	editor.fails(editor.add(&projectv1.AddGitSourceRequest{Settings: &projectv1.GitSettings{Url: gitURL}, DryRun: true}), "PermissionDenied")
 	editor.namespace = "" // The file's name then selects the namespace.
 	editor.fails(editor.deploy(shop(), false), "you may not use namespace my-shop")
 }
@@ -158,4 +159,39 @@ func TestAProjectThatExpandsIsStopped(t *testing.T) {
 	input.EnvFile += "A=" + strings.Repeat("x", 100<<10)
 	input.File += "x-large: [" + strings.Repeat("'a${A}',", 5000) + "]"
 	u.fails(u.deploy(input, true), "the request needs more than")
+}
+
+func TestAnIncompletePasteDoesNotEmptyAProject(t *testing.T) {
+	u := newAdmin(t).with("edit")
+	input := shop()
+	input.File = strings.NewReplacer("${PASSWORD:?}", "${PASSWORD}${NEVER_SET}", "data:/data", "./data:/data").Replace(input.File)
+	u.ok(u.deploy(input, false))
+	u.ok(u.deploy(input, true))
+	input.EnvFile = "OTHER=1"
+	delete(input.Files, "./conf/db.conf")
+	delete(input.Files, "conf/init.sh")
+	rejected := u.fails(u.deploy(input, false), "empty values for PASSWORD:")
+	u.fails(rejected, "would lose its files at /etc/db")
+
+	digest := u.ok(u.act(compose, &projectv1.ActRequest{Action: projectv1.Action_ACTION_DELETE})).Confirmation.Digest
+	u.ok(u.act(compose, &projectv1.ActRequest{Action: projectv1.Action_ACTION_DELETE, Confirm: digest}))
+	input.EnvFile = "PASSWORD="
+	again := u.ok(u.deploy(input, true))
+	if strings.Contains(again.text, "kubectl delete pvc") || !strings.Contains(again.text, "of the deleted project") {
+		t.Error(again.text)
+	}
+}
+
+func TestALaterDeploymentEndsAnEarlierOne(t *testing.T) {
+	u := newAdmin(t).with("edit")
+	waiting := shop() // A simulated container never completes.
+	waiting.File = strings.NewReplacer(", profiles: [tools]", "",
+		"    env_file:", "    depends_on: {debug: {condition: service_completed_successfully}}\n    env_file:").Replace(waiting.File)
+	earlier := must(u.service.DeployCompose(t.Context(), &projectv1.DeployComposeRequest{Namespace: u.namespace, Input: waiting}))
+	poll.NoError(t, func() error {
+		_, err := sdk.Get[*corev1.Secret](t.Context(), u.api, u.namespace, "compose-my-shop.input")
+		return err
+	})
+	u.ok(u.deploy(shop(), false))
+	u.fails(collect(earlier, nil), "a later deployment")
 }
