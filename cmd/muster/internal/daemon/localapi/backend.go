@@ -46,9 +46,10 @@ const (
 
 func (s state) String() string { return [...]string{"unknown", "dead", "slow", "alive", "ready"}[s] }
 
-// backend is an API server. Balancer.mu guards all fields except address and rtt.
+// backend is an API server. Balancer.mu guards all fields except address, connect and rtt.
 type backend struct {
 	address string
+	connect func(ctx context.Context, network, address string) (net.Conn, error)
 	rtt     *rtt.Estimator // extends all timeouts on a slow link
 	// listed is false for a former server that still has connections.
 	listed   bool
@@ -102,7 +103,7 @@ func (b *Balancer) inUse(ctx context.Context, s *backend) bool {
 	return false
 }
 
-// setState records a probe result. It closes the connections to a server that stays slow, if another server responds:
+// setState records a probe result. It closes the connections to a server that stays slow, if another server is ready:
 // otherwise the clients could only lose their requests. A server that refuses connections is either finishing its
 // open requests or has exited, so its connections are left alone.
 func (b *Balancer) setState(s *backend, now state, cause error) {
@@ -131,10 +132,10 @@ func (b *Balancer) setState(s *backend, now state, cause error) {
 	}
 }
 
-// hasAlternative reports whether another server responds. The caller holds b.mu.
+// hasAlternative reports whether another server can serve requests. The caller holds b.mu.
 func (b *Balancer) hasAlternative(s *backend) bool {
 	for _, other := range b.backends {
-		if other != s && other.listed && other.state >= alive {
+		if other != s && other.listed && other.state == ready {
 			return true
 		}
 	}
@@ -182,7 +183,9 @@ var errUnhealthy = errors.New("server reports that it is unhealthy")
 
 func (s *backend) dial(ctx context.Context, timeout time.Duration) (net.Conn, error) {
 	start := time.Now()
-	conn, err := (&net.Dialer{Timeout: s.rtt.Timeout(timeout)}).DialContext(ctx, "tcp", s.address)
+	ctx, cancel := context.WithTimeout(ctx, s.rtt.Timeout(timeout))
+	defer cancel()
+	conn, err := s.connect(ctx, "tcp", s.address)
 	if err == nil {
 		s.rtt.Observe(time.Since(start))
 	}

@@ -19,7 +19,9 @@ import (
 )
 
 const (
-	dialTimeout = 500 * time.Millisecond
+	// After dialTimeout, the next server is tried. The last one gets lastDialTimeout, because a machine that is short of
+	// CPU time can miss dialTimeout, and the client would lose its request.
+	dialTimeout, lastDialTimeout = 500 * time.Millisecond, 5 * time.Second
 	// maxClients limits concurrent clients; others wait. Each uses two file descriptors, and any local user
 	// can connect.
 	maxClients = 1000
@@ -85,13 +87,25 @@ func (b *Balancer) serve(ctx context.Context, client net.Conn) {
 			return
 		}
 		tried = append(tried, s)
-		b.proxyTo(ctx, s, hello)
+		b.proxyTo(ctx, s, hello, b.dialTimeout(tried))
 	}
 }
 
+// dialTimeout returns the timeout for the last of the tried servers.
+func (b *Balancer) dialTimeout(tried []*backend) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, s := range b.backends {
+		if s.listed && s.state != dead && !slices.Contains(tried, s) {
+			return dialTimeout
+		}
+	}
+	return lastDialTimeout
+}
+
 // proxyTo connects the client to a server until either side closes.
-func (b *Balancer) proxyTo(ctx context.Context, s *backend, hello *hello) {
-	server, err := s.dial(ctx, dialTimeout)
+func (b *Balancer) proxyTo(ctx context.Context, s *backend, hello *hello, timeout time.Duration) {
+	server, err := s.dial(ctx, timeout)
 	if err != nil {
 		return
 	}
@@ -138,6 +152,7 @@ func (b *Balancer) enter(ctx context.Context) {
 		}
 		if b.backends[address] == nil {
 			s := &backend{address: address, rtt: b.rtts[address], listed: true, conns: map[net.Conn]struct{}{}}
+			s.connect = new(net.Dialer).DialContext
 			b.backends[address] = s
 			b.checks.Go(func() { b.check(ctx, s) })
 		}

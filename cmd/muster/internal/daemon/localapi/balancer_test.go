@@ -44,13 +44,18 @@ func unstarted(t *testing.T, name string) *httptest.Server {
 	return s
 }
 
-// unready returns a server that responds, but gets connections only if no other server is ready.
-func unready(t *testing.T) *httptest.Server {
+// unready returns a server that responds, but is not ready until becomeReady is called.
+func unready(t *testing.T) (_ *httptest.Server, becomeReady func()) {
 	t.Helper()
 	s := unstarted(t, "unready")
-	s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })
+	var ready atomic.Bool
+	s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !ready.Load() {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	})
 	s.StartTLS()
-	return s
+	return s, func() { ready.Store(true) }
 }
 
 // watch returns a ready server's response, which has begun and does not end.
@@ -200,10 +205,12 @@ func TestBalancerDisconnectsUnresponsiveServer(t *testing.T) {
 			s.Listener = door
 			s.Config.SetKeepAlivesEnabled(false) // what looks comes by the door
 			s.StartTLS()
-			address, _ := balanced(t, s, unready(t))
+			spare, becomeReady := unready(t)
+			address, _ := balanced(t, s, spare)
 			c := client(t)
 			response := watch(t, c, address)
 			defer response.Body.Close()
+			becomeReady()
 			ended := make(chan error, 1)
 			go func() {
 				_, err := io.ReadAll(response.Body)
@@ -251,24 +258,28 @@ func TestBalancerDisconnectsPausedServer(t *testing.T) {
 		answer.ServeHTTP(w, r)
 	})
 	s.StartTLS()
-	address, _ := balanced(t, s, unready(t))
+	spare, becomeReady := unready(t)
+	address, _ := balanced(t, s, spare)
 	response := watch(t, client(t), address)
 	defer response.Body.Close()
+	becomeReady()
 	paused.Store(true)
 	if _, err := io.ReadAll(response.Body); err == nil || os.IsTimeout(err) {
 		t.Errorf("the response was not cut off: %v", err)
 	}
 }
 
-// A busy server misses checks. Its requests continue, although another server is alive.
+// A busy server misses checks. Its requests continue, although another server is ready.
 func TestBalancerToleratesMissedChecks(t *testing.T) {
 	t.Parallel()
 	busy, recovered := unstarted(t, "busy"), make(chan struct{})
+	spare, becomeReady := unready(t)
 	var working atomic.Bool
 	var checks atomic.Int32
 	busy.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/":
+			becomeReady()
 			working.Store(true)
 			select {
 			case <-recovered:
@@ -283,7 +294,7 @@ func TestBalancerToleratesMissedChecks(t *testing.T) {
 		}
 	})
 	busy.StartTLS()
-	address, _ := balanced(t, busy, unready(t))
+	address, _ := balanced(t, busy, spare)
 	poll.NoError(t, func() error {
 		got, err := ask(client(t), address)
 		if err != nil {
