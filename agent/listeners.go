@@ -13,11 +13,13 @@ import (
 	"github.com/musterhq/muster/internal/process/support"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/timeseries"
+	"github.com/musterhq/muster/internal/timeseries/summary"
 	"github.com/musterhq/muster/internal/transport/serve"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 	podscrapev1 "github.com/musterhq/muster/proto/muster/podscrape/v1"
 	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
+	summaryv1 "github.com/musterhq/muster/proto/muster/summary/v1"
 	supportv1 "github.com/musterhq/muster/proto/muster/support/v1"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
@@ -30,16 +32,18 @@ func (a *Agent) serve(ctx context.Context) error {
 	guard := access.NewGuard(access.UserFromPeer)
 	streams := stream.New(a.pods, wakingRuntime{a.cfg.Runtime, a})
 	both := serve.NewBoth(a.cfg.Logger.With("component", "service"), a.cfg.Listener, a.cfg.KeyPair, guard, a.kubeletAPI(streams))
+	polled := both.Lasting()
 	podscrapev1.RegisterPodScrapeServiceServer(both.GRPC, a.scraper)
-	agentv1.RegisterAgentServiceServer(both.GRPC, &service{agent: a, streams: streams})
+	agentv1.RegisterAgentServiceServer(polled, &service{agent: a, streams: streams})
 	volumev1.RegisterSnapshotServiceServer(both.GRPC, snapshot.Service{Manager: a.snapshots})
 	volumev1.RegisterNodeBackupServiceServer(both.GRPC, a.newBackups())
 	volumev1.RegisterReplicaServiceServer(both.GRPC, a.replicas.Node)
 	transferv1.RegisterNodeTransferServiceServer(both.GRPC, a.transfers)
 	trashv1.RegisterNodeTrashServiceServer(both.GRPC, a.trash)
-	logsv1.RegisterNodeLogServiceServer(both.GRPC, a.archive)
+	logsv1.RegisterNodeLogServiceServer(polled, a.archive)
 	if a.history != nil {
-		seriesv1.RegisterSeriesServiceServer(both.GRPC, timeseries.NewService(a.history))
+		seriesv1.RegisterSeriesServiceServer(polled, timeseries.NewService(a.history))
+		summaryv1.RegisterSummaryServiceServer(polled, summary.Service{Node: a.cfg.NodeName, Store: a.history})
 	}
 	gatherers := new(support.Gatherers)
 	gatherers.Set("agent", a.cfg.Metrics)

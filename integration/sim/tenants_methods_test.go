@@ -54,6 +54,7 @@ logs.NodeLogService: Scan
 podscrape.PodScrapeService: Read
 rotation.RotationService: Begin Skip Finish Status
 series.SeriesService: Select Labels
+summary.SummaryService: Summarize
 support.RelayService: Relay
 support.SupportService: Report
 transfer.NodeTransferService: Unpack Pack

@@ -53,7 +53,7 @@ func (s *Server) wireMetricsHistory() {
 	}
 	s.features.metricsHistory = metricshistory.New(metricshistory.Config{
 		Name: s.config.Name, Store: store, Replica: s.replica, Components: s.config.Gatherers.All, Logger: s.config.Logger,
-		Servers: s.seriesServers, ConnectNode: s.agents.ConnectNode,
+		Servers: s.seriesServers, ConnectNode: s.agents.BorrowNode,
 		Allowed: func(r auth.Request) bool {
 			allowed, _ := s.authorizer.Decide(r)
 			return allowed
@@ -71,9 +71,9 @@ func (s *Server) seriesServers() []fanout.Member {
 		member := fanout.Member{Name: m.GetId()}
 		if m.GetId() != s.config.Name {
 			member.Down = !slices.Contains(live, m.GetRestAddress())
-			member.Connect = func() (*grpc.ClientConn, error) {
+			member.Connect = fanout.WhenReady(func() (*grpc.ClientConn, error) {
 				return join.Connect(m.GetApiAddress(), s.config.KeyPair.PeerTLS(pki.IsServer, "h2"), s.config.Dial)
-			}
+			})
 		}
 		out = append(out, member)
 	}

@@ -37,8 +37,10 @@ const (
 	// retryRate limits the early probes of failing and starting nodes per second. Otherwise the restart of all agents
 	// would multiply the probes by forty.
 	retryRate = 500
-	// probeTick aligns regular probes. Waking up separately for thousands of nodes would cost more than the probes.
-	probeTick = 50 * time.Millisecond
+	// Regular probes start in groups of about probesPerTick, because waking up for each would cost more than the probe.
+	// The time between two groups is a multiple of probeTick, up to maxProbeTick.
+	probesPerTick           = 25
+	probeTick, maxProbeTick = 50 * time.Millisecond, 250 * time.Millisecond
 	// failingInterval is the time between probes of an unresponsive node.
 	failingInterval = time.Second
 	// starting is the time between probes of a node whose agent is starting.
@@ -223,7 +225,9 @@ func nextProbe(r Report, nodes int) time.Duration {
 		between := min(max(probeInterval, time.Duration(nodes)*intervalPerNode), maxHealthyInterval)
 		// Add jitter, so that a thousand nodes are not probed simultaneously.
 		next := between*7/8 + rand.N(between/4)
-		return next - time.Duration(time.Now().Add(next).UnixNano()%int64(probeTick))
+		tick := (between * probesPerTick / time.Duration(max(nodes, 1))).Round(probeTick)
+		tick = min(max(tick, probeTick), maxProbeTick)
+		return next - time.Duration(time.Now().Add(next).UnixNano()%int64(tick))
 	}
 	return starting
 }

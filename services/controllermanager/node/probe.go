@@ -13,9 +13,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/internal/transport/leanrpc"
 	"github.com/musterhq/muster/internal/transport/rtt"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
-	"github.com/musterhq/muster/services/controllermanager/internal/unary"
 )
 
 const (
@@ -68,7 +68,7 @@ type agentConn struct {
 	prober  *Prober
 	node    string
 	address string
-	conn    *unary.Conn
+	conn    *leanrpc.Conn
 	raw     net.Conn // the underlying connection
 	// roundTrip starts afresh with each connection, because the link may have become slower.
 	roundTrip *rtt.Estimator
@@ -225,7 +225,7 @@ func (l *agentConn) dial(ctx context.Context, timeout time.Duration) (net.Conn, 
 func (l *agentConn) secure(ctx context.Context, raw net.Conn) error {
 	raw, err := l.prober.handshake(ctx, raw, l.roundTrip.Timeout(l.timeout))
 	if err == nil {
-		l.raw, l.conn = raw, unary.New(raw, l.address)
+		l.raw, l.conn = raw, leanrpc.New(raw, l.address)
 	}
 	return err
 }

@@ -33,9 +33,10 @@ const (
 // Client calls agents with this server's certificate.
 type Client struct {
 	keys *pki.KeyPair
-	// sessions make handshakes cheaper, because autoscalers query each node every few seconds.
+	// sessions make handshakes cheaper for older agents, whose connections cannot be kept.
 	sessions tls.ClientSessionCache
 	dial     tunnel.DialFunc
+	pool     pool
 }
 
 // New returns a Client. dial opens raw connections; nil uses the network.
@@ -112,7 +113,7 @@ func (c *Client) Transport(node string) *http.Transport {
 
 // Usage returns the resource usage of the node and its pods.
 func (c *Client) Usage(ctx context.Context, node, address string) (*agentv1.UsageResponse, error) {
-	conn, err := c.Connect(node, address)
+	conn, err := c.borrow(ctx, node, address)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"log/slog"
 	"maps"
 	"net"
@@ -26,8 +27,11 @@ import (
 
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/timeseries"
+	"github.com/musterhq/muster/internal/timeseries/summary"
+	"github.com/musterhq/muster/internal/transport/leanrpc"
 	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
+	summaryv1 "github.com/musterhq/muster/proto/muster/summary/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/fanout"
@@ -111,7 +115,7 @@ func series(name string, pairs ...string) labels.Labels {
 	return labels.FromStrings(append([]string{"__name__", name}, pairs...)...)
 }
 
-func (c *cluster) newMember(old bool) *member {
+func (c *cluster) newMember(name string) *member {
 	store, err := timeseries.Open(timeseries.Config{Dir: c.t.TempDir(), MinFreeBytes: 1, MaxNamespaceSeries: 50_000})
 	check(c.t, err)
 	m := &member{store: store, batch: store.NewBatch(), listener: bufconn.Listen(64 << 10)}
@@ -122,7 +126,10 @@ func (c *cluster) newMember(old bool) *member {
 		}
 		return h(s, call)
 	}))
-	if !old {
+	if strings.HasPrefix(name, "n") {
+		summaryv1.RegisterSummaryServiceServer(server, summary.Service{Node: name, Store: store})
+	}
+	if !strings.HasPrefix(name, "old") {
 		seriesv1.RegisterSeriesServiceServer(server, timeseries.NewService(store))
 	}
 	go func() { _ = server.Serve(m.listener) }()
@@ -141,9 +148,28 @@ func (c *cluster) connect(m *member) (*grpc.ClientConn, error) {
 		}))
 }
 
-// node adds a node. One whose name begins with "old" has no history.
+// connectNode uses the same gRPC client as package agentclient.
+func (c *cluster) connectNode(ctx context.Context, n *corev1.Node) (leanrpc.ClientConn, error) {
+	c.mu.Lock()
+	c.dialed = append(c.dialed, n.Name)
+	m := c.nodes[n.Name]
+	c.mu.Unlock()
+	if m.silent {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	raw, err := m.listener.DialContext(ctx)
+	conn := leanrpc.New(raw, n.Name)
+	conn.AllowLargeMessages()
+	return struct {
+		*leanrpc.Conn
+		io.Closer
+	}{conn, raw}, err
+}
+
+// node adds a node. One whose name begins with "old" has no history, and only those with "n" serve summaries.
 func (c *cluster) node(name string) *member {
-	m := c.newMember(strings.HasPrefix(name, "old"))
+	m := c.newMember(name)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nodes[name] = m
@@ -162,7 +188,7 @@ func (m *member) record(t testing.TB, at time.Time, value float64, all ...labels
 
 // server adds a server that does not record yet.
 func (c *cluster) server(name string) *member {
-	m := c.newMember(false)
+	m := c.newMember(name)
 	m.history = metricshistory.New(metricshistory.Config{
 		Name: name, Store: m.store, Replica: c.replica, Logger: slog.New(slog.DiscardHandler),
 		Components: maps.All(map[string]prometheus.Gatherer{"apiserver": c.metrics}),
@@ -175,17 +201,12 @@ func (c *cluster) server(name string) *member {
 			for _, other := range slices.Sorted(maps.Keys(c.servers)) {
 				out = append(out, fanout.Member{Name: other})
 				if peer := c.servers[other]; other != name {
-					out[len(out)-1].Connect = func() (*grpc.ClientConn, error) { return c.connect(peer) }
+					out[len(out)-1].Connect = fanout.WhenReady(func() (*grpc.ClientConn, error) { return c.connect(peer) })
 				}
 			}
 			return out
 		},
-		ConnectNode: func(n *corev1.Node) (*grpc.ClientConn, error) {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			c.dialed = append(c.dialed, n.Name)
-			return c.connect(c.nodes[n.Name])
-		},
+		ConnectNode: c.connectNode,
 	})
 	m.api = promapi.New(m.history.For)
 	c.mu.Lock()

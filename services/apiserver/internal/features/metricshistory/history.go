@@ -14,12 +14,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/storage"
-	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/timeseries"
+	"github.com/musterhq/muster/internal/transport/leanrpc"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/fanout"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/promapi"
@@ -47,8 +47,8 @@ type Config struct {
 	Allowed func(auth.Request) bool
 	// Servers returns all servers, ordered by name.
 	Servers func() []fanout.Member
-	// ConnectNode returns a new connection to a node's agent.
-	ConnectNode func(*corev1.Node) (*grpc.ClientConn, error)
+	// ConnectNode returns a working connection to a node's agent.
+	ConnectNode func(context.Context, *corev1.Node) (leanrpc.ClientConn, error)
 	// Components yields the metrics of the components in this process, by name.
 	Components iter.Seq2[string, prometheus.Gatherer]
 	Logger     *slog.Logger

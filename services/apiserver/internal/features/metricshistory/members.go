@@ -1,12 +1,14 @@
 package metricshistory
 
 import (
+	"context"
 	"strings"
 
-	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/nodestate"
+	"github.com/musterhq/muster/internal/transport/leanrpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/fanout"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -35,8 +37,8 @@ func (m members) Node(name string) (fanout.Member, bool) {
 	}
 	node.ManagedFields, node.Status.Images = nil, nil // A query can hold thousands of nodes.
 	return fanout.Member{
-		Name: name, Node: true,
-		Connect: func() (*grpc.ClientConn, error) { return m.config.ConnectNode(node) },
+		Name: name, Node: true, Tunnelled: nodelink.Tunnelled(node),
+		Connect: func(ctx context.Context) (leanrpc.ClientConn, error) { return m.config.ConnectNode(ctx, node) },
 		Down:    nodestate.Unreachable(node),
 	}, true
 }

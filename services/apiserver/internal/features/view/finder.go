@@ -8,13 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/transport/leanrpc"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/evidence"
@@ -83,13 +83,13 @@ func failedAt(it *item) time.Time {
 	return time.Time{}
 }
 
-func (s *Service) connectNode(name string) (*grpc.ClientConn, error) {
+func (s *Service) connectNode(ctx context.Context, name string) (leanrpc.ClientConn, error) {
 	var node corev1.Node
 	e, ok := s.config.Store.View().Get(state.Key{Resource: "nodes", Name: name})
 	if !ok || node.Unmarshal(e.Value()) != nil {
 		return nil, fmt.Errorf("node %s not found", name)
 	}
-	return s.config.ConnectNode(&node)
+	return s.config.ConnectNode(ctx, &node)
 }
 
 // Search finds the problems of the whole cluster repeatedly, with an administrator's permissions. It is not safe for

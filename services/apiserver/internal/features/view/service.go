@@ -12,13 +12,13 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/internal/transport/leanrpc"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 
 	"github.com/musterhq/muster/internal/process/fair"
@@ -42,8 +42,8 @@ type Config struct {
 	Authorizer *auth.Authorizer
 	// ControlPlane reports the state of the servers, for WatchProblems. It may be nil.
 	ControlPlane func(context.Context) (*viewv1.GetControlPlaneResponse, error)
-	// ConnectNode returns a new connection to a node's agent, for the evidence of problems. It may be nil.
-	ConnectNode func(*corev1.Node) (*grpc.ClientConn, error)
+	// ConnectNode returns a connection to a node's agent, for the evidence of problems. It may be nil.
+	ConnectNode func(context.Context, *corev1.Node) (leanrpc.ClientConn, error)
 	// OtherProblems returns the problems that other features have found. It runs in every search, and must not block. A
 	// problem is shown to the callers who may list its subject, or read the control plane if it has none. It may be nil.
 	OtherProblems func() []*viewv1.Problem

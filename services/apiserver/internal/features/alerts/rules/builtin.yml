@@ -1,7 +1,7 @@
 # The rules of deploy/monitoring/alerts.yml whose conditions are not problems. A test keeps the two files consistent.
 groups:
 - name: muster
-  # Each evaluation connects to the other servers, and some to all nodes.
+  # Each evaluation queries the other servers, and some query all nodes.
   interval: 2m
   rules:
   - alert: NodeMemoryHighUtilization

@@ -39,7 +39,7 @@ func (r *Reader) Activity(p diagnosis.Period) diagnosis.Activity {
 }
 
 // activityIn reads a container's activity from its node. Without a metrics history, no container is idle.
-func activityIn(ctx context.Context, conn *grpc.ClientConn, p diagnosis.Period, now time.Time) (diagnosis.Activity, error) {
+func activityIn(ctx context.Context, conn grpc.ClientConnInterface, p diagnosis.Period, now time.Time) (diagnosis.Activity, error) {
 	from := now.Add(-p.Length)
 	all, err := selectSeries(ctx, timeseries.Remote(conn), from, now,
 		labels.MustNewMatcher(labels.MatchRegexp, "__name__", strings.Join(slices.Sorted(maps.Keys(idleRates)), "|")),

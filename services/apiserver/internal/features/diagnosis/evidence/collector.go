@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 
+	"github.com/musterhq/muster/internal/transport/leanrpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 )
 
@@ -31,8 +31,8 @@ const (
 	parallelNodes = 32
 )
 
-// Connect returns a new connection to a node's agent.
-type Connect func(node string) (*grpc.ClientConn, error)
+// Connect returns a connection to a node's agent.
+type Connect func(ctx context.Context, node string) (leanrpc.ClientConn, error)
 
 // Collector is the cache. The zero value is ready to use, and has no goroutines. It is safe for concurrent use.
 type Collector struct {

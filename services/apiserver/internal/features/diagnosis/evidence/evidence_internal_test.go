@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,8 +11,8 @@ import (
 	"time"
 
 	"github.com/prometheus/prometheus/storage"
-	"google.golang.org/grpc"
 
+	"github.com/musterhq/muster/internal/transport/leanrpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 )
 
@@ -66,7 +67,7 @@ func TestFailedNodeIsCalledOnceAnInterval(t *testing.T) {
 			if _, silent := r.Measurements(); !slices.Equal(silent, []string{"down", "silent"}) {
 				t.Fatalf("silent nodes: %v", silent)
 			}
-			c.Fetch(t.Context(), r, func(string) (*grpc.ClientConn, error) {
+			c.Fetch(t.Context(), r, func(context.Context, string) (leanrpc.ClientConn, error) {
 				calls++
 				return nil, errors.New("no route")
 			})

@@ -43,7 +43,7 @@ type responses struct {
 
 // query makes all calls to a node over one connection. After an error, it returns what it has.
 func query(ctx context.Context, name string, wanted *wants, connect Connect) (got responses, err error) {
-	conn, err := connect(name)
+	conn, err := connect(ctx, name)
 	if err != nil {
 		return got, err
 	}

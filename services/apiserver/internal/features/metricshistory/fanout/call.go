@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"time"
 
 	"github.com/prometheus/prometheus/storage"
@@ -12,10 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/timeseries"
 )
 
@@ -119,51 +116,18 @@ func (c *Cluster) with(ctx context.Context, m Member, mint, maxt int64, use func
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	store := c.own
-	if m.Connect != nil {
-		conn, err := c.connect(ctx, m)
+	query := func(ctx context.Context, store storage.Queryable) error {
+		q, err := store.Querier(mint, maxt)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = conn.Close() }()
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, callTimeout)
-		defer cancel()
-		store = timeseries.Remote(conn)
+		defer func() { _ = q.Close() }()
+		return use(ctx, q)
 	}
-	q, err := store.Querier(mint, maxt)
-	if err != nil {
-		return err
+	if m.Connect == nil {
+		return query(timeseries.WithBudget(ctx, maxBytesPerMember), c.own)
 	}
-	defer func() { _ = q.Close() }()
-	return use(timeseries.WithBudget(ctx, maxBytesPerMember), q)
-}
-
-// connect returns a connection that is ready.
-func (c *Cluster) connect(ctx context.Context, m Member) (*grpc.ClientConn, error) {
-	if until, ok := c.silent.Load(m.String()); m.Down || ok && time.Now().Before(until.(time.Time)) {
-		return nil, errDown
-	}
-	c.silent.Delete(m.String())
-	conn, err := m.Connect()
-	if err != nil {
-		return nil, errDown
-	}
-	timeout := connectTimeout
-	if _, tunnelled := nodelink.TunnelledNode(path.Base(conn.Target())); tunnelled {
-		timeout *= 2 // A tunnel doubles the round trips.
-	}
-	wait, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	conn.Connect()
-	for state := conn.GetState(); state != connectivity.Ready; state = conn.GetState() {
-		if state == connectivity.TransientFailure || !conn.WaitForStateChange(wait, state) {
-			if wait.Err() != nil && ctx.Err() == nil {
-				c.silent.Store(m.String(), time.Now().Add(skipSilent))
-			}
-			_ = conn.Close()
-			return nil, errDown
-		}
-	}
-	return conn, nil
+	return c.call(ctx, m, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		return query(ctx, timeseries.Remote(conn))
+	})
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
-	"google.golang.org/grpc"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/record"
@@ -29,8 +28,10 @@ type Member struct {
 	Node bool
 	// Down means that the member is known to be unreachable.
 	Down bool
-	// Connect returns a new connection. It is nil for this server.
-	Connect func() (*grpc.ClientConn, error)
+	// Tunnelled means that the node is reached through a tunnel.
+	Tunnelled bool
+	// Connect is nil for this server.
+	Connect Connect
 }
 
 func (m Member) String() string {

@@ -39,6 +39,13 @@ func (s Scope) Restrict(all storage.Queryable) storage.Queryable {
 			}
 			within = labels.MustNewMatcher(labels.MatchRegexp, "namespace", strings.Join(names, "|"))
 		}
+		return s.Filter(all, within).Querier(mint, maxt)
+	})
+}
+
+// Filter is like Restrict, but passes only the given matchers to all. It is cheaper if nearly everything is visible.
+func (s Scope) Filter(all storage.Queryable, within ...*labels.Matcher) storage.Queryable {
+	return storage.QueryableFunc(func(mint, maxt int64) (storage.Querier, error) {
 		q, err := all.Querier(mint, maxt)
 		if err != nil {
 			return nil, err
@@ -47,8 +54,8 @@ func (s Scope) Restrict(all storage.Queryable) storage.Queryable {
 	})
 }
 
-// Cut returns a series without its invisible samples, or false if nothing of it is visible.
-func (s Scope) Cut(series storage.Series) (storage.Series, bool) {
+// cut returns a series without its invisible samples, or false if nothing of it is visible.
+func (s Scope) cut(series storage.Series) (storage.Series, bool) {
 	since, ok := s[series.Labels().Get("namespace")]
 	if !ok {
 		return nil, false
@@ -92,7 +99,7 @@ func (it *sinceIterator) Seek(t int64) chunkenc.ValueType { //nolint:govet // Th
 type scoped struct {
 	all        storage.Querier
 	scope      Scope
-	within     *labels.Matcher
+	within     []*labels.Matcher
 	mint, maxt int64
 }
 
@@ -130,7 +137,7 @@ func (q *scoped) Select(ctx context.Context, _ bool, hints *storage.SelectHints,
 }
 
 func (q *scoped) read(ctx context.Context, hints storage.SelectHints, matchers []*labels.Matcher) (*List, error) {
-	set, out := q.all.Select(ctx, true, &hints, append(slices.Clip(matchers), q.within)...), &List{}
+	set, out := q.all.Select(ctx, true, &hints, slices.Concat(matchers, q.within)...), &List{}
 	for set.Next() {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -138,7 +145,7 @@ func (q *scoped) read(ctx context.Context, hints storage.SelectHints, matchers [
 		series := set.At()
 		since, visible := q.scope[series.Labels().Get("namespace")]
 		if hints.Func != LabelsOnly && hints.Start < since+settleTime.Milliseconds() {
-			series, visible = q.scope.Cut(series)
+			series, visible = q.scope.cut(series)
 		}
 		if visible {
 			out.Series = append(out.Series, series)

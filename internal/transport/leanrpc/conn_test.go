@@ -1,4 +1,4 @@
-package unary_test
+package leanrpc_test
 
 import (
 	"context"
@@ -18,9 +18,9 @@ import (
 
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/transport/leanrpc"
 	"github.com/musterhq/muster/internal/transport/serve"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
-	"github.com/musterhq/muster/services/controllermanager/internal/unary"
 )
 
 // agent says of a node whether it reaches it.
@@ -62,7 +62,7 @@ func with(t *testing.T, answer func(ctx context.Context, node string) (*agentv1.
 			t.Fatal(err)
 		}
 		defer func() { _ = conn.Close() }()
-		test(t, bed{agentv1.NewAgentServiceClient(unary.New(conn, "agent:10250")), server})
+		test(t, bed{agentv1.NewAgentServiceClient(leanrpc.New(conn, "agent:10250")), server})
 	})
 }
 
@@ -110,8 +110,8 @@ func TestStatusErrors(t *testing.T) {
 		if _, err := b.Reach(t.Context(), &agentv1.ReachRequest{Node: strings.Repeat("n", 40_000)}); status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("a large request: %v", err)
 		}
-		if _, err := b.Logs(t.Context(), &agentv1.LogsRequest{}); status.Code(err) != codes.Unimplemented {
-			t.Errorf("a stream: %v", err)
+		if _, err := b.Exec(t.Context()); status.Code(err) != codes.Unimplemented {
+			t.Errorf("a client stream: %v", err)
 		}
 		if _, err := b.ping(t); err != nil {
 			t.Errorf("afterwards: %v", err)
