@@ -23,9 +23,15 @@ const (
 	gossipPort         = "7946"
 )
 
-// RefreshSeconds returns the least time between a member's polls, such that a cluster's nodes together poll about a
-// hundred times a second. It is at most a minute.
-func RefreshSeconds(nodes int) uint32 { return uint32(min(nodes/100, 60)) }
+// RefreshSeconds returns the least time between a member's polls, such that a cluster's nodes together poll about ten
+// times a second, or a hundred times if the cluster waits for them. It is at most a minute.
+func RefreshSeconds(nodes int, awaited bool) uint32 {
+	perSecond := 10
+	if awaited {
+		perSecond = 100
+	}
+	return uint32(min(nodes/perSecond, 60))
+}
 
 // Lister is the part of ClusterService that lists the servers.
 type Lister interface {

@@ -172,3 +172,11 @@ func TestSeccompDefaultIsFollowedAndSaved(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeClustersPollRarelyUnlessAwaited(t *testing.T) {
+	for nodes, want := range map[int][2]uint32{3: {0, 0}, 500: {50, 5}, 5000: {60, 50}} {
+		if got := [2]uint32{join.RefreshSeconds(nodes, false), join.RefreshSeconds(nodes, true)}; got != want {
+			t.Errorf("%d nodes: got %v seconds, want %v", nodes, got, want)
+		}
+	}
+}

@@ -109,7 +109,7 @@ func (s *Service) ListMembers(ctx context.Context, r *clusterv1.ListMembersReque
 		ClusterId: s.config.ClusterID, Epoch: s.config.Replica.Epoch(), Level: s.config.Replica.Store().View().Level(),
 		Networking:       s.plan().Message(),
 		NoSeccompDefault: s.config.NoSeccompDefault,
-		RefreshSeconds:   join.RefreshSeconds(s.config.Replica.Store().View().Count("nodes", "")),
+		RefreshSeconds:   join.RefreshSeconds(s.config.Replica.Store().View().Count("nodes", ""), false),
 	}
 	if r.GetWithState() {
 		out.Members, out.HashIndex = s.config.Replica.MemberStatuses(ctx)

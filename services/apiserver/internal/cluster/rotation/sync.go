@@ -41,7 +41,7 @@ func (s *Service) Sync(ctx context.Context, request *rotationv1.SyncRequest) (*r
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
-	out.RefreshSeconds = join.RefreshSeconds(view.Count("nodes", ""))
+	out.RefreshSeconds = join.RefreshSeconds(view.Count("nodes", ""), out.GetRunning())
 	return out, nil
 }
 
