@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"runtime"
 	"time"
 
@@ -13,8 +12,6 @@ import (
 	"github.com/musterhq/muster/integration/bench/fleet"
 	"github.com/musterhq/muster/integration/bench/load"
 	"github.com/musterhq/muster/integration/bench/report"
-	"github.com/musterhq/muster/internal/membership/join"
-	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk/kubeconfig"
 )
 
@@ -30,24 +27,28 @@ type connected struct {
 
 // connect creates the resident pods and the churn's Service, and starts all agents, unless an earlier case has done so.
 func (b *bed) connect(ctx context.Context) error {
+	return b.connectWith(ctx, podsPerAgent*b.shape.simulated)
+}
+
+// connectWith is connect with a number of resident pods.
+func (b *bed) connectWith(ctx context.Context, pods int) error {
 	defer runtime.GC() // A collection of the agents' heap would delay the churn's requests, which share the process.
 	if b.agents != nil {
 		return nil
 	}
-	ca, err1 := pki.LoadCA(join.PKIDir(filepath.Dir(b.kubeconfig)))
-	config, err2 := kubeconfig.Load(b.kubeconfig)
-	namespace, err3 := b.namespace(ctx)
-	_, err4 := b.client.CoreV1().Services(metav1.NamespaceDefault).Create(ctx, &corev1.Service{
+	config, err1 := kubeconfig.Load(b.kubeconfig)
+	namespace, err2 := b.namespace(ctx)
+	_, err3 := b.client.CoreV1().Services(metav1.NamespaceDefault).Create(ctx, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: "churn"}, Spec: corev1.ServiceSpec{Selector: endpointLabels, Ports: []corev1.ServicePort{{Port: 8080}}},
 	}, metav1.CreateOptions{})
-	if err := errors.Join(err1, err2, err3, err4); err != nil {
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
 	b.progress("creating pods")
-	all, err := fleet.NewAgents(config.Servers, ca, b.shape.simulated)
-	if err := errors.Join(err, b.bind(ctx, namespace, podsPerAgent*b.shape.simulated)); err != nil {
+	if err := b.bind(ctx, namespace, pods); err != nil {
 		return err
 	}
+	all := b.fleet.NewAgents(config.Servers)
 	b.agents = &connected{Agents: all, residents: namespace}
 	b.progress("starting all agents")
 	u, err := b.observe(ctx, "/connect", func() error {

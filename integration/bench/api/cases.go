@@ -80,6 +80,7 @@ func apiCases() (all []Case) {
 func growthCases() (all []Case) {
 	for _, n := range []int{50, 500, 5000} {
 		all = append(all,
+			Case{Name: fmt.Sprintf("idle/nodes=%d", n), shape: shape{simulated: n}, alone: true, measure: idleAgents},
 			Case{Name: fmt.Sprintf("growth/nodes=%d", n), shape: shape{simulated: n}, alone: true, measure: growth},
 			Case{Name: fmt.Sprintf("agents/nodes=%d", n), shape: shape{simulated: n}, alone: true, measure: agents})
 	}

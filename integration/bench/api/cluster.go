@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -22,6 +21,8 @@ import (
 	"github.com/musterhq/muster/integration/bench/fleet"
 	"github.com/musterhq/muster/integration/bench/report"
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/security/pki"
 )
 
 // podCIDR has a /24 for each of 5,000 nodes.
@@ -127,9 +128,9 @@ func (b *bed) simulate(ctx context.Context, nodes int) (err error) {
 	address := netip.MustParseAddr(controlplane.Address)
 	switch b.system {
 	case report.Muster:
-		var token string
-		if token, err = harness.Output(ctx, b.options.Muster, "token", "create", "--kubeconfig", b.kubeconfig, "--role", "node"); err == nil {
-			b.fleet, err = fleet.Start(ctx, b.client, strings.TrimSpace(token), address, nodes, preassign)
+		var ca *pki.CA
+		if ca, err = pki.LoadCA(join.PKIDir(filepath.Dir(b.kubeconfig))); err == nil {
+			b.fleet, err = fleet.StartWithCA(ctx, b.client, ca, address, nodes, preassign)
 		}
 	case report.Kubernetes:
 		err = fleet.Register(ctx, b.client, address, nodes, preassign)

@@ -106,10 +106,12 @@ func startup(_ context.Context, b *bed) ([]Figure, error) {
 }
 
 // idle measures a cluster without requests.
-func idle(ctx context.Context, b *bed) ([]Figure, error) {
+func idle(ctx context.Context, b *bed) ([]Figure, error) { return b.idleFor(ctx, b.options.Idle) }
+
+func (b *bed) idleFor(ctx context.Context, period time.Duration) ([]Figure, error) {
 	if err := load.Pause(ctx, b.options.Settle); err != nil {
 		return nil, err
 	}
-	u, err := b.observe(ctx, "", func() error { return load.Pause(ctx, b.options.Idle) })
+	u, err := b.observe(ctx, "", func() error { return load.Pause(ctx, period) })
 	return append(u.memory(), Figure{"/cpu", "% of a core", u.percent(u.servers)}), err
 }

@@ -15,7 +15,7 @@ import (
 
 const (
 	// Address is added to the loopback interface for Muster, because the endpoint of the Service
-	// "kubernetes" cannot be a loopback address.
+	// "kubernetes" cannot be a loopback address. Simulated nodes use the rest of its /24.
 	Address = "198.51.100.1"
 	// profilerAddress is where testdata/profiler.go listens.
 	profilerAddress = "127.0.0.1:6060"
@@ -26,7 +26,7 @@ func (c *ControlPlane) StartMuster(ctx context.Context, binary string) error {
 	if err := harness.RequireIsolation(); err != nil {
 		return err
 	}
-	if _, err := harness.Run(ctx, "", "ip", "address", "replace", Address+"/32", "dev", "lo"); err != nil {
+	if _, err := harness.Run(ctx, "", "ip", "address", "replace", Address+"/24", "dev", "lo"); err != nil {
 		return err
 	}
 	data := filepath.Join(c.Dir, "data")

@@ -54,17 +54,13 @@ type Agents struct {
 	lags     []time.Duration
 }
 
-// NewAgents issues the certificates of a number of nodes. servers are gRPC addresses.
-func NewAgents(servers []string, ca *pki.CA, nodes int) (*Agents, error) {
-	a := &Agents{servers: servers, changed: make([]atomic.Int64, nodes), stop: func() {}, received: map[string]time.Time{}}
-	for i := range nodes {
-		pair, err := ca.IssuePair(pki.NodeIdentity(name(i)), nil, 24*time.Hour)
-		if err != nil {
-			return nil, err
-		}
-		a.pairs = append(a.pairs, pair)
+// NewAgents returns the API clients of a fleet from StartWithCA. servers are gRPC addresses.
+func (f *Fleet) NewAgents(servers []string) *Agents {
+	a := &Agents{servers: servers, changed: make([]atomic.Int64, len(f.agents)), stop: func() {}, received: map[string]time.Time{}}
+	for _, agent := range f.agents {
+		a.pairs = append(a.pairs, agent.pair)
 	}
-	return a, nil
+	return a
 }
 
 // watches returns what package agent watches besides pods, in a cluster without NetworkPolicies and CSI drivers.

@@ -1,18 +1,19 @@
-// Package fleet simulates many nodes for control plane benchmarks. Its agents respond to the node monitor's
-// probes over TLS with a node certificate, but run no pods.
+// Package fleet simulates many nodes for control plane benchmarks. Its agents have a real agent's listener, and serve
+// probes and metrics to servers of any version, but run no pods.
 package fleet
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
+	"net/http"
 	"net/netip"
+	"slices"
 	"sync"
+	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,26 +22,30 @@ import (
 	"github.com/musterhq/muster/integration/bench/load"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/nodestate"
+	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/timeseries"
+	"github.com/musterhq/muster/internal/timeseries/summary"
+	"github.com/musterhq/muster/internal/transport/serve"
 	"github.com/musterhq/muster/internal/version"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+	seriesv1 "github.com/musterhq/muster/proto/muster/series/v1"
+	summaryv1 "github.com/musterhq/muster/proto/muster/summary/v1"
 )
 
-// firstPort is the first agent's, below those that the kernel gives to clients.
-const firstPort = 20000
-
-// Fleet is the agents of many nodes at one address, told apart by their ports.
+// Fleet is the agents of many nodes, told apart by their addresses and ports.
 type Fleet struct {
 	address netip.Addr
-	nodes   int
-	tls     *tls.Config
-	server  []*grpc.Server
+	hosts   int // consecutive addresses
+	agents  []*agent
+	stop    context.CancelFunc
 	serving sync.WaitGroup
 }
 
 // Start makes nodes by an administrator's client; their agents serve at the address,
 // which the servers must reach, with the certificate that the token gets. The edits change node i before
-// it is created.
+// it is created. Servers accept that shared certificate only for probes.
 func Start(ctx context.Context, client kubernetes.Interface, token string, address netip.Addr, nodes int, edits ...func(i int, node *corev1.Node)) (*Fleet, error) {
 	parsed, err := join.ParseToken(token)
 	if err != nil {
@@ -50,11 +55,32 @@ func Start(ctx context.Context, client kubernetes.Interface, token string, addre
 	if err != nil {
 		return nil, err
 	}
-	f := &Fleet{address: address, nodes: nodes, tls: granted.KeyPair.ServerTLS(tls.RequireAndVerifyClientCert, "h2")}
+	return start(ctx, client, slices.Repeat([]*pki.KeyPair{granted.KeyPair}, nodes), address, 1, edits)
+}
+
+// StartWithCA is like Start, but issues a certificate to each node, so that servers also read the nodes' metrics.
+// The sharedHosts addresses from the given one must be local.
+func StartWithCA(ctx context.Context, client kubernetes.Interface, ca *pki.CA, address netip.Addr, nodes int, edits ...func(i int, node *corev1.Node)) (*Fleet, error) {
+	var pairs []*pki.KeyPair
+	for i := range nodes {
+		pair, err := ca.IssuePair(pki.NodeIdentity(name(i)), nil, 24*time.Hour)
+		if err != nil {
+			return nil, err
+		}
+		pairs = append(pairs, pair)
+	}
+	return start(ctx, client, pairs, address, sharedHosts, edits)
+}
+
+func start(ctx context.Context, client kubernetes.Interface, pairs []*pki.KeyPair, address netip.Addr, hosts int, edits []func(int, *corev1.Node)) (*Fleet, error) {
+	f := &Fleet{address: address, hosts: hosts}
+	for i, pair := range pairs {
+		f.agents = append(f.agents, &agent{node: name(i), pair: pair, history: history{node: name(i)}})
+	}
 	if err := f.Listen(); err != nil {
 		return nil, err
 	}
-	if err := f.create(ctx, client, nodes, edits); err != nil {
+	if err := f.create(ctx, client, len(pairs), edits); err != nil {
 		return nil, errors.Join(err, f.Stop())
 	}
 	return f, nil
@@ -80,44 +106,40 @@ func (f *Fleet) create(ctx context.Context, client kubernetes.Interface, nodes i
 
 // Stop ends all agents, as if the machines were there and the agents were not.
 func (f *Fleet) Stop() error {
-	for _, s := range f.server {
-		s.Stop()
-	}
+	f.stop()
 	f.serving.Wait()
-	f.server = nil
 	return nil
 }
 
-// Listen makes the agents respond to probes. Start calls it.
-func (f *Fleet) Listen() error {
-	for i := range f.nodes {
-		if err := f.serve(i, f.tls); err != nil {
-			return errors.Join(err, f.Stop())
+// Unread returns the number of nodes whose metrics no server has read yet.
+func (f *Fleet) Unread() (nodes int) {
+	for _, a := range f.agents {
+		if !a.history.read.Load() {
+			nodes++
 		}
 	}
-	return nil
-}
-
-func (f *Fleet) serve(i int, config *tls.Config) error {
-	listener, err := net.Listen("tcp", net.JoinHostPort(f.address.String(), fmt.Sprint(firstPort+i)))
-	if err != nil {
-		return fmt.Errorf("agent of %s: %w", name(i), err)
-	}
-	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(config)), grpc.ReadBufferSize(0), grpc.StaticStreamWindowSize(1<<16))
-	agentv1.RegisterAgentServiceServer(server, agent{node: name(i)})
-	f.server = append(f.server, server)
-	f.serving.Go(func() { _ = server.Serve(listener) }) // it ends with Stop
-	return nil
+	return nodes
 }
 
 // agent is one node's. It is always ready.
 type agent struct {
 	agentv1.UnimplementedAgentServiceServer
-	node string
+	node    string
+	pair    *pki.KeyPair
+	history history
+}
+
+func (a *agent) serve(ctx context.Context, listener net.Listener) {
+	both := serve.NewBoth(slog.New(slog.DiscardHandler), listener, a.pair, access.NewGuard(access.UserFromPeer), http.NotFoundHandler())
+	polled := both.Lasting()
+	agentv1.RegisterAgentServiceServer(polled, a)
+	seriesv1.RegisterSeriesServiceServer(polled, timeseries.NewService(&a.history))
+	summaryv1.RegisterSummaryServiceServer(polled, summary.Service{Node: a.node, Store: &a.history})
+	_ = both.Run(ctx) // After a failure, the node is not ready.
 }
 
 // Ping answers a probe.
-func (a agent) Ping(context.Context, *agentv1.PingRequest) (*agentv1.PingResponse, error) {
+func (a *agent) Ping(context.Context, *agentv1.PingRequest) (*agentv1.PingResponse, error) {
 	return &agentv1.PingResponse{Node: a.node, BootId: a.node, Ready: true}, nil
 }
 
@@ -139,9 +161,9 @@ func (f *Fleet) node(i int) *corev1.Node {
 		Status: corev1.NodeStatus{
 			Capacity: capacity, Allocatable: capacity,
 			Addresses: []corev1.NodeAddress{
-				{Type: corev1.NodeInternalIP, Address: f.address.String()}, {Type: corev1.NodeHostName, Address: name(i)},
+				{Type: corev1.NodeInternalIP, Address: f.endpoint(i).Addr().String()}, {Type: corev1.NodeHostName, Address: name(i)},
 			},
-			DaemonEndpoints: corev1.NodeDaemonEndpoints{KubeletEndpoint: corev1.DaemonEndpoint{Port: int32(firstPort + i)}},
+			DaemonEndpoints: corev1.NodeDaemonEndpoints{KubeletEndpoint: corev1.DaemonEndpoint{Port: int32(f.endpoint(i).Port())}},
 			NodeInfo:        corev1.NodeSystemInfo{KubeletVersion: version.Kubernetes(version.Version)},
 		},
 	}
