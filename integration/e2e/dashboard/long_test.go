@@ -61,6 +61,12 @@ func TestScreensOfLargeCluster(t *testing.T) {
 	b.capture(t, "busy")
 }
 
+func TestScreensOfProjects(t *testing.T) {
+	b := newBrowser(t, 1, 1)
+	b.deploy(t)
+	b.capture(t, "projects")
+}
+
 // awaitProblems waits until `muster status` reports the causes.
 func (b *browser) awaitProblems(t *testing.T, causes ...string) {
 	t.Helper()

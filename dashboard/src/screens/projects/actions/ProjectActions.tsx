@@ -60,14 +60,15 @@ function serviceItems(target: Target, { services, git }: Project): Item[] {
   const needs = { verb: 'patch', resource: 'deployments.apps', namespace: target.namespace }
   const lasting = services.filter((service) => !service.oneOff)
   const stoppable = git?.targets.every(({ kind }) => kind === 'Compose') ?? true
-  const running = lasting.some((service) => !service.stopped)
+  const hasStopped = lasting.some((service) => service.stopped)
+  // A completed Job is inactive but never stopped. A project that is only asleep can still be stopped.
+  const running = lasting.some((service) => !hasStopped || service.health !== 'HEALTH_INACTIVE')
   const start = () =>
     target.kind === 'KIND_GIT' && git?.state === 'Suspended'
       ? openDialog(<StartSuspendedDialog target={target} />)
       : perform({ ...target, action: 'ACTION_START' })
   const items: Item[] = []
-  if (stoppable && lasting.some((service) => service.stopped))
-    items.push({ children: 'Start', icon: Play, needs, onAction: start })
+  if (stoppable && hasStopped) items.push({ children: 'Start', icon: Play, needs, onAction: start })
   if (stoppable && running) items.push({ children: 'Stop', icon: Square, needs, onAction: () => ask(target, 'stop') })
   if (running) items.push({ children: 'Restart', icon: RotateCw, needs, onAction: () => ask(target, 'restart') })
   return items
