@@ -70,6 +70,9 @@ func (d *deployment) isBind(claim string) bool {
 // shortPath returns a path within the project's directory as the Compose file has it.
 func (d *deployment) shortPath(path string) string {
 	relative, err := filepath.Rel(d.file.WorkingDir, path)
+	if relative == "." && d.Remote != nil {
+		return "the project's directory"
+	}
 	if err == nil && relative != "." && filepath.IsLocal(relative) {
 		return "./" + filepath.ToSlash(relative)
 	}

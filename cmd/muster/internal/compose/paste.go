@@ -2,9 +2,11 @@ package compose
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -60,8 +62,14 @@ func (d *deployment) staysWithSource(ctx context.Context) bool {
 	})
 }
 
+// warnOfPaste says what the diff cannot show.
 func (d *deployment) warnOfPaste() {
 	stored := d.inputIn(d.before)
+	if stored.Content == nil || stored.Outdated {
+		for _, u := range d.units {
+			d.warnOfChangedVariables(u)
+		}
+	}
 	switch {
 	case d.remembered.FromGit:
 		d.warn("a Git source has deployed this project: unless you suspend or remove the source, its next commit replaces this deployment")
@@ -70,6 +78,53 @@ func (d *deployment) warnOfPaste() {
 	case len(d.deployed(d.before)) == 0 && stored.Content != nil && !bytes.Equal(stored.Content, d.Remote.Input):
 		d.warn("this replaces the stored file and variables of the deleted project %s: its old volumes may need the old passwords", d.Project)
 	}
+}
+
+// warnOfChangedVariables also finds a missing variable that has a default.
+func (d *deployment) warnOfChangedVariables(u *unit) {
+	live := d.before[watched.KeyOf(u.workload)]
+	if live == nil {
+		return
+	}
+	next := d.variablesOf(u.workload)
+	changed := d.variablesOf(live)
+	maps.DeleteFunc(changed, func(name, value string) bool { return next[name] == value })
+	if len(changed) > 0 {
+		d.warn("service %s: this changes or removes the variables %s", u.name(), strings.Join(slices.Sorted(maps.Keys(changed)), ", "))
+	}
+}
+
+// variablesOf returns the variables of a deployed or planned workload. A name has the values of all containers.
+func (d *deployment) variablesOf(w sdk.Object) map[string]string {
+	variables := map[string]string{}
+	for _, c := range workload.Template(w).Spec.Containers {
+		for _, source := range c.EnvFrom {
+			if source.SecretRef == nil {
+				continue
+			}
+			for name, value := range d.secretData(source.SecretRef.Name) {
+				variables[name] += string(value)
+			}
+		}
+		for _, v := range c.Env {
+			variables[v.Name] += v.Value
+			if v.ValueFrom != nil && v.ValueFrom.SecretKeyRef != nil {
+				ref := v.ValueFrom.SecretKeyRef
+				variables[v.Name] += string(d.secretData(ref.Name)[ref.Key])
+			}
+		}
+	}
+	return variables
+}
+
+// secretData returns a deployed or planned Secret's content, which its name identifies.
+func (d *deployment) secretData(name string) map[string][]byte {
+	key := watched.Key{Kind: "Secret", Name: name}
+	secret, exists := cmp.Or(d.before[key], d.manifests[key].typed).(*corev1.Secret)
+	if !exists {
+		return nil
+	}
+	return secret.Data
 }
 
 // checkPaste rejects an update that has only a part of the project's directory.

@@ -53,9 +53,6 @@ func (t *task) deployCompose(ctx context.Context, r *projectv1.DeployComposeRequ
 		RemoveOrphans:      r.RemoveOrphans,
 		IgnoreLocalChanges: r.IgnoreLocalChanges,
 	})
-	for _, change := range t.result.Changes {
-		change.Subject = t.Text(change.Subject)
-	}
 	t.result.Deployed = err == nil && !r.DryRun
 	return err
 }

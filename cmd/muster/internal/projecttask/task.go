@@ -71,8 +71,7 @@ func Run(ctx context.Context, config Config, request *projectv1.Task) error {
 
 // Text prepares a message for the caller, to whom the directory means nothing.
 func (c Config) Text(message string) string {
-	message = strings.ReplaceAll(project.RelativeTo(c.Dir, message), c.Dir, ".")
-	return strings.ToValidUTF8(message, "?")
+	return strings.ToValidUTF8(project.RelativeTo(c.Dir, message), "?")
 }
 
 func (t *task) getInput(ctx context.Context, r *projectv1.GetInputRequest) error {

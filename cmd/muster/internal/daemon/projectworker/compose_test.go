@@ -75,6 +75,11 @@ func TestTheDashboardAndTheCLIDeployTheSameObjects(t *testing.T) {
 	if again := u.ok(u.deploy(shop(), true)); len(again.Changes) > 0 || !again.Exists {
 		t.Errorf("the dashboard would change the project: %s", again.text)
 	}
+	other := shop()
+	other.EnvFile = "PASSWORD=other"
+	if text := u.ok(u.deploy(other, true)).text; !strings.Contains(text, "the variables PASSWORD, POSTGRES_PASSWORD") {
+		t.Errorf("no warning names the changed variables: %s", text)
+	}
 	if !must(u.input(compose)).Outdated {
 		t.Error("the input is not outdated after the CLI's deployment")
 	}
