@@ -32,6 +32,7 @@ func (t *Trash) Entries(ctx context.Context, r *trashv1.EntriesRequest) (*trashv
 	entries = slices.DeleteFunc(entries, func(e *trashv1.Entry) bool {
 		return r.GetNamespace() != "" && e.GetClaim().GetNamespace() != r.GetNamespace()
 	})
+	days := t.daysNow(ctx)
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	for _, e := range entries {
@@ -42,7 +43,16 @@ func (t *Trash) Entries(ctx context.Context, r *trashv1.EntriesRequest) (*trashv
 			e.Bytes = used.Bytes
 		}
 	}
-	return &trashv1.EntriesResponse{Entries: entries, Days: int32(t.cfg.Days)}, nil
+	return &trashv1.EntriesResponse{Entries: entries, Days: days}, nil
+}
+
+// daysNow returns the retention of data that is deleted now. A disk that is short of space keeps nothing.
+func (t *Trash) daysNow(ctx context.Context) int32 {
+	disk, err := t.cfg.Disk(t.cfg.Local.Dir)
+	if err != nil || short(disk, t.cfg.Reserve(ctx, disk)) {
+		return 0
+	}
+	return int32(t.cfg.Days)
 }
 
 // Erase implements NodeTrashService.

@@ -174,6 +174,9 @@ func TestRestoreFromEachSource(t *testing.T) {
 		if !strings.Contains(plan, "restored data: db-0.") || !strings.Contains(plan, "goes to the trash") {
 			s.t.Errorf("the plan lacks the pod or the trash:\n%s", plan)
 		}
+		if strings.Contains(plan, "Warning") {
+			s.t.Errorf("the plan has a needless warning:\n%s", plan)
+		}
 		s.restore("backup")
 		s.expectIn(shopClaim+"-restored", "first")
 		s.restore("snapshot")
@@ -247,6 +250,38 @@ func TestReplacedDataStaysWithoutATrash(t *testing.T) {
 	})
 }
 
+func TestRestoreWarnsOfPodsThatCannotReturn(t *testing.T) {
+	withShop(t, 7, func(s *shop) {
+		s.run("", "backup", "now")
+		labels := map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}
+		must(sdk.MergePatch[*corev1.Namespace](s.ctx, s.Client, "", "shop", "", map[string]any{"metadata": map[string]any{"labels": labels}}))
+		plan := s.restore("backup", "--in-place", "--dry-run")
+		if !strings.Contains(plan, "db-0 may not start again") {
+			s.t.Errorf("the plan lacks the warning:\n%s", plan)
+		}
+	})
+}
+
+func TestReplacedDataStaysIfTheTrashEndsMeanwhile(t *testing.T) {
+	withShop(t, 7, func(s *shop) {
+		s.run("", "backup", "now")
+		s.write("second")
+		s.restore("backup", "--in-place", "--wait=false")
+		time.Sleep(3 * time.Second) // The former pod is terminating.
+		node := s.Nodes[0]
+		node.Stop()
+		configure := node.Configure
+		node.Configure = func(config *agent.Config) {
+			configure(config)
+			config.TrashDays = 0
+		}
+		node.Start()
+		time.Sleep(30 * time.Second)
+		s.expect("first", 2)
+		s.expectIn(shopClaim+"-swap", "second")
+	})
+}
+
 func TestRejectedAndCancelledRestoresChangeNothing(t *testing.T) {
 	withShop(t, 7, func(s *shop) {
 		s.run("", "backup", "now")
@@ -260,10 +295,15 @@ func TestRejectedAndCancelledRestoresChangeNothing(t *testing.T) {
 		rejects("choose another name", "--as", shopClaim)
 		rejects("lowercase letters", "--as", "Not/A/Name")
 
-		s.Nodes[0].Stop() // The data cannot arrive.
+		cordon := func(on bool) {
+			must(sdk.MergePatch[*corev1.Node](s.ctx, s.Client, "", s.Nodes[0].Name, "", map[string]any{"spec": map[string]bool{"unschedulable": on}}))
+		}
+		cordon(true)
+		rejects("is cordoned", "--in-place")
+		cordon(false)
+
 		s.restore("backup", "--in-place", "--wait=false")
 		s.check(sdk.Delete[*corev1.PersistentVolumeClaim](s.ctx, s.Client, "shop", shopClaim+"-swap", sdk.DeleteOptions{}))
-		s.Nodes[0].Start()
 		time.Sleep(20 * time.Second)
 		s.expect("second", 1)
 

@@ -17,6 +17,9 @@ export function useReadyHosts(enabled: boolean) {
 }
 
 function PromoteDialog({ volume: { name, node, standby, pv }, ready }: { volume: Volume; ready: boolean }) {
+  const { group } = placementOf(pv)
+  const all = useObjects<PersistentVolume>(resource, group ? {} : null).data ?? []
+  const mates = all.filter((other) => placementOf(other).group === group && other.metadata?.uid !== pv?.metadata?.uid)
   const run = async () => {
     // The controller records the node's failure in the volume, often while this dialog is open.
     const ref = { resource, name: pv?.metadata?.name ?? '' }
@@ -38,6 +41,12 @@ function PromoteDialog({ volume: { name, node, standby, pv }, ready }: { volume:
         The volume and its pods move to {standby.node}. Writes after {new Date(standby.time ?? '').toLocaleString()} are
         lost.
       </p>
+      {group && (
+        <Notice tone="warn">
+          The other volumes of its pods are promoted too, and lose their latest writes:{' '}
+          {mates.map(({ spec }) => spec?.claimRef?.name).join(', ')}
+        </Notice>
+      )}
       {!ready && (
         <Notice tone="warn">
           You confirm that node {node} is powered off. If it still runs, two pods may write at the same time.

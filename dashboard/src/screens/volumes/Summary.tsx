@@ -74,7 +74,7 @@ export function Protection({ volume, admin, mayWatch, backups }: { volume: Volum
   const hint =
     mayWatch === false
       ? 'To see and promote a standby, you need access to PersistentVolumes.'
-      : volume.standby.node && 'You can promote the standby if the node fails or loses the data.'
+      : volume.standby.node && !volume.problem && 'You can promote the standby if the node fails.'
   const standby = (
     <>
       <Standby {...volume} />

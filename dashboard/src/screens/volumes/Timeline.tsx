@@ -54,7 +54,7 @@ export const Timeline = ({ points, gaps, exists }: recovery.ListPointsResponse &
   <>
     {points.length === 0 ? (
       <Empty icon={History} title="No restore points">
-        Snapshots, backups, and data that was deleted or replaced appear here.
+        Snapshots, backups and deleted data appear here.
       </Empty>
     ) : (
       <ol className="volume-points" aria-label="Restore points">

@@ -7,6 +7,7 @@ export interface Placement {
   epoch?: number
   term?: number
   standby?: string
+  group?: string
   armed?: boolean
   move?: { to: string; stopping?: boolean }
   former?: { node: string; diverged?: boolean }[]

@@ -27,6 +27,8 @@ type step struct {
 	claims  []*claim
 	volumes []*corev1.PersistentVolume
 	remove  *claim
+	// trashes is the volume whose data the step sends to the trash.
+	trashes *corev1.PersistentVolume
 }
 
 func (r replacement) fail(why string) step {
@@ -70,7 +72,7 @@ func decide(view state.View, r replacement, now time.Time) step {
 
 // place brings the complete volume pv to the node that suits the target's pods and their other volumes.
 func place(view state.View, r replacement, target, copied *claim, pv *corev1.PersistentVolume) step {
-	host := usableHost(view, target)
+	host := podsHost(view, target)
 	problem := localvolume.PlacementOf(pv).Problem
 	switch {
 	case isMoving(stored.BoundVolume(view, target)):
@@ -78,7 +80,7 @@ func place(view state.View, r replacement, target, copied *claim, pv *corev1.Per
 	case isMoving(pv):
 		return step{waiting: "The data is moving to the node of PVC " + target.Name + ". " + problem}
 	case host == "" && usableHost(view, copied) == "":
-		return step{waiting: "The node of PVC " + copied.Name + " is cordoned or not ready."}
+		return r.fail("the node of PVC " + copied.Name + " is cordoned or not ready")
 	case host == "", host == volumebinding.LocalHost(pv):
 		return exchange(view, r, target, copied, pv)
 	case r.MovedTo == host:
@@ -95,6 +97,20 @@ func isMoving(pv *corev1.PersistentVolume) bool {
 	}
 	requested := pv.Annotations[localvolume.AnnotationMoveTo] != "" || pv.Annotations[localvolume.AnnotationPromote] != ""
 	return requested || localvolume.PlacementOf(pv).Move != nil
+}
+
+// podsHost returns the usable host of a PVC, or else that of another PVC of its pods, or "".
+func podsHost(view state.View, c *claim) string {
+	host := usableHost(view, c)
+	for _, pod := range users(view, c) {
+		for _, name := range volumebinding.ClaimNames(pod) {
+			other := claimOf(view, c.Namespace, name)
+			if host == "" && other != nil {
+				host = usableHost(view, other)
+			}
+		}
+	}
+	return host
 }
 
 // usableHost returns the hostname label of the node of a PVC's volume, or "" if no new pod can start there.
@@ -188,5 +204,5 @@ func finish(view state.View, r replacement, target, copied *claim) step {
 		return step{ended: true}
 	}
 	former.Spec.ClaimRef.Name = target.Name // The trash lists the data under this name. The UID is still the copy's.
-	return step{ended: true, remove: copied, volumes: []*corev1.PersistentVolume{former}}
+	return step{ended: true, remove: copied, trashes: former, volumes: []*corev1.PersistentVolume{former}}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -37,6 +38,7 @@ func (j *job) planReplacement(ctx context.Context) error {
 	}
 	j.effect("When that data is complete, it replaces the data of PVC %q. Until then, nothing else changes.", c.Name)
 	j.describePods()
+	j.warnOfAdmission(ctx)
 	j.describeFormer(ctx)
 	return nil
 }
@@ -88,6 +90,25 @@ func (j *job) describePods() {
 	}
 }
 
+// warnOfAdmission finds the policies that are newer than the pods. It only warns, because a quota may admit a pod as
+// soon as its predecessor is gone.
+func (j *job) warnOfAdmission(ctx context.Context) {
+	target := j.target(pods, j.present.Namespace, "")
+	if j.Objects.Authorize(ctx, "create", target) != nil {
+		return
+	}
+	for _, pod := range running(j.view, j.present) {
+		successor := restore.UnscheduledCopy(pod)
+		successor.Name = ""
+		successor.GenerateName = pod.Name + "-"
+		successor.OwnerReferences = nil
+		if _, err := j.Objects.Create(ctx, target, successor, true); err != nil {
+			j.warn(fmt.Sprintf("Pod %s may not start again, because the cluster rejects such a pod now: %v", pod.Name, err))
+			return
+		}
+	}
+}
+
 func (j *job) describeFormer(ctx context.Context) {
 	pv := stored.BoundVolume(j.view, j.present)
 	j.keepFormer = true // A PVC without a volume may still get one.
@@ -102,7 +123,8 @@ func (j *job) describeFormer(ctx context.Context) {
 		return
 	}
 	j.keepFormer = false
-	j.effect("The replaced data goes to the trash until %s, unless the node needs the disk space. PVC %q is removed.",
+	j.effect("The replaced data goes to the trash until %s, unless the node needs the disk space. "+
+		"PVC %q is removed, or keeps that data if the disk is already too full for the trash.",
 		time.Now().UTC().AddDate(0, 0, days).Format(time.DateOnly), j.response.GetTarget())
 }
 
@@ -158,6 +180,9 @@ func checkReplaceable(view state.View, c *claim) error {
 		return fmt.Errorf("PVC %s is not a local volume: restore into a copy", c.Name)
 	case owner != nil && owner.Kind == "Pod":
 		return fmt.Errorf("PVC %s is deleted with its pod: restore into a copy", c.Name)
+	case pv != nil && dependsOnNode(view, pv) && usableHost(view, c) == "":
+		return fmt.Errorf("node %s of PVC %s is cordoned or not ready, so its pods could not start again: "+
+			"uncordon or start the node, move the volume, or delete the Node if it is lost", volumebinding.LocalHost(pv), c.Name)
 	case awaitsData(c, pv):
 		return fmt.Errorf("PVC %s is still waiting for other data: wait for that data, or delete the PVC", c.Name)
 	}
@@ -167,6 +192,11 @@ func checkReplaceable(view state.View, c *claim) error {
 		}
 	}
 	return nil
+}
+
+// dependsOnNode reports whether a volume's node still has the data, and so may have the other volumes of its pods.
+func dependsOnNode(view state.View, pv *corev1.PersistentVolume) bool {
+	return stored.NodeOf(view, volumebinding.LocalHost(pv)) != nil && localvolume.DataLost(pv) == ""
 }
 
 func checkRestartable(view state.View, pod *corev1.Pod) error {

@@ -46,7 +46,7 @@ type listing struct {
 
 // ListPoints implements RecoveryService.
 func (s *Service) ListPoints(ctx context.Context, r *recoveryv1.ListPointsRequest) (*recoveryv1.ListPointsResponse, error) {
-	view, err := s.read(ctx, "list", r.GetNamespace(), "")
+	view, err := s.readAudited(ctx, recoveryv1.RecoveryService_ListPoints_FullMethodName, "list", r.GetNamespace(), "")
 	if err != nil {
 		return nil, rpc.Refused(err)
 	}

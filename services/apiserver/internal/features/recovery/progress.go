@@ -19,7 +19,7 @@ import (
 
 // GetProgress implements RecoveryService.
 func (s *Service) GetProgress(ctx context.Context, request *recoveryv1.GetProgressRequest) (*recoveryv1.GetProgressResponse, error) {
-	view, err := s.read(ctx, "get", request.GetNamespace(), request.GetClaim())
+	view, err := s.readAudited(ctx, recoveryv1.RecoveryService_GetProgress_FullMethodName, "get", request.GetNamespace(), request.GetClaim())
 	if err != nil {
 		return nil, rpc.Refused(err)
 	}
@@ -70,6 +70,9 @@ func (s *Service) warningOf(ctx context.Context, view state.View, namespace stri
 	var latest time.Time
 	var text string
 	for e := range stored.List[corev1.Event](view, events, namespace) {
+		if e.Reason == "FailedBinding" { // A restore from the trash creates the PVC just before its volume.
+			continue
+		}
 		if e.InvolvedObject.UID == about.UID && e.Type == corev1.EventTypeWarning && !e.LastTimestamp.Time.Before(latest) {
 			latest = e.LastTimestamp.Time
 			text = " Last warning: " + e.Message

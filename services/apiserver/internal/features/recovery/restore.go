@@ -63,7 +63,10 @@ func (j *job) audit(ctx context.Context, resource, subresource, name string) fun
 	if j.request.GetDryRun() {
 		query.Set("dryRun", metav1.DryRunAll)
 	}
-	uri := recoveryv1.RecoveryService_Restore_FullMethodName + "?" + query.Encode()
+	uri := recoveryv1.RecoveryService_Restore_FullMethodName
+	if j.request.GetPoint() != "" {
+		uri += "?" + query.Encode()
+	}
 	return j.Audit(ctx, audit.Call{URI: uri, Version: "v1", Request: auth.Request{
 		Verb: "create", Resource: corev1.Resource(resource), Subresource: subresource,
 		Namespace: fmt.Sprintf("%.253s", j.request.GetNamespace()), Name: fmt.Sprintf("%.253s", name),

@@ -33,7 +33,7 @@ func (s *Service) Run(ctx context.Context) error {
 		for _, r := range replacements(view, "") {
 			err := s.advance(ctx, r.Namespace, r.Claim.Name)
 			if err != nil && !errors.Is(err, errChanged) && ctx.Err() == nil {
-				s.Logger.Warn("a step of an in-place restore failed", "namespace", r.Namespace, "pvc", r.Claim.Name, "error", err)
+				s.Logger.Warn("in-place restore step failed", "volume", r.Namespace+"/"+r.Claim.Name, "error", err)
 			}
 		}
 		wait.Sleep(ctx, pollInterval)
@@ -57,6 +57,9 @@ func (s *Service) advance(ctx context.Context, namespace, name string) error {
 		next := decide(view, r, time.Now())
 		if next.next == nil && !next.ended {
 			return s.stopPods(ctx, next)
+		}
+		if next.trashes != nil && s.Trash.Retention(ctx, next.trashes) == 0 { // The restored data may have filled the disk.
+			next = step{ended: true}
 		}
 		if err := s.commit(ctx, view, r, next); err != nil {
 			return err

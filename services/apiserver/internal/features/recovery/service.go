@@ -4,6 +4,7 @@ package recovery
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 
 	"google.golang.org/grpc/codes"
@@ -12,6 +13,8 @@ import (
 
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
+	"github.com/musterhq/muster/services/apiserver/internal/auth"
+	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/features/restore/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/features/transfer"
@@ -59,6 +62,16 @@ func (s *Service) read(ctx context.Context, verb, namespace, name string) (view 
 		return view, status.Error(codes.Unavailable, err.Error())
 	}
 	return view, nil
+}
+
+// readAudited is read for a method that only reads.
+func (s *Service) readAudited(ctx context.Context, method, verb, namespace, name string) (state.View, error) {
+	done := s.Audit(ctx, audit.Call{URI: method, Version: "v1", Request: auth.Request{
+		Verb: verb, Resource: corev1.Resource(claims), Namespace: fmt.Sprintf("%.253s", namespace), Name: fmt.Sprintf("%.253s", name),
+	}})
+	view, err := s.read(ctx, verb, namespace, name)
+	done(rpc.Refused(err))
+	return view, err
 }
 
 func claimOf(view state.View, namespace, name string) *claim {

@@ -91,6 +91,10 @@ func (j *job) resolveSnapshot(ctx context.Context, name string) (creation, error
 		return creation{}, rejection("%s", p.GetUnavailable())
 	}
 	c := claimFromSnapshot(snapshot, j.response.GetTarget(), j.present)
+	if j.present == nil {
+		j.warn("A snapshot does not record the settings of its PVC, so the new PVC gets the default StorageClass and ReadWriteOnce. " +
+			"If your application specifies other settings, deploy it first, and restore in place.")
+	}
 	j.effect("PVC %q is created with the data of the snapshot.", c.Name)
 	return creation{c, func(ctx context.Context) error { return j.create(ctx, claims, c) }}, nil
 }
@@ -129,7 +133,7 @@ func (j *job) resolveBackup(ctx context.Context, file string) (creation, error) 
 		j.effect("PVC %q is created with the data of the backup.", c.Name)
 		var host string
 		if j.request.GetInPlace() {
-			host = usableHost(j.view, j.present)
+			host = podsHost(j.view, j.present)
 		}
 		c.Annotations[localvolume.AnnotationProvisionOn] = cmp.Or(host, localvolume.AnyNode)
 	}

@@ -92,7 +92,7 @@ func (w writer) reschedule(ctx context.Context, pod *corev1.Pod) error {
 	_, err := w.objects.Transact(ctx, w.remove(pod), false)
 	if err == nil && metav1.GetControllerOf(pod) == nil && pod.DeletionTimestamp == nil {
 		target := objects.Target{Kind: w.target(pod).Kind, Namespace: pod.Namespace}
-		_, err = w.objects.Create(ctx, target, unscheduledCopy(pod), false)
+		_, err = w.objects.Create(ctx, target, UnscheduledCopy(pod), false)
 	}
 	if err != nil {
 		return fmt.Errorf("reschedule pod %s/%s: %w", pod.Namespace, pod.Name, err)
@@ -100,8 +100,8 @@ func (w writer) reschedule(ctx context.Context, pod *corev1.Pod) error {
 	return nil
 }
 
-// unscheduledCopy returns a pod without its node, and without the fields that a client cannot set on creation.
-func unscheduledCopy(pod *corev1.Pod) *corev1.Pod {
+// UnscheduledCopy returns a pod without its node, and without the fields that a client cannot set on creation.
+func UnscheduledCopy(pod *corev1.Pod) *corev1.Pod {
 	spec := pod.Spec.DeepCopy()
 	spec.NodeName = ""
 	spec.EphemeralContainers = nil
