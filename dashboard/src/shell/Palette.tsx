@@ -207,7 +207,7 @@ export function Palette() {
                       >
                         <Icon />
                         <span className="grow truncate">{text}</span>
-                        <span className="muted small">{note}</span>
+                        <span className="palette-note truncate muted small">{note}</span>
                       </MenuItem>
                     ))}
                   </MenuSection>
