@@ -30,7 +30,7 @@ forEachUser((user) => {
     await page.goto(`/applications?ns=${namespace}`)
     await page.getByRole('link', { name: 'web', exact: true }).click()
     await button(page, 'Scale').click()
-    await page.getByLabel('Replicas').fill('2')
+    await page.getByRole('spinbutton', { name: 'Replicas' }).fill('2')
     await confirm(page, 'Scale')
     await expect(page.getByRole('list', { name: 'Pods' }).getByRole('link')).toHaveCount(2)
 

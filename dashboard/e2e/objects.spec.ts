@@ -76,7 +76,7 @@ test('shows a binary value of a Secret in base64', async ({ page, namespace }) =
 test('warns before volumes are deleted, also if the replicas change meanwhile', async ({ page, namespace }) => {
   await openStatefulSet(page, namespace)
   await button(page, 'Scale').click()
-  await page.getByLabel('Replicas').fill('1')
+  await page.getByRole('spinbutton', { name: 'Replicas' }).fill('1')
   kubectl(['scale', 'statefulset/web', '--replicas=2', '-n', namespace])
   await expect(dialog(page)).toContainText('whenScaled: Delete')
   await expect(dialog(page).getByRole('button', { name: 'Scale' })).toBeDisabled()
@@ -106,7 +106,7 @@ test('keeps the page if the script of a dialog cannot be loaded', async ({ page,
   await expect(dialog(page)).toContainText('This dialog could not be displayed')
   await button(page, 'Close').click()
   await button(page, 'Scale').click()
-  await expect(page.getByLabel('Replicas')).toBeVisible()
+  await expect(page.getByRole('spinbutton', { name: 'Replicas' })).toBeVisible()
 })
 
 test('resumes and suspends a Job with a sidecar', async ({ page, namespace }) => {
