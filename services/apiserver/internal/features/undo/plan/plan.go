@@ -82,6 +82,7 @@ type planner struct {
 // New plans an undo. The error is a Rejection, or an error of the cluster.
 func New(r Request, cluster Cluster) (Plan, error) {
 	p := newPlanner(r, cluster)
+	p.rejectExchange(p.Change)
 	p.checkCommand()
 	p.resolveReplacements()
 	p.collectDeleted()

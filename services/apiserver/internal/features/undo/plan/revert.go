@@ -49,6 +49,7 @@ func (p *planner) revert(key Key, d Delta) {
 		p.releaseTaken(want, live)
 	}
 	p.requireData(live, want)
+	p.protectBinding(live, want)
 	patches := ownersPatch(revertOwners(d.Before, d.After, live))
 	if key.Kind == cronJobKind {
 		patches = append(patches, p.skipMissedRuns(live, want)...)
@@ -163,6 +164,7 @@ func (p *planner) remove(key Key, created *Object) {
 	changed := objectdiff.Fields(withoutRequest(withoutValues(created, created)).Object, withoutRequest(live).Object)
 	if len(changed) > 0 || key.Kind == secretKind {
 		p.later(Query{Key: key, People: true}, func(c Change, d Delta) bool {
+			p.rejectExchange(c)
 			if d.SecretChanged || slices.ContainsFunc(changed, func(f objectdiff.Field) bool { return touches(d, f.Path) }) {
 				p.reject("%s has changed since it was created, in %s: undo that change first, or delete the object with kubectl", key, c)
 			}
