@@ -1,6 +1,17 @@
 import type { Page } from '@playwright/test'
 import { button, callMethod, canI, dialog, expect, forEachUser, kubectl, muster, test } from './fixtures'
-import { choose, confirm, expectProjectPage, field, inspect, link, paste, reviewAndDeploy, watchSecret } from './forms'
+import {
+  choose,
+  confirm,
+  expectDone,
+  expectProjectPage,
+  field,
+  inspect,
+  link,
+  paste,
+  reviewAndDeploy,
+  watchSecret,
+} from './forms'
 
 const tag = '@compose'
 const methods = 'muster.project.v1.ProjectService'
@@ -121,7 +132,7 @@ forEachUser(
 
       await button(page, 'Stop').click()
       await confirm(page, 'Stop')
-      await expect(page.getByText('Stopped notes.')).toBeVisible()
+      await expectDone(page, 'Stopped notes')
       expect(containers()).toBe('')
       await button(page, 'Start').click()
       await expect(page.getByText('Started notes.')).toBeVisible()
@@ -129,13 +140,13 @@ forEachUser(
       expect(before).not.toBe('')
       await button(page, 'Restart').click()
       await confirm(page, 'Restart')
-      await expect(page.getByText('Restarted notes.')).toBeVisible()
+      await expectDone(page, 'Restarted notes')
       expect(containers()).not.toBe(before)
 
       await choose(page, 'Delete')
       await expect(dialog(page).getByRole('listitem').filter({ hasText: 'Volume data' })).toContainText('Kept')
       await confirm(page, 'Delete')
-      await expect(page.getByText('Deleted notes.')).toBeVisible()
+      await expectDone(page, 'Deleted notes')
       expect(names(namespace, 'deployments,pvc')).toBe('data')
     })
 

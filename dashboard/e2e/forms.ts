@@ -55,3 +55,13 @@ export async function inspect(page: Page, name: string) {
     await page.screenshot({ path: `${directory}/${name}-${colorScheme}.png`, animations: 'disabled' })
   }
 }
+
+/** Waits for an action's success. Its dialog stays open if the server has sent a warning, and becomes a toast otherwise. */
+export async function expectDone(page: Page, title: string) {
+  const report = page.getByRole('dialog', { name: title, exact: true })
+  await expect(report.or(page.getByText(`${title}.`)).first()).toBeVisible()
+  await expect(async () => {
+    if (await report.isVisible()) await page.keyboard.press('Escape')
+    await expect(report).toBeHidden({ timeout: 2000 })
+  }).toPass({ timeout: 30_000 })
+}

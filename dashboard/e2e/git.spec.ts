@@ -1,7 +1,17 @@
 // TestGitForm in integration/e2e/dashboard serves a repository, and describes it in TEST_REPOSITORY.
 import type { Page } from '@playwright/test'
 import { button, callMethod, canI, dialog, expect, forEachUser, kubectl, test } from './fixtures'
-import { choose, confirm, expectProjectPage, field, inspect, link, reviewAndDeploy, watchSecret } from './forms'
+import {
+  choose,
+  confirm,
+  expectDone,
+  expectProjectPage,
+  field,
+  inspect,
+  link,
+  reviewAndDeploy,
+  watchSecret,
+} from './forms'
 
 type Repository = Record<'control' | 'https' | 'ssh' | 'username' | 'token' | 'ca' | 'fingerprint', string>
 
@@ -69,7 +79,7 @@ test('adds, syncs, edits, stops and deletes a source over HTTPS', { tag }, async
 
   await button(page, 'Stop').click()
   await confirm(page, 'Stop')
-  await expect(page.getByText('Stopped shop.')).toBeVisible()
+  await expectDone(page, 'Stopped shop')
   await expect(button(page, 'Resume')).toBeVisible()
   await button(page, 'Start').click()
   await confirm(page, 'Start')
@@ -80,7 +90,7 @@ test('adds, syncs, edits, stops and deletes a source over HTTPS', { tag }, async
   await expect(button(page, 'Delete')).toBeEnabled()
   await inspect(page, 'git-delete')
   await confirm(page, 'Delete')
-  await expect(page.getByText('Deleted shop.')).toBeVisible()
+  await expectDone(page, 'Deleted shop')
   expect(kubectl(['-n', namespace, 'get', 'deployments', '-oname'])).toBe('deployment.apps/app')
   await expectNoLeak()
 })
