@@ -11,8 +11,8 @@ import (
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
-// delayed matches the commands whose output follows the controllers with a short delay.
-var delayed = regexp.MustCompile(`^(curl|muster status)`)
+// delayed matches the commands whose output follows the controllers with a delay. A reader would repeat them.
+var delayed = regexp.MustCompile(`^(curl|muster status|muster rollout status .*--watch=false)`)
 
 // Blocks returns the code blocks of a page. The name is relative to the directory docs.
 func Blocks(t *testing.T, name string) []page.Block {
@@ -45,10 +45,8 @@ func take(t *testing.T, shell harness.Shell, step Step) {
 	t.Helper()
 	begin, out := time.Now(), ""
 	try := func() (err error) {
-		if out, err = shell.Run(t.Context(), step.Command); err != nil {
-			return err
-		}
-		return step.Check(out)
+		out, err = shell.Run(t.Context(), step.Command)
+		return step.CheckResult(out, err)
 	}
 	err := try()
 	if err != nil && delayed.MatchString(step.Command) {

@@ -160,10 +160,8 @@ func (r *reader) take(t *testing.T, name string, step manual.Step) {
 		ctx, cancel := context.WithTimeout(t.Context(), poll.Limit)
 		defer cancel()
 		var err error
-		if out, err = m.Run(ctx, before+strings.ReplaceAll(step.Command, "TOKEN", r.token)+after); err != nil {
-			return err
-		}
-		return step.Check(out)
+		out, err = m.Run(ctx, before+strings.ReplaceAll(step.Command, "TOKEN", r.token)+after)
+		return step.CheckResult(out, err)
 	}
 	err := try()
 	if err != nil && queries.MatchString(step.Command) {

@@ -2,7 +2,9 @@
 package manual
 
 import (
+	"errors"
 	"fmt"
+	"os/exec"
 	"regexp"
 	"strings"
 
@@ -45,6 +47,20 @@ func Steps(block page.Block) ([]Step, error) {
 		goesOn = strings.HasSuffix(line, `\`)
 	}
 	return out, nil
+}
+
+// CheckResult checks the command's exit status and output. A command with the comment "# fails" must exit with
+// an error status, and any other command must succeed.
+func (s Step) CheckResult(printed string, err error) error {
+	fails := strings.HasSuffix(s.Command, "# fails")
+	var exit *exec.ExitError
+	switch {
+	case fails && err == nil:
+		return errors.New("the command succeeded, but the page says that it fails")
+	case err == nil, fails && errors.As(err, &exit) && exit.Exited():
+		return s.Check(printed)
+	}
+	return err
 }
 
 // Check returns an error unless the command printed the lines of the page, in their order

@@ -1,6 +1,7 @@
 package manual_test
 
 import (
+	"os/exec"
 	"reflect"
 	"testing"
 
@@ -19,6 +20,23 @@ func TestSteps(t *testing.T) {
 	}
 	if _, err := manual.Steps(page.Block{Text: page.Text{Text: "muster start\n"}}); err == nil {
 		t.Error("a console without a prompt is taken")
+	}
+}
+
+func TestCheckResult(t *testing.T) {
+	for command, right := range map[string]bool{
+		"echo a":                     true,
+		"echo a; false # fails":      true,
+		"echo a; false":              false,
+		"echo a # fails":             false,
+		"echo b; false # fails":      false,
+		"echo a; kill -9 $$ # fails": false,
+	} {
+		out, err := exec.CommandContext(t.Context(), "sh", "-c", command).Output()
+		err = manual.Step{Command: command, Output: []string{"a"}}.CheckResult(string(out), err)
+		if (err == nil) != right {
+			t.Errorf("%s: %v", command, err)
+		}
 	}
 }
 
