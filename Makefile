@@ -206,6 +206,16 @@ check-generated: setup-go ## Fail if a generated file is out of date
 	{ echo "check-generated: $$module/go.mod is not tidy; run GOWORK=off go mod tidy there"; exit 1; }; done
 	@echo 'check-generated: up to date'
 
+site: ## Build the manual as a website into build/site, and fail on dead links; SITE_BASE=/muster/ sets its URL path
+	@scripts/npm site run build
+
+site-preview: site ## Build the website and serve it on port 4173
+	@scripts/npm site run preview
+
+recording: example-images ## Record docs/images/terminal.svg on a temporary cluster; needs root
+	@command -v python3 >/dev/null || scripts/setup python3
+	@PATH='$(CURDIR)/bin':$$PATH scripts/isolate python3 site/recording/record.py docs/images/terminal.svg
+
 browser:
 	@command -v "$${CHROMIUM:-chromium}" >/dev/null || scripts/setup chromium
 	@scripts/dashboard
