@@ -16,13 +16,15 @@ import (
 
 // The Secret with a project's pasted files lacks the project's labels, so no version of `up` or `down` prunes it. A
 // database that comes back from the trash needs the passwords that it had.
+const inputType corev1.SecretType = "muster-compose/input"
+
+// The keys of that Secret.
 const (
-	inputType     corev1.SecretType = "muster-compose/input"
-	inputField                      = "input.json"
-	projectField                    = "project"
-	outdatedField                   = "outdated"
-	unsetField                      = "unset"
-	beganField                      = "began"
+	inputField    = "input.json"
+	projectField  = "project"
+	outdatedField = "outdated"
+	unsetField    = "unset"
+	beganField    = "began"
 )
 
 // Input is what a Remote client last deployed.

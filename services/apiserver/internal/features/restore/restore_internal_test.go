@@ -237,7 +237,8 @@ func TestNamespaceIsRestoredIntoAnotherAndNothingIsOverwritten(t *testing.T) {
 			}
 		}
 		w.provision("copy", "old", corev1.PersistentVolumeReclaimDelete)
-		if w.run(); len(w.filled) != 1 || w.waits("copy") || stored.Get[corev1.Service](w.view(), "services", "copy", "db") == nil {
+		w.run()
+		if len(w.filled) != 1 || w.waits("copy") || stored.Get[corev1.Service](w.view(), "services", "copy", "db") == nil {
 			t.Errorf("filled %v: %v", w.filled, w.volume("copy"))
 		}
 	})

@@ -190,8 +190,8 @@ func (t *table) match(snap *snapshot, routes *routeFinder, matches []match) (_ [
 		for it := range snap.items(resource, t.request.Namespace) {
 			condition := snap.conditionOf(it)
 			bad := health.Unhealthy(condition.health)
-			if t.request.Unhealthy && !bad || controlled && it.ownerKind != "" ||
-				selects && (!t.fields.Matches(it) || !t.labels.Matches(it.labels)) || !t.contains(it, routes, snap.now) {
+			if (t.request.Unhealthy && !bad) || (controlled && it.ownerKind != "") ||
+				(selects && (!t.fields.Matches(it) || !t.labels.Matches(it.labels))) || !t.contains(it, routes, snap.now) {
 				continue
 			}
 			if bad {
