@@ -78,8 +78,8 @@ type AuthenticatorConfig struct {
 type Authenticator struct {
 	config AuthenticatorConfig
 	// The keys are hashes of certificates, so that the caches keep nothing of a closed connection.
-	verified *lru.Cache[[sha256.Size]byte, struct{}]
-	users    *lru.Cache[[sha256.Size]byte, access.User]
+	verified *lru.Cache[fingerprint, struct{}]
+	users    *lru.Cache[fingerprint, access.User]
 	// delegations has the users of the tokens from Delegate.
 	delegations delegations
 }
@@ -87,8 +87,8 @@ type Authenticator struct {
 // NewAuthenticator returns an Authenticator.
 func NewAuthenticator(config AuthenticatorConfig) *Authenticator {
 	a := &Authenticator{config: config}
-	a.verified, _ = lru.New[[sha256.Size]byte, struct{}](certificateCacheSize) // The size is valid.
-	a.users, _ = lru.New[[sha256.Size]byte, access.User](certificateCacheSize)
+	a.verified, _ = lru.New[fingerprint, struct{}](certificateCacheSize) // The size is valid.
+	a.users, _ = lru.New[fingerprint, access.User](certificateCacheSize)
 	return a
 }
 
@@ -107,8 +107,10 @@ func (a *Authenticator) caller(r *http.Request) (access.User, error) {
 	var authErr error
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
 		leaf := r.TLS.PeerCertificates[0]
-		if authErr = a.check(leaf); authErr == nil {
-			return a.certificateUser(r.Context(), leaf)
+		sum := sha256.Sum256(leaf.Raw)
+		authErr = a.check(leaf, sum)
+		if authErr == nil {
+			return a.certificateUser(r.Context(), leaf, sum)
 		}
 	}
 	if secret, ok := bearer(r.Header.Get("Authorization")); ok {
@@ -128,18 +130,20 @@ func (a *Authenticator) Anonymous(path string) bool {
 	return !a.config.NoAnonymous && (a.config.Issuers == nil || a.config.Issuers.Anonymous(path))
 }
 
+// fingerprint is the SHA-256 hash of a certificate.
+type fingerprint = [sha256.Size]byte
+
 // check verifies a certificate's signature once, and its validity period on every call.
-func (a *Authenticator) check(leaf *x509.Certificate) error {
+func (a *Authenticator) check(leaf *x509.Certificate, sum fingerprint) error {
 	now := time.Now()
 	inTime := now.After(leaf.NotBefore) && now.Before(leaf.NotAfter)
-	key := sha256.Sum256(leaf.Raw)
-	if _, known := a.verified.Get(key); known && inTime {
+	if _, known := a.verified.Get(sum); known && inTime {
 		return nil
 	}
 	if err := a.config.Verify(leaf); err != nil {
 		return err
 	}
-	a.verified.Add(key, struct{}{})
+	a.verified.Add(sum, struct{}{})
 	return nil
 }
 
@@ -147,8 +151,8 @@ func (a *Authenticator) check(leaf *x509.Certificate) error {
 func (a *Authenticator) ForgetCertificates() { a.verified.Purge() }
 
 // certificateUser returns the user of a verified certificate.
-func (a *Authenticator) certificateUser(ctx context.Context, leaf *x509.Certificate) (access.User, error) {
-	user := a.userOf(leaf)
+func (a *Authenticator) certificateUser(ctx context.Context, leaf *x509.Certificate, sum fingerprint) (access.User, error) {
+	user := a.userOf(leaf, sum)
 	// Administrators and control plane components must reach a server that has no quorum.
 	if role := user.Role(); role == accessv1.Role_ROLE_NODE || role == accessv1.Role_ROLE_USER {
 		if err := a.caughtUp(ctx); err != nil {
@@ -173,8 +177,7 @@ func (a *Authenticator) caughtUp(ctx context.Context) error {
 	return a.config.CaughtUp(ctx)
 }
 
-func (a *Authenticator) userOf(leaf *x509.Certificate) access.User {
-	sum := sha256.Sum256(leaf.Raw)
+func (a *Authenticator) userOf(leaf *x509.Certificate, sum fingerprint) access.User {
 	if user, ok := a.users.Get(sum); ok {
 		return user
 	}
@@ -269,7 +272,7 @@ func (a *Authenticator) rpcCaller(ctx context.Context, md metadata.MD) (access.U
 		}
 	}
 	if leaf := access.PeerCertificate(ctx); leaf != nil {
-		return a.certificateUser(ctx, leaf)
+		return a.certificateUser(ctx, leaf, sha256.Sum256(leaf.Raw))
 	}
 	if user, err := access.UserFromPeer(ctx); err != nil {
 		return user, err

@@ -56,3 +56,16 @@ func outlinePod(e *state.Entry) (*corev1.Pod, bool) {
 	r.selected = instanceMask.Append(r.selected[:0], r.value)
 	return &pod, pod.Unmarshal(r.selected) == nil
 }
+
+// isScheduled reports whether a pod has a node, without decoding the pod. e may be nil.
+func isScheduled(e *state.Entry) bool {
+	if e == nil {
+		return false
+	}
+	const spec, nodeName = 2, 10
+	r := podReaders.Get().(*podReader)
+	defer podReaders.Put(r)
+	r.value = e.AppendValue(r.value[:0])
+	node, err := wire.Field(r.value, spec, nodeName)
+	return err == nil && len(node) > 0
+}

@@ -131,6 +131,9 @@ func (s *Service) observePod(key uptime.Key, e state.Event) {
 	if e.Prev == nil { // A new pod has neither run nor been ready.
 		return
 	}
+	if !isScheduled(e.Prev) && isScheduled(e.Entry) { // A binding starts and stops nothing.
+		return
+	}
 	before, ok := outlinePod(e.Prev)
 	if !ok || podstate.Terminal(before) {
 		return
