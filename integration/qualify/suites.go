@@ -97,6 +97,7 @@ func Suites() []Suite {
 		target("bench", "", figures("comparison")),
 		target("bench-api", "", figures("api")).With("-run failover"),
 		target("bench-growth", "", figures("growth")).With("-run growth"),
+		Suite{"bench-idle", "", "make bench-growth", figures("growth")}.With("-run idle"),
 		Suite{"bench-agents", "", "make bench-overload", figures("overload")}.With("-run ^agents"),
 		// The default rate can saturate two cores, and a recovery needs spare capacity.
 		target("bench-overload", "", figures("overload")).With("-churn-rate 10"),
