@@ -1,5 +1,3 @@
-//go:build !linux
-
 package testcluster
 
 import "github.com/musterhq/muster/services/apiserver"
