@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
@@ -39,9 +40,7 @@ func TestQuickStart(t *testing.T) {
 	}
 
 	checkClusterIP(t, c)
-	if _, err := harness.Output(t.Context(), "pgrep", "-f", "/log-writer/muster container-log"); err != nil {
-		t.Errorf("no container uses the standalone log writer, which `make muster` embeds: %v", err)
-	}
+	checkLogWriter(t)
 
 	if _, err := c.Dev(t.Context(), "kill", "server1"); err != nil {
 		t.Fatal(err)
@@ -59,6 +58,19 @@ func TestQuickStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	poll.NoError(t, before.Restored)
+}
+
+// checkLogWriter checks that containers use the standalone log writer, which `make muster` embeds.
+func checkLogWriter(t *testing.T) {
+	t.Helper()
+	now, err := harness.Footprint()
+	if err != nil {
+		t.Fatal(err)
+	}
+	processes := strings.Join(now["processes"], "\n")
+	if !strings.Contains(processes, "/log-writer/muster container-log") {
+		t.Errorf("no container uses the standalone log writer:\n%s", processes)
+	}
 }
 
 // checkClusterIP waits until eight requests to the cluster IP reach all three pods. On a busy machine, the service
