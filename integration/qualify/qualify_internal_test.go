@@ -36,21 +36,22 @@ func TestRunRepeatsOnlyWhatHasNotPassed(t *testing.T) {
 	c := newCheckout(t)
 	suites := []Suite{traced("a", "echo ok; test -e build/fixed"), traced("b", "echo ok")}
 	for _, step := range []struct {
-		before, ran     string
-		keep, qualified bool
+		before, keepAfter, ran string
+		qualified              bool
 	}{
-		{before: "true", ran: "ab"},
+		{before: "git tag v1; touch feature.go; " + commitAll, ran: "ab"},
 		{before: "touch build/fixed", ran: "a", qualified: true},
 		{before: "touch README.md CHANGELOG.md; " + commitAll, qualified: true},
-		{before: "touch main.go; " + commitAll, keep: true, qualified: true},
+		{before: "touch main.go; " + commitAll, keepAfter: "v1", qualified: true},
 		{before: "rm build/fixed", ran: "ab"},
-		{before: "true", keep: true, ran: "a"},
+		{before: "true", keepAfter: "v1", ran: "a"},
+		{before: "git tag v2; touch next.go build/fixed; " + commitAll, keepAfter: "v2", ran: "ab", qualified: true},
 	} {
 		c.shell(t, ": >build/ran; "+step.before)
-		if err := c.Run(t.Context(), suites, step.keep, io.Discard); err != nil {
+		if err := c.Run(t.Context(), suites, step.keepAfter, io.Discard); err != nil {
 			t.Fatal(err)
 		}
-		ran, err := c.shell(t, "cat build/ran"), c.Status(t.Context(), suites, step.keep, io.Discard)
+		ran, err := c.shell(t, "cat build/ran"), c.Status(t.Context(), suites, step.keepAfter, io.Discard)
 		if ran != step.ran || (err == nil) != step.qualified {
 			t.Errorf("%+v: ran %q, and the status is %v", step, ran, err)
 		}
@@ -75,7 +76,7 @@ func TestRunRecordsOnlyCompleteRunsOfOneCommit(t *testing.T) {
 		if want == "interrupted" {
 			progress = interrupter(cancel)
 		}
-		err := c.Run(ctx, []Suite{traced("a", "echo ok"), traced("b", "echo ok; "+command)}, false, progress)
+		err := c.Run(ctx, []Suite{traced("a", "echo ok"), traced("b", "echo ok; "+command)}, "", progress)
 		cancel()
 		if record := c.shell(t, "ls "+recordDir); err == nil || !strings.Contains(err.Error(), want) || record != "a.json\n" {
 			t.Errorf("%s: the error is %v, and the record has %q", command, err, record)
@@ -88,7 +89,7 @@ func TestSuiteWithoutFreshPassesFails(t *testing.T) {
 	for command, want := range map[string]string{pass: "", "true": "the suite reported no results", pass + fail: "tests failed", pass + "false": "exit status 1"} {
 		c := newCheckout(t)
 		c.shell(t, pass)
-		if err := c.Run(t.Context(), []Suite{{Name: "a", Command: command, report: goTestEvents("x")}}, false, io.Discard); err != nil {
+		if err := c.Run(t.Context(), []Suite{{Name: "a", Command: command, report: goTestEvents("x")}}, "", io.Discard); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := c.load("a"); err != nil || r.Error != want {
@@ -115,11 +116,11 @@ func TestPublishReplacesOnlyBlocks(t *testing.T) {
 	c.shell(t, `mkdir -p docs/results docs/explanation
 printf 'a\n<!-- results: x -->\nold\n<!-- end -->\nb\n' | tee `+strings.Join(pages, " ")+`
 echo '{{define "x"}}{{(benchmark "b").Cells "put" "peer" "nomad"}}{{end}}' >docs/results/tables.tmpl`)
-	if err := c.Publish(); err == nil {
+	if err := c.Publish(t.Context(), "HEAD"); err == nil {
 		t.Error("a table was published without a result")
 	}
 	c.shell(t, `echo '{"figures": [{"name": "put", "value": 12345.6, "peer": 1.234, "unit": "/s"}]}' >docs/results/b.json`)
-	if err := c.Publish(); err != nil {
+	if err := c.Publish(t.Context(), "HEAD"); err != nil {
 		t.Fatal(err)
 	}
 	const want = "a\n<!-- results: x -->\n\n12,346/s | 1.23/s | Not measured\n\n<!-- end -->\nb\n"

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"text/tabwriter"
@@ -22,9 +23,13 @@ const (
 	cleanupTime = 3 * time.Minute
 )
 
-// Run runs each suite that has not passed on the checked-out commit, also after another suite has failed. With keep,
-// a pass on an earlier commit counts too. An interrupted suite leaves the record unchanged.
-func (c Checkout) Run(ctx context.Context, suites []Suite, keep bool, progress io.Writer) error {
+// Run runs each suite that has not passed on the checked-out commit, also after another suite has failed. If keepAfter
+// names a release, a pass on any later commit counts too. An interrupted suite leaves the record unchanged.
+func (c Checkout) Run(ctx context.Context, suites []Suite, keepAfter string, progress io.Writer) error {
+	kept, err := c.candidates(ctx, keepAfter)
+	if err != nil {
+		return err
+	}
 	for i, s := range suites {
 		commit, err := c.candidate(ctx)
 		if err != nil {
@@ -34,7 +39,7 @@ func (c Checkout) Run(ctx context.Context, suites []Suite, keep bool, progress i
 		if err != nil {
 			return err
 		}
-		if last.stands(s, commit, keep) {
+		if last.stands(s, commit, kept) {
 			continue
 		}
 		fmt.Fprintf(progress, "%s [%d/%d] %s (log: %s/%s.log)\n", time.Now().Format(time.TimeOnly), i+1, len(suites), s.Command, logDir, s.Name)
@@ -50,8 +55,8 @@ func (c Checkout) Run(ctx context.Context, suites []Suite, keep bool, progress i
 	return nil
 }
 
-func (r *Result) stands(s Suite, commit string, keep bool) bool {
-	return r != nil && r.Error == "" && r.Command == s.Command && (keep || r.Commit == commit)
+func (r *Result) stands(s Suite, commit string, kept []string) bool {
+	return r != nil && r.Error == "" && r.Command == s.Command && (r.Commit == commit || slices.Contains(kept, r.Commit))
 }
 
 // run returns an error only if the run says nothing about the commit.
@@ -106,7 +111,11 @@ func (c Checkout) execute(ctx context.Context, command string, log io.Writer) er
 }
 
 // Status prints the record of the suites, and returns an error if Run would run any of them.
-func (c Checkout) Status(ctx context.Context, suites []Suite, keep bool, out io.Writer) error {
+func (c Checkout) Status(ctx context.Context, suites []Suite, keepAfter string, out io.Writer) error {
+	kept, err := c.candidates(ctx, keepAfter)
+	if err != nil {
+		return err
+	}
 	commit, err := c.candidate(ctx)
 	if err != nil {
 		return err
@@ -119,7 +128,7 @@ func (c Checkout) Status(ctx context.Context, suites []Suite, keep bool, out io.
 		if err != nil {
 			return err
 		}
-		if !r.stands(s, commit, keep) {
+		if !r.stands(s, commit, kept) {
 			open = append(open, s.Name)
 		}
 		state := "passed"
@@ -129,6 +138,8 @@ func (c Checkout) Status(ctx context.Context, suites []Suite, keep bool, out io.
 			continue
 		case r.Error != "":
 			state = "FAILED"
+		case keepAfter != "" && !r.stands(s, commit, kept):
+			state = "previous release"
 		case r.Commit != commit:
 			state = "passed earlier"
 		}

@@ -74,7 +74,7 @@ func TestRecordHasNoPrivateNames(t *testing.T) {
 	c := newCheckout(t)
 	command := `printf '=== RUN   TestA\n    a_test.go:1: %s %s %s %s lookup cache.example.com\n--- FAIL: TestA (0.00s)\nFAIL\n' \
 		"$PWD" "${TMPDIR:-/tmp}/x" "$(go env GOMODCACHE)/x" "$GOPROXY"`
-	if err := c.Run(t.Context(), []Suite{{Name: "a", Command: command, report: goTestOutput}}, false, io.Discard); err != nil {
+	if err := c.Run(t.Context(), []Suite{{Name: "a", Command: command, report: goTestOutput}}, "", io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	r, err := c.load("a")

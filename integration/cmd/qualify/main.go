@@ -29,7 +29,7 @@ func run(ctx context.Context) error {
 	var only, skip regexp.Regexp
 	flag.TextVar(&only, "run", regexp.MustCompile(""), "select the suites whose names match this regular `expression`")
 	flag.TextVar(&skip, "skip", regexp.MustCompile("^$"), "omit the suites whose names match this regular `expression`")
-	keep := flag.Bool("keep", false, "do not repeat suites that have passed on an earlier commit")
+	keep := flag.Bool("keep", false, "do not repeat suites that have passed on any commit since the latest release")
 	with := flag.String("with", "", "`arguments` for the selected make targets, such as '-rounds 1'; the results are recorded, but qualify nothing")
 	status := flag.Bool("status", false, "print the record, and run nothing")
 	publish := flag.Bool("publish", false, "write the record into the manual's tables, and run nothing")
@@ -42,18 +42,22 @@ func run(ctx context.Context) error {
 	for i := 0; *with != "" && i < len(suites); i++ {
 		suites[i] = suites[i].With(*with)
 	}
+	keepAfter := ""
+	if *keep {
+		keepAfter = harness.LatestRelease
+	}
 	switch {
 	case *publish:
-		return checkout.Publish()
+		return checkout.Publish(ctx, harness.LatestRelease)
 	case len(suites) == 0:
 		return errors.New("-run and -skip select no suite; -status alone lists all suites")
 	case *status:
 	case os.Geteuid() != 0:
 		return errors.New("the suites start clusters, which needs root; run the command with sudo")
 	default:
-		if err := checkout.Run(ctx, suites, *keep, os.Stdout); err != nil {
+		if err := checkout.Run(ctx, suites, keepAfter, os.Stdout); err != nil {
 			return err
 		}
 	}
-	return checkout.Status(ctx, suites, *keep, os.Stdout)
+	return checkout.Status(ctx, suites, keepAfter, os.Stdout)
 }
