@@ -28,10 +28,7 @@ type cluster struct {
 // newCluster starts the first release as its users did: copied to /usr/bin, with custom units,
 // because it neither reads a configuration file nor notifies systemd.
 func newCluster(t *testing.T) *cluster {
-	old, err := harness.Released(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	old := machines.ReleasedBinary(t, released)
 	site, c := machines.New(t), &cluster{t: t}
 	for i, name := range []string{"first", "second", "third", "fourth", "fifth"} {
 		c.all = append(c.all, site.BootBare(t, name, fmt.Sprint("10.0.0.", i+1)))
@@ -95,7 +92,7 @@ func (c *cluster) expect(version string, all ...*machines.Machine) {
 	c.t.Helper()
 	for _, m := range all {
 		c.run(m, fmt.Sprintf(`want=/usr/libexec/muster/%s/muster; ls -l /usr/bin/muster; [ "$(readlink /usr/bin/muster)" = $want ] &&
-cmp $want /proc/$(systemctl show --property=MainPID --value muster-{server,agent} | sort -n | tail -n 1)/exe`, version))
+cmp $want /proc/$(systemctl show --property=MainPID --value muster{,-server,-agent} | sort -n | tail -n 1)/exe`, version))
 	}
 }
 

@@ -56,10 +56,7 @@ func TestUpgradeOfASmallCluster(t *testing.T) {
 // break some features. Both ways to upgrade must end with units that do not.
 func TestUpgradeOfTheUnits(t *testing.T) {
 	t.Parallel()
-	old, err := harness.Released(t.Context(), harness.SecondRelease)
-	if err != nil {
-		t.Fatal(err)
-	}
+	old := machines.ReleasedBinary(t, harness.SecondRelease)
 	const doctor, current = "muster doctor || true", "muster.service does not restrict"
 	m := machines.New(t).BootBare(t, "first", "10.0.0.1")
 	oldSource := machines.Release(t, harness.SecondRelease)

@@ -125,6 +125,18 @@ install -m 644 *.service ../../cmd/muster/internal/upgrade/upgrader/*.service /u
 sh postinstall`, binary, source))
 }
 
+// ReleasedBinary returns a copy of a release's binary, because machines cannot see the cache that holds the original.
+func ReleasedBinary(t testing.TB, commit string) string {
+	t.Helper()
+	cached, err := harness.Released(t.Context(), commit)
+	if err != nil {
+		t.Fatal(err)
+	}
+	binary := filepath.Join(t.TempDir(), "muster")
+	harness.MustRun(t, "cp", cached, binary)
+	return binary
+}
+
 // Release returns the parts of a released source tree that Install needs.
 func Release(t testing.TB, commit string) (source string) {
 	t.Helper()
