@@ -4,11 +4,12 @@ package upgrade_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"strings"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,9 +43,9 @@ func (c *cluster) dial() *sdk.Client {
 	return client
 }
 
-// load writes objects, and asks a Service from both nodes, each 20 times a second.
-// end expects no failure, and every write to be there.
-func (c *cluster) load(service string) (end func()) {
+// load writes objects and requests each target, 20 times a second.
+// end checks that nothing has failed, and that every write is stored.
+func (c *cluster) load(targets ...target) (end func()) {
 	t, client := c.t, c.dial()
 	ctx, cancel := context.WithCancel(t.Context())
 	var group sync.WaitGroup
@@ -69,8 +70,8 @@ func (c *cluster) load(service string) (end func()) {
 		written++
 		return c.write(ctx, client, fmt.Sprint("load-", written))
 	})
-	for _, node := range c.nodes {
-		repeat(&requests, func(ctx context.Context) error { return ask(ctx, node, service) })
+	for _, target := range targets {
+		repeat(&requests, target.request)
 	}
 	t.Cleanup(group.Wait)
 	return func() {
@@ -82,7 +83,8 @@ func (c *cluster) load(service string) (end func()) {
 				t.Fatal(err)
 			}
 		}
-		if t.Logf("%d writes, %d requests to the Service, %d failures", writes.Load(), requests.Load(), failures.Load()); found != writes.Load() || found == 0 {
+		t.Logf("%d writes, %d requests, %d failures", writes.Load(), requests.Load(), failures.Load())
+		if found != writes.Load() || found == 0 {
 			t.Errorf("%d of the writes are there", found)
 		}
 	}
@@ -106,21 +108,33 @@ func (c *cluster) write(ctx context.Context, client *sdk.Client, name string) er
 	return err
 }
 
-// ask makes a request on a connection of its own.
-func ask(ctx context.Context, from *machines.Machine, service string) error {
-	transport := &http.Transport{DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return from.Dial(ctx, address) }}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+service, nil)
+// target is an HTTP server, and the machine that sends requests to it.
+type target struct {
+	from    *machines.Machine
+	address string
+	// host is the Host header, if it differs from the address.
+	host string
+	// body matches a correct response.
+	body *regexp.Regexp
+}
+
+// request sends one request, on a new connection.
+func (target target) request(ctx context.Context) error {
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return target.from.Dial(ctx, address) }
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: dial}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+target.address, nil)
 	if err != nil {
 		return err
 	}
+	request.Host = target.host
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return fmt.Errorf("ask the Service from %s: %w", from.Name, err)
+		return fmt.Errorf("request %s from %s: %w", target.address, target.from.Name, err)
 	}
 	defer response.Body.Close()
-	if body, err := io.ReadAll(response.Body); err != nil || !strings.HasPrefix(string(body), "I'm hello-") {
-		return fmt.Errorf("the Service answers %s with %q: %w", from.Name, body, err)
+	body, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusOK || !target.body.Match(body) {
+		return errors.Join(fmt.Errorf("%s responded to %s with %s: %q", target.address, target.from.Name, response.Status, body), err)
 	}
 	return nil
 }

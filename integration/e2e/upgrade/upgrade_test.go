@@ -5,6 +5,7 @@ package upgrade_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -28,10 +29,12 @@ func TestUpgrade(t *testing.T) {
 kubectl create deployment hello --image jwilder/whoami --replicas 4 && kubectl expose deployment hello --port 80 --target-port 8000 &&
 kubectl rollout status deployment hello`)
 	service, before := c.run(first, "kubectl get service hello -o jsonpath={.spec.clusterIP}"), c.run(first, pods)
+	var targets []target
 	for _, node := range c.nodes {
 		c.await(node, "curl -fm 1 http://"+service)
+		targets = append(targets, target{from: node, address: service, body: regexp.MustCompile("^I'm hello-")})
 	}
-	end := c.load(service)
+	end := c.load(targets...)
 
 	c.run(first, "! new upgrade "+version, "fifth has no upgrader")
 	for _, m := range c.all {

@@ -1,0 +1,120 @@
+//go:build long
+
+package upgrade_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/integration/framework/machines"
+	"github.com/musterhq/muster/internal/testing/poll"
+)
+
+const (
+	// containers prints the IDs of the applications' containers.
+	containers = `for namespace in default site store; do ` + pods + ` -n $namespace; done`
+	composeUp  = "(cd site && muster compose up) && (cd store && muster compose up) && "
+	rollout    = "muster rollout status deployment/shop"
+)
+
+// firing are the alerts of testdata/alerts.yaml.
+var firing = []string{"firing Always", "firing MissingSecret"}
+
+// TestUpgradeWithApplications upgrades the latest release, rolls back, and upgrades permanently. The cluster has Compose projects,
+// a volume, firing alerts and a canary that awaits approval. No request may fail, no container restart, and no alert change.
+func TestUpgradeWithApplications(t *testing.T) {
+	site := machines.New(t)
+	c := newPackagedCluster(t, site)
+	client := site.BootBare(t, "client", "10.0.0.9")
+	first := c.servers[0]
+	version := strings.TrimPrefix(strings.Fields(c.run(first, "new version"))[1], "v")
+	receiver := newReceiver(t, client)
+	c.run(first, "muster alerts add test "+receiver.url)
+	receiver.reset()
+	// All servers share the test machine, so other tests can starve them into elections.
+	c.run(first, "muster alerts silence MusterFrequentElections --for 1h")
+	end := c.load(c.deployApplications(client)...)
+	c.run(first, "kubectl set env deployment/shop VERSION=second")
+	c.await(first, rollout+" --watch=false | grep AwaitingApproval")
+	c.await(first, "muster alerts list | grep MissingSecret | grep -i firing")
+	receiver.await(t, firing...)
+	before := c.run(first, containers)
+
+	changeVersion := func(command, want string) {
+		t.Helper()
+		c.run(first, command, "is done")
+		c.expect(want, c.all...)
+		c.await(first, "kubectl rollout status -n muster-ingress daemonset --timeout 5s")
+		c.run(first, rollout+" --watch=false", "AwaitingApproval")
+		c.run(first, "muster member list && muster alerts list", "Always", "MissingSecret")
+		c.run(first, composeUp+containers, before)
+		receiver.await(t, firing...)
+	}
+	changeVersion("muster upgrade "+version+" --from "+harness.Muster(), version)
+	c.run(first, "cd store && muster compose exec -T files sh -c 'echo upgraded >>/data/index.html'")
+	changeVersion("muster upgrade rollback", harness.LatestRelease)
+	changeVersion("muster upgrade "+version, version)
+
+	c.run(first, "muster upgrade confirm", "feature level 5")
+	c.run(first, composeUp+containers, before)
+	c.run(first, "kubectl delete -n broken configmap rules && kubectl create -n broken secret generic password")
+	c.run(first, "muster rollout promote deployment/shop && "+rollout)
+	c.await(first, "muster alerts list >alerts && ! grep MissingSecret alerts")
+	receiver.await(t, append(firing, "resolved Always", "resolved MissingSecret")...)
+	end()
+	c.run(client, "curl -fsS -H 'Host: shop.example.com' "+first.Address, "second")
+	c.run(first, "cd store && muster compose down && muster compose up && muster compose exec -T files cat /data/index.html", "stored\nupgraded\n")
+}
+
+// newPackagedCluster installs the latest release as its package does, on three servers that also run pods and on one node.
+func newPackagedCluster(t *testing.T, site *machines.Site) *cluster {
+	binary := machines.ReleasedBinary(t, harness.LatestRelease)
+	source := machines.Release(t, harness.LatestRelease)
+	c := &cluster{t: t}
+	for i, name := range []string{"first", "second", "third", "fourth"} {
+		m := site.BootBare(t, name, fmt.Sprint("10.0.0.", i+1))
+		m.Install(t, binary, source)
+		c.all = append(c.all, m)
+	}
+	c.servers, c.nodes = c.all[:3], c.all[3:]
+	first := c.servers[0]
+	first.Must(t, "systemctl enable --now muster")
+	for _, m := range c.servers[1:] {
+		m.Must(t, first.JoinScript(t)+"systemctl enable --now muster")
+	}
+	c.nodes[0].Must(t, first.JoinScript(t)+"systemctl enable --now muster-agent")
+	c.run(first, "muster kubeconfig --output $HOME/admin")
+	c.await(first, `[ "$(muster upgrade status | grep -v 'no upgrader' | grep -c yes)" = 4 ]`)
+	return c
+}
+
+// deployApplications returns the applications' addresses, once all of them respond.
+func (c *cluster) deployApplications(client *machines.Machine) []target {
+	first, node := c.servers[0], c.nodes[0]
+	c.run(first, fmt.Sprintf(`set -e
+cp -r %[1]s/integration/e2e/upgrade/testdata/* .
+muster image load %[1]s/build/images/{whoami,busybox}.tar
+kubectl create namespace broken
+kubectl apply -f alerts.yaml
+muster apply --wait -f %[1]s/deploy/examples/rollouts/shop.yaml
+muster compose --project-directory site up
+cd store
+muster compose up
+muster compose exec -T files sh -c 'echo stored >/data/index.html'`, harness.Root()))
+
+	shop := regexp.MustCompile("^(first|second)\n$")
+	targets := []target{
+		{from: client, address: first.Address + ":80", host: "shop.example.com", body: shop},
+		{from: client, address: node.Address + ":80", host: "shop.example.com", body: shop},
+		{from: node, address: c.run(first, "kubectl get service shop -o jsonpath={.spec.clusterIP}"), body: shop},
+		{from: client, address: first.Address + ":8000", body: regexp.MustCompile("^I'm ")},
+		{from: client, address: node.Address + ":8001", body: regexp.MustCompile("^stored\n")},
+	}
+	for _, target := range targets {
+		poll.NoError(c.t, func() error { return target.request(c.t.Context()) })
+	}
+	return targets
+}
