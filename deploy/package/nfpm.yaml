@@ -14,8 +14,8 @@ description: |
 contents:
   # A symlink selects the current version, and preinstall keeps the previous one for a rollback.
   # SELinux lets systemd run a service from libexec, but not from lib.
-  - {src: "${STAGE}/muster", dst: "/usr/libexec/muster/${PACKAGE_VERSION}/muster", expand: true, file_info: {mode: 0755}}
-  - {src: "/usr/libexec/muster/${PACKAGE_VERSION}/muster", dst: /usr/bin/muster, type: symlink, expand: true}
+  - {src: "${STAGE}/muster", dst: "/usr/libexec/muster/${BINARY_VERSION}/muster", expand: true, file_info: {mode: 0755}}
+  - {src: "/usr/libexec/muster/${BINARY_VERSION}/muster", dst: /usr/bin/muster, type: symlink, expand: true}
   # The package must not own /usr/bin/kubectl, which other packages have. See postinstall.
   - {src: "${STAGE}/kubectl", dst: /usr/bin/muster-kubectl, expand: true, file_info: {mode: 0755}}
   - {dst: /etc/muster, type: dir}

@@ -10,7 +10,7 @@ import (
 
 // packScript packages a binary with the real configuration and scripts. The manual is empty, and kubectl is a wrapper.
 const packScript = `out=$0 packager=$4
-export STAGE=$0/stage ARCH=amd64 PACKAGE_VERSION=$5
+export STAGE=$0/stage ARCH=amd64 PACKAGE_VERSION=$5 BINARY_VERSION=${5//\~/-}
 cd "$1"
 mkdir -p $STAGE/{man,completion}
 touch $STAGE/{man/muster.1.gz,completion/{muster.bash,muster.fish,_muster},THIRD_PARTY_LICENSES}

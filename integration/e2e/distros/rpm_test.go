@@ -46,7 +46,7 @@ func TestRPM(t *testing.T) {
 	upgrade := installer(t, "rpm", "1.0.0")
 	m.Must(t, upgrade)
 	awaitVersion(t, m, "1.0.0")
-	m.Must(t, "test -x /usr/libexec/muster/1.0.0~rc.1/muster; cat /etc/muster/muster.yaml", "max-pods: 50")
+	m.Must(t, "test -x /usr/libexec/muster/1.0.0-rc.1/muster; cat /etc/muster/muster.yaml", "max-pods: 50")
 
 	m.Must(t, `dnf -q -y remove muster
 test ! -e /usr/libexec/muster

@@ -41,6 +41,9 @@ func one(t *testing.T, pattern string) string {
 	return found[0]
 }
 
+// packageVersion is a pre-release, whose version dpkg and rpm spell differently.
+const packageVersion = "1.0.0-rc.1"
+
 // buildPackages returns a directory with a release for this architecture.
 func buildPackages(t testing.TB) string {
 	t.Helper()
@@ -49,7 +52,7 @@ func buildPackages(t testing.TB) string {
 
 func buildPackagesIn(t testing.TB, out string) string {
 	t.Helper()
-	run(t, harness.Root(), "make", "--no-print-directory", "package", "ARCH=amd64", "OUT="+out, "URL="+releaseURL)
+	run(t, harness.Root(), "make", "--no-print-directory", "package", "ARCH=amd64", "OUT="+out, "URL="+releaseURL, "VERSION=v"+packageVersion)
 	return out
 }
 
@@ -95,11 +98,16 @@ func TestPackages(t *testing.T) {
 			t.Errorf("/usr/bin/muster leads to %s (%v), want %s", link, err, binary)
 		}
 		version := strings.TrimSpace(run(t, out, "dpkg-deb", "--field", deb, "Version"))
-		if filepath.Base(filepath.Dir(binary)) != version {
-			t.Errorf("%s is in no directory of version %s", binary, version)
-		}
 		run(t, out, "dpkg", "--validate-version", version)
-		run(t, out, binary, "version")
+		if want := strings.Replace(packageVersion, "-", "~", 1); version != want {
+			t.Errorf("the package has the version %s, want %s", version, want)
+		}
+		if filepath.Base(filepath.Dir(binary)) != packageVersion {
+			t.Errorf("%s is not in the directory that `muster upgrade %s` uses", binary, packageVersion)
+		}
+		if printed := run(t, out, binary, "version"); !strings.Contains(printed, " v"+packageVersion+" ") {
+			t.Errorf("muster version printed %q, want %s", printed, packageVersion)
+		}
 	})
 	t.Run("control", func(t *testing.T) {
 		got := harness.ReadFile(t, filepath.Join(control, "control"))

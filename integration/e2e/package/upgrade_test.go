@@ -114,6 +114,15 @@ func checkUpgrades(t *testing.T, tree, control string) {
 	m.install(t, "1.3")
 	m.expectVersions(t, "1.1", "1.3")
 
+	// `muster upgrade` has switched to 1.4 before its package arrives. A rollback still needs 1.3.
+	m.write(t, "usr/libexec/muster/1.4/muster", "new 1.4")
+	run(t, m.root, "rm", "-r", "usr/libexec/muster/1.1")
+	run(t, m.root, "ln", "-sfn", "/usr/libexec/muster/1.4/muster", "usr/bin/muster")
+	m.install(t, "1.4")
+	m.expectVersions(t, "1.3", "1.4")
+	m.install(t, "1.5")
+	m.expectVersions(t, "1.4", "1.5")
+
 	m.dpkg(t, "--remove", "muster")
 	m.expectVersions(t)
 	if !m.hasData() {
