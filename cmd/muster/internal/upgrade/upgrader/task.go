@@ -150,7 +150,7 @@ func (u *upgrader) checkProgram(ctx context.Context, t task) error {
 		return errors.New("no previous version is recorded: specify one with `muster upgrade VERSION`")
 	}
 	if !slices.Contains(u.Layout.Versions(), t.version) {
-		return fmt.Errorf("version %s is not on the machine: specify a binary for %s with --from", t.version, runtime.GOARCH)
+		return fmt.Errorf("version %s is not on the machine: run `muster upgrade %[1]s --from FILE` with a binary for %s", t.version, runtime.GOARCH)
 	}
 	reported, err := versionOf(ctx, u.Layout.Binary(t.version))
 	if err == nil && t.binary != (order.Binary{}) && !order.SameVersion(t.version, reported) {

@@ -112,7 +112,7 @@ func (m Machine) obstacle(o order.Order, behind string) string {
 	_, sent := o.Binaries[m.Report.Arch]
 	switch {
 	case m.Report.Version == "":
-		return "has no upgrader: run `muster upgrade prepare` there, with the new binary"
+		return "has no upgrader: if the machine has just joined, wait a minute; otherwise run `muster upgrade prepare` there, with the new binary"
 	case o.Back: // The version may be what makes it unhealthy.
 		return ""
 	case !m.Healthy && m.Report.State != Trying:
