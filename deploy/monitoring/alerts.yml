@@ -119,7 +119,7 @@ groups:
     expr: max(muster_raft_term - min_over_time(muster_raft_term[15m])) > 3 unless max(muster_raft_members) == 1
     for: 5m
     labels: {severity: warning}
-    annotations: {summary: 'The servers had {{ $value }} elections in 15 minutes. Check their disks and their network.'}
+    annotations: {summary: 'The servers had {{ $value }} elections in 15 minutes. If you did not restart them, check their disks and their network.'}
   - alert: MusterComponentHasNoLeader
     expr: |-
       absent(leader_election_master_status{job="kube-scheduler"} == 1)

@@ -45,8 +45,8 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: The servers keep electing new leaders
-      description: There were {{ $value }} elections in 15 minutes.
-      next_step: Check the servers' disks and their network, and run `muster member list`.
+      description: There were {{ $value }} elections in 15 minutes. Each restart or upgrade of the leader also causes one.
+      next_step: If you did not restart the servers, check their disks and their network, and run `muster member list`.
   - alert: KubeAPIErrors
     expr: sum(rate(apiserver_request_total{code=~"5.."}[5m])) / sum(rate(apiserver_request_total[5m])) > 0.05
     for: 10m
