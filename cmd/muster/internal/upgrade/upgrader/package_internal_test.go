@@ -77,6 +77,21 @@ func TestPackageScripts(t *testing.T) {
 	}
 }
 
+func TestPackageAfterUpgradeKeepsThePreviousVersion(t *testing.T) {
+	l := newModel(t, "good").layout
+	must(t, os.Remove(l.Record()), l.Use("good"))
+	script(t, l, "preinstall", true)
+	unpack(t, l, "old", "good")
+	script(t, l, "postinstall", true)
+	if !slices.Contains(l.Versions(), "old") {
+		t.Errorf("a rollback needs the version old, but the versions are %q", l.Versions())
+	}
+	spares, err := filepath.Glob(l.Binary("*") + ".*")
+	if err != nil || spares != nil {
+		t.Errorf("the scripts left %q: %v", spares, err)
+	}
+}
+
 func TestTrialEndsWhenAPackageTakesItsPlace(t *testing.T) {
 	for link, meddle := range map[string]func(layout.Layout) error{
 		"older": func(l layout.Layout) error { return l.Use("older") },
