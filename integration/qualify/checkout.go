@@ -40,8 +40,8 @@ func (c Checkout) candidate(ctx context.Context) (string, error) {
 	return c.gitOnSources(ctx, "log", "-1", "--no-show-signature", "--format=%H")
 }
 
-// candidates returns the commits after a release, whose results count for the next release. Without a release, it returns none.
-func (c Checkout) candidates(ctx context.Context, release string) ([]string, error) {
+// commitsAfter returns the commits after a release, whose results count for the next release. Without a release, it returns none.
+func (c Checkout) commitsAfter(ctx context.Context, release string) ([]string, error) {
 	if release == "" {
 		return nil, nil
 	}

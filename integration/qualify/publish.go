@@ -25,7 +25,7 @@ const chartFile = "docs/images/comparison.svg"
 
 // Publish writes the record into the manual. The tables mark the results that are newer than the release.
 func (c Checkout) Publish(ctx context.Context, release string) error {
-	candidates, err := c.candidates(ctx, release)
+	candidates, err := c.commitsAfter(ctx, release)
 	if err != nil {
 		return err
 	}

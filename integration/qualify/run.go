@@ -26,7 +26,7 @@ const (
 // Run runs each suite that has not passed on the checked-out commit, also after another suite has failed. If keepAfter
 // names a release, a pass on any later commit counts too. An interrupted suite leaves the record unchanged.
 func (c Checkout) Run(ctx context.Context, suites []Suite, keepAfter string, progress io.Writer) error {
-	kept, err := c.candidates(ctx, keepAfter)
+	kept, err := c.commitsAfter(ctx, keepAfter)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (c Checkout) execute(ctx context.Context, command string, log io.Writer) er
 
 // Status prints the record of the suites, and returns an error if Run would run any of them.
 func (c Checkout) Status(ctx context.Context, suites []Suite, keepAfter string, out io.Writer) error {
-	kept, err := c.candidates(ctx, keepAfter)
+	kept, err := c.commitsAfter(ctx, keepAfter)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func TestUpgradeWithApplications(t *testing.T) {
 	receiver := newReceiver(t, client)
 	c.run(first, "muster alerts add test "+receiver.url)
 	receiver.reset()
-	// All servers share the test machine, so other tests can starve them into elections.
+	// This rule counts the leadership transfer of each version change, and the elections that a busy test machine causes.
 	c.run(first, "muster alerts silence MusterFrequentElections --for 1h")
 	end := c.load(c.deployApplications(client)...)
 	c.run(first, "kubectl set env deployment/shop VERSION=second")
