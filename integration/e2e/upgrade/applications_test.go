@@ -47,7 +47,8 @@ func TestUpgradeWithApplications(t *testing.T) {
 		t.Helper()
 		c.run(first, command, "is done")
 		c.expect(want, c.all...)
-		c.await(first, "kubectl rollout status -n muster-ingress daemonset --timeout 5s")
+		// The four proxies are replaced one after another, so each of them gets the limit of one wait.
+		c.run(first, fmt.Sprint("kubectl rollout status -n muster-ingress daemonset --timeout ", 4*poll.Limit))
 		c.run(first, rollout+" --watch=false", "AwaitingApproval")
 		c.run(first, "muster member list && muster alerts list", "Always", "MissingSecret")
 		c.run(first, composeUp+containers, before)
