@@ -27,9 +27,14 @@ var (
 const (
 	// period is the time between rounds. A sample follows each round, when the round's pods are gone.
 	period = 30 * time.Second
-	// warmUp is the time until all bounded data has reached its limit. Events take the longest to expire.
+	// warmUp is the time until all bounded data but the metrics histories has reached its limit. Events take the
+	// longest to expire.
 	warmUp = time.Hour
 )
+
+// historyLimits are the sizes that newCluster configures for the metrics histories, in KiB for all members. A merge
+// shrinks a history every two hours by the clock, so the time at which it reaches its limit depends on the start time.
+var historyLimits = sample{"disk node/agent/metrics": 2 << 10, "disk server/server-metrics": 1 << 10}
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
@@ -82,12 +87,17 @@ func TestResourceUseLevelsOff(t *testing.T) {
 	checkGrowth(t, warm)
 }
 
-// checkGrowth compares the two halves of the samples.
+// checkGrowth compares the two halves of the samples, and the last size of each metrics history with its limit.
 func checkGrowth(t *testing.T, samples []sample) {
-	for _, name := range slices.Sorted(maps.Keys(samples[len(samples)-1])) {
+	last := samples[len(samples)-1]
+	for _, name := range slices.Sorted(maps.Keys(last)) {
 		before, after := floor(samples[:len(samples)/2], name), floor(samples[len(samples)/2:], name)
 		t.Logf("%-60s %8d -> %8d", name, before, after)
-		if after-before > tolerance(name, before) {
+		limit, limited := historyLimits[name]
+		switch {
+		case limited && last[name]-limit > tolerance(name, limit):
+			t.Errorf("%s is %d KiB, want at most %d", name, last[name], limit)
+		case !limited && after-before > tolerance(name, before):
 			t.Errorf("%s keeps growing", name)
 		}
 	}
