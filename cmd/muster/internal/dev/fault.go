@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -25,8 +26,8 @@ const (
 )
 
 // Do applies a fault to a member ("node1") or one of its processes ("node1/agent"). If a started process
-// exits immediately, the error contains its last log lines.
-func Do(ctx context.Context, name, dir string, fault Fault, target string) error {
+// exits immediately, the error contains its last log lines. A process that does not respond yet causes a warning.
+func Do(ctx context.Context, name, dir string, fault Fault, target string, warnings io.Writer) error {
 	c, unlock, err := Open(name, dir)
 	if err != nil {
 		return err
@@ -41,7 +42,7 @@ func Do(ctx context.Context, name, dir string, fault Fault, target string) error
 		err = c.save()
 	}
 	if err == nil && fault == Start {
-		err = c.awaitStart(ctx, m, process)
+		err = c.awaitStart(ctx, m, process, warnings)
 	}
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", fault, target, err)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"path"
 	"path/filepath"
 	"strings"
 	"time"
@@ -19,8 +21,8 @@ import (
 const startTimeout = 10 * time.Second
 
 // awaitStart waits until a member's processes, or the named one, respond. If one exits, it returns that
-// process's error. It does not wait for the rest of the cluster.
-func (c *Cluster) awaitStart(ctx context.Context, m *Member, process string) error {
+// process's error. If none has responded or exited in time, it prints a warning. It does not wait for the rest of the cluster.
+func (c *Cluster) awaitStart(ctx context.Context, m *Member, process string, warnings io.Writer) error {
 	if c.isCut(m) {
 		return nil // it is unreachable
 	}
@@ -31,7 +33,12 @@ func (c *Cluster) awaitStart(ctx context.Context, m *Member, process string) err
 		if err := c.exitError(m, process); err != nil {
 			return err
 		}
-		if responds || ctx.Err() != nil {
+		if responds {
+			return nil
+		}
+		if ctx.Err() != nil {
+			_, _ = fmt.Fprintf(warnings, "Warning: %s has started, but does not respond yet. Check it with `%s`. The logs are in %s.\n",
+				path.Join(m.Name, process), commandFor("status", c.Name, c.dir), filepath.Join(c.dir, "logs"))
 			return nil
 		}
 		wait.Sleep(ctx, pollInterval)

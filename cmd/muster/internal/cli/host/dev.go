@@ -184,7 +184,7 @@ func newDevFault(fault dev.Fault, short string) *cobra.Command {
 		Args:              cmdline.ExactArgs(1),
 		ValidArgsFunction: devMembers,
 		RunE: func(c *cobra.Command, args []string) error {
-			return dev.Do(c.Context(), flags.name, flags.dir, fault, args[0])
+			return dev.Do(c.Context(), flags.name, flags.dir, fault, args[0], c.ErrOrStderr())
 		},
 	}
 	flags.add(c)
