@@ -162,31 +162,38 @@ func (c mixedCluster) watchPods(rollback bool) (stop func()) {
 	return stop
 }
 
-// podHistory records whether each pod that a workload has ever had is ready.
-type podHistory map[string]map[types.UID]bool
+// podHistory records each pod that a workload has ever had.
+type podHistory map[string]map[types.UID]podRecord
+
+type podRecord struct{ ready, everReady, terminating bool }
 
 func (h podHistory) record(pod *corev1.Pod, deleted, rollback bool) error {
 	name := pod.Labels["app"]
 	if h[name] == nil {
-		h[name] = map[types.UID]bool{}
+		h[name] = map[types.UID]podRecord{}
 	}
 	pods := h[name]
-	wasReady, known := pods[pod.UID]
+	last, known := pods[pod.UID]
 	terminating := deleted || pod.DeletionTimestamp != nil
-	pods[pod.UID] = !terminating && podstate.Ready(pod)
+	isReady := !terminating && podstate.Ready(pod)
+	pods[pod.UID] = podRecord{ready: isReady, everReady: last.everReady || isReady, terminating: terminating}
 
 	ready := 0
-	for _, isReady := range pods {
-		if isReady {
+	discarded := false
+	for _, p := range pods {
+		if p.ready {
 			ready++
+		}
+		if p.terminating && !p.everReady {
+			discarded = true
 		}
 	}
 	w := workloads[name]
-	if terminating && wasReady && ready < w.minReady {
+	if terminating && last.ready && ready < w.minReady {
 		return fmt.Errorf("the deletion of %s leaves %d ready pods, want at least %d", pod.Name, ready, w.minReady)
 	}
 	limit := 2 * w.replicas
-	if rollback && slices.Contains(surging, name) {
+	if rollback && discarded && slices.Contains(surging, name) {
 		limit++ // v0.4.0 recreates the unready surge pod; see the DESIGN.md of restartonchange.
 	}
 	if !known && len(pods) > limit {
