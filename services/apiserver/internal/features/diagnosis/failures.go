@@ -23,6 +23,9 @@ const (
 	shareWindow = 5 * time.Minute
 )
 
+// minDownSpan is how long most requests must fail for a route to be down, however many have succeeded before.
+const minDownSpan = time.Minute
+
 // Intermittent failures have successes between them.
 const (
 	// minIntermittentSpan replaces minFailureSpan.
@@ -48,6 +51,18 @@ type failures struct {
 	since int
 	// pause is the longest time between two failures.
 	pause time.Duration
+	// wasDown is set if most requests of a burst have failed for minDownSpan.
+	wasDown bool
+}
+
+// burst counts the requests of consecutive samples with failures.
+type burst struct {
+	start            time.Time
+	requests, failed int
+}
+
+func (b burst) isDownAt(t time.Time) bool {
+	return t.Sub(b.start) >= minDownSpan && 2*b.failed > b.requests
 }
 
 func (i Interval) failed() (n int) {
@@ -78,7 +93,7 @@ func startingAt(intervals []Interval, t time.Time) []Interval {
 func countFailures(intervals []Interval, minShare float64) *failures {
 	var f failures
 	byFault := map[string]int{}
-	burst := 0
+	var current burst
 	largestBurst := 0
 	for _, i := range intervals {
 		f.since += i.Requests
@@ -90,13 +105,17 @@ func countFailures(intervals []Interval, minShare float64) *failures {
 		}
 		f.failed += i.failed()
 		f.requests = max(f.requests+f.since, f.failed)
+		current.requests += f.since
 		f.since = 0
-		if pause := i.Start.Sub(f.last); !f.last.IsZero() && pause > minFailureSpan {
-			f.pause = max(f.pause, pause)
-			burst = 0
+		if pause := i.Start.Sub(f.last); pause > minFailureSpan {
+			current = burst{start: i.Start, requests: i.Requests}
+			if !f.last.IsZero() {
+				f.pause = max(f.pause, pause)
+			}
 		}
-		burst += i.failed()
-		largestBurst = max(largestBurst, burst)
+		current.failed += i.failed()
+		largestBurst = max(largestBurst, current.failed)
+		f.wasDown = f.wasDown || current.isDownAt(i.End)
 		f.first = earliest(f.first, i.End)
 		f.last = i.End
 	}
@@ -113,7 +132,7 @@ func countFailures(intervals []Interval, minShare float64) *failures {
 func (f *failures) share() float64 { return float64(f.failed) / float64(f.requests) }
 
 func (f *failures) health() viewv1.Health {
-	if 2*f.failed > f.requests {
+	if f.wasDown || 2*f.failed > f.requests {
 		return failing
 	}
 	return degraded
