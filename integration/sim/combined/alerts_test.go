@@ -73,8 +73,9 @@ func (p *pager) check(w *world) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, a := range p.open[w.namespace] {
-		// An eviction remains a problem for ten minutes.
-		if works && time.Since(a.arrived) <= tick && a.name != "Evicted" {
+		// An eviction remains a problem for ten minutes. A one-shot program leaves its NodePort Service without a backend.
+		justified := a.name == "Evicted" || (a.name == "Stopped" && w.has("one-shot"))
+		if works && time.Since(a.arrived) <= tick && !justified {
 			w.violate("false-alert", "%s: %s", a.name, a.text)
 		}
 	}

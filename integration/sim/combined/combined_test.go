@@ -37,6 +37,7 @@ var scripts = []string{
 	"deployment rolling single sleep: apply crash, wait 160",
 	"deployment canary single: drain 1, wait 5, drain 3, wait 25, pause on, apply late, partition 2, wait 10, cordon off, pause off, wait 3",
 	"daemonset one-shot: apply crash, wait 10",
+	"daemonset one-shot: wait 15, partition-server 30, wait 54",
 	"deployment canary one-shot: apply crash, fill-disk 2, wait 8",
 	"daemonset rolling keep-completed: apply late",
 	"deployment blue-green halt autoscaler sleep: apply late, wait 15, load 5",
