@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,6 +42,10 @@ func (w *world) deleteNamespace(remedy string) error {
 // deleteClaim deletes the PVC while it is in use, and then the workloads that keep it.
 func (w *world) deleteClaim(remedy string) error {
 	return w.lose(remedy, "pvc/"+w.claim(), func(claim string) error {
+		keepsClaim := func(p *corev1.Pod) bool { return p.Spec.NodeName != "" && p.DeletionTimestamp == nil }
+		if !slices.ContainsFunc(w.podsOf(database), keepsClaim) {
+			w.release() // A StatefulSet would immediately replace an unused PVC with an empty one.
+		}
 		err := sdk.Delete[*corev1.PersistentVolumeClaim](w.ctx, w.Client, w.namespace, claim, sdk.DeleteOptions{})
 		time.Sleep(pause)
 		w.write()

@@ -67,6 +67,9 @@ var scripts = map[string][]string{
 		"form:",
 		"daemonset task:",
 	},
+	"kill-agent 1 30, drain 1 30": {
+		"statefulset above task: delete-namespace undo, delete-pvc undo",
+	},
 }
 
 func TestScripts(t *testing.T) {
