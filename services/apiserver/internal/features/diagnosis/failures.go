@@ -51,19 +51,31 @@ type failures struct {
 	since int
 	// pause is the longest time between two failures.
 	pause time.Duration
-	// wasDown is set if most requests of a burst have failed for minDownSpan.
+	// wasDown is set if a streak has lasted for minDownSpan.
 	wasDown bool
 }
 
-// burst counts the requests of consecutive samples with failures.
-type burst struct {
-	start            time.Time
+// streak counts the requests of consecutive samples, of which most have failed.
+type streak struct {
+	start, end       time.Time
 	requests, failed int
 }
 
-func (b burst) isDownAt(t time.Time) bool {
-	return t.Sub(b.start) >= minDownSpan && 2*b.failed > b.requests
+// add counts a sample with failures. requests includes the samples since the last call. The streak restarts when most
+// requests have succeeded, so that an earlier, smaller share of failures does not dilute an outage.
+func (s *streak) add(i Interval, requests int) {
+	if !s.mostFailed() || i.Start.Sub(s.end) > minFailureSpan {
+		*s = streak{start: i.Start}
+		requests = i.Requests
+	}
+	s.end = i.End
+	s.requests += requests
+	s.failed += i.failed()
 }
+
+func (s *streak) mostFailed() bool { return 2*s.failed > s.requests }
+
+func (s *streak) isDown() bool { return s.mostFailed() && s.end.Sub(s.start) >= minDownSpan }
 
 func (i Interval) failed() (n int) {
 	for _, count := range i.Faults {
@@ -93,7 +105,8 @@ func startingAt(intervals []Interval, t time.Time) []Interval {
 func countFailures(intervals []Interval, minShare float64) *failures {
 	var f failures
 	byFault := map[string]int{}
-	var current burst
+	var current streak
+	burst := 0
 	largestBurst := 0
 	for _, i := range intervals {
 		f.since += i.Requests
@@ -105,17 +118,15 @@ func countFailures(intervals []Interval, minShare float64) *failures {
 		}
 		f.failed += i.failed()
 		f.requests = max(f.requests+f.since, f.failed)
-		current.requests += f.since
+		current.add(i, f.since)
+		f.wasDown = f.wasDown || current.isDown()
 		f.since = 0
-		if pause := i.Start.Sub(f.last); pause > minFailureSpan {
-			current = burst{start: i.Start, requests: i.Requests}
-			if !f.last.IsZero() {
-				f.pause = max(f.pause, pause)
-			}
+		if pause := i.Start.Sub(f.last); !f.last.IsZero() && pause > minFailureSpan {
+			f.pause = max(f.pause, pause)
+			burst = 0
 		}
-		current.failed += i.failed()
-		largestBurst = max(largestBurst, current.failed)
-		f.wasDown = f.wasDown || current.isDownAt(i.End)
+		burst += i.failed()
+		largestBurst = max(largestBurst, burst)
 		f.first = earliest(f.first, i.End)
 		f.last = i.End
 	}
