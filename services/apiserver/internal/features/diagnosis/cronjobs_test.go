@@ -68,7 +68,7 @@ func TestCronJobsThatDoNotSucceed(t *testing.T) {
 		"daily run catches up":  {list{cronJob(daily, replace, active+"lastScheduleTime: @3h"), cronRun(2, "10s", "active: 1")}, nil},
 		"fails by turns":        {results("SFSFS"), list{"DEGRADED JobFailing cronjobs.batch/backup … 2 of the last 5 runs have failed."}},
 		"failed for a while":    {results("SFFFS"), nil},
-		"is steady again":       {results("FSFSSS"), nil},
+		"is steady again":       {results("FSFSSSSS"), nil},
 	}.run(t)
 }
 
@@ -113,6 +113,8 @@ func TestReplacedRunsHaveFailed(t *testing.T) {
 		"one rare run":     {history(5, "SRS"), replaced},
 		"after a downtime": {history(5, "SLS"), nil},
 		"is steady again":  {history(5, "RSSS"), nil},
+		"one run in four":  {history(1, "RSSRSSS"), list{"DEGRADED JobFailing cronjobs.batch/backup … has deleted 2 runs"}},
+		"frequent, steady": {history(1, "RSRSSSSS"), nil},
 		"by turns":         {history(1, "RSRS"), list{"DEGRADED JobFailing cronjobs.batch/backup … has deleted 2 runs"}},
 	}.run(t)
 }

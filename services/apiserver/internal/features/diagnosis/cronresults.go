@@ -17,6 +17,8 @@ import (
 const (
 	// The failures among the last recentRuns are a problem until steadyRuns have succeeded in a row.
 	recentRuns, steadyRuns = 8, 3
+	// steadyTime must also pass without a failure, because steadyRuns of a frequent schedule are only a short pause.
+	steadyTime = 5 * time.Minute
 	// replacementDelay is the longest time between the deletion of a run and the creation of its replacement.
 	replacementDelay = 2 * time.Second
 )
@@ -27,7 +29,7 @@ type runResult struct {
 	failed, replaced bool
 }
 
-// unsteadyResults returns the last results, oldest first, or nil if the latest runs have all succeeded.
+// unsteadyResults returns the last results, oldest first, or nil if no run has failed recently.
 func (r *cronRuns) unsteadyResults() (results []runResult) {
 	for _, e := range r.eventsSince(modified(r.cron), "SawCompletedJob") {
 		results = append(results, runResult{at: warning.Time(e), failed: sawFailure(e)})
@@ -36,10 +38,13 @@ func (r *cronRuns) unsteadyResults() (results []runResult) {
 		results = append(results, runResult{at: at, failed: true, replaced: true})
 	}
 	slices.SortStableFunc(results, func(a, b runResult) int { return a.at.Compare(b.at) })
-	if !slices.ContainsFunc(results[max(len(results)-steadyRuns, 0):], func(run runResult) bool { return run.failed }) {
-		return nil
+	for i, run := range results {
+		isRecent := i >= len(results)-steadyRuns || !r.past(run.at, steadyTime)
+		if run.failed && isRecent {
+			return results[max(len(results)-recentRuns, 0):]
+		}
 	}
-	return results[max(len(results)-recentRuns, 0):]
+	return nil
 }
 
 // replacements returns when concurrencyPolicy Replace has deleted a run that had a whole period. A run that began or was
@@ -108,7 +113,8 @@ func (r *cronRuns) failsByTurns() {
 	if replaced := replacedIn(results); len(replaced) > 0 {
 		p.note("replaced", replacedText(replaced))
 	}
-	p.next = fmt.Sprintf("Read the logs. The problem ends after %d successful runs in a row.", steadyRuns)
+	p.next = fmt.Sprintf("Read the logs. The problem ends after %d successful runs in a row, and %s without a failure.",
+		steadyRuns, count(int(steadyTime.Minutes()), "minute"))
 }
 
 func replacedText(replaced []runResult) string {
