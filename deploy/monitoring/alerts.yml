@@ -92,8 +92,18 @@ groups:
     for: 5m
     labels: {severity: critical}
     annotations: {summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} responds to {{ $value | humanizePercentage }} of requests with status 5xx.'}
+  - alert: MusterIngressRequestsHang
+    expr: |-
+      sum by (namespace, kind, name) (rate(muster_ingress_errors_total{reason="timeout"}[5m]) or rate(muster_ingress_hung_requests_total[5m]))
+      / sum by (namespace, kind, name) (rate(muster_ingress_requests_total[5m])) > 0.15
+    for: 15m
+    labels: {severity: warning}
+    annotations: {summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} time out or hang.'}
   - alert: MusterIngressSlow
-    expr: histogram_quantile(0.95, sum by (namespace, kind, name, le) (rate(muster_ingress_request_duration_seconds_bucket[5m]))) > 2.5
+    expr: |-
+      histogram_quantile(0.95, sum by (namespace, kind, name, le) (rate(muster_ingress_request_duration_seconds_bucket[5m]))) > 2.5
+      unless sum by (namespace, kind, name) (rate(muster_ingress_errors_total{reason="timeout"}[5m]) or rate(muster_ingress_hung_requests_total[5m]))
+      / sum by (namespace, kind, name) (rate(muster_ingress_requests_total[5m])) > 0.15
     for: 15m
     labels: {severity: warning}
     annotations: {summary: '5% of the requests to {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} take longer than {{ $value | humanizeDuration }}.'}

@@ -33,6 +33,7 @@ var alertCases = map[string]struct{ series, firing, quiet string }{
 	"KubePersistentVolumeFillingUp":    {`kubelet_volume_stats_available_bytes{NS, persistentvolumeclaim="c"} ?; kubelet_volume_stats_capacity_bytes{NS, persistentvolumeclaim="c"} 100x60; ` + rawDevice, "9x60", "11x60"},
 	"MusterVolumeStandbyStale":         {`muster_volume_standby_age_seconds{NS, persistentvolumeclaim="c"} ?; muster_volume_standby_stale_after_seconds{NS, persistentvolumeclaim="c"} 300x60`, "0+60x60", "59x60"},
 	"MusterIngressErrors":              {`muster_ingress_requests_total{ROUTE, code="200"} 0+600x60; muster_ingress_requests_total{ROUTE, code="5xx"} ?`, "0+60x60", "0+6x60"},
+	"MusterIngressRequestsHang":        {`muster_ingress_requests_total{ROUTE, code="200"} 0+100x60; muster_ingress_errors_total{ROUTE, reason="timeout"} 0+10x60; muster_ingress_hung_requests_total{ROUTE} ?`, "0+10x60", "0+1x60"},
 	"MusterIngressSlow":                {`muster_ingress_request_duration_seconds_bucket{ROUTE, le="2.5"} ?; muster_ingress_request_duration_seconds_bucket{ROUTE, le="5"} 0+100x60; muster_ingress_request_duration_seconds_bucket{ROUTE, le="+Inf"} 0+100x60`, "0+90x60", "0+99x60"},
 	"MusterIngressCertificateExpiring": {`muster_certificate_expiration_timestamp_seconds{NS, secret="s"} ?`, "86400x60", "864000x60"},
 	"MusterNoLeader":                   {`muster_raft_leader{instance="a"} 0x60; muster_raft_leader{instance="b"} ?`, "1x50", "1x60"},

@@ -152,6 +152,27 @@ func TestOnlyAFollowersCertificateIsARulesAlert(t *testing.T) {
 	}
 }
 
+func TestHangingRequestsAreNotAlsoSlow(t *testing.T) {
+	const (
+		route   = `namespace="shop", kind="Ingress", name="web", service="web"`
+		buckets = `muster_ingress_request_duration_seconds_bucket{` + route
+	)
+	rule := rules.BuiltIn()[slices.IndexFunc(rules.BuiltIn(), func(r rules.Rule) bool { return r.Name == "MusterIngressSlow" })]
+	for failures, want := range map[string]int{
+		`muster_ingress_errors_total{` + route + `, reason="timeout"} 0+25x10`: 0,
+		`muster_ingress_hung_requests_total{` + route + `} 0+25x10`:            0,
+		`muster_ingress_hung_requests_total{` + route + `} 0+10x10`:            1,
+		`muster_ingress_errors_total{` + route + `, reason="backend"} 0+25x10`: 1,
+	} {
+		query := over(t, buckets+`, le="2.5"} 0+75x10`, buckets+`, le="60"} 0+100x10`, buckets+`, le="+Inf"} 0+100x10`,
+			`muster_ingress_requests_total{`+route+`} 0+100x10`, failures)
+		result, err := rule.Evaluate(t.Context(), query, epoch.Add(10*time.Minute))
+		if err != nil || len(result.Found) != want {
+			t.Errorf("%s: got %d alerts and %v, want %d", failures, len(result.Found), err, want)
+		}
+	}
+}
+
 // The tests of deploy/monitoring/alerts.yml thereby cover the built-in rules.
 func TestBuiltInRulesAreThoseForPrometheus(t *testing.T) {
 	text, err := os.ReadFile("../../../../../../deploy/monitoring/alerts.yml")
