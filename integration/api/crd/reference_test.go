@@ -46,8 +46,8 @@ func newReference(def *apiextensionsv1.CustomResourceDefinition, name string) (*
 			continue
 		}
 		out := &reference{gvk: schema.GroupVersionKind{Group: def.Spec.Group, Version: name, Kind: def.Spec.Names.Kind}}
-		props := &apiextensions.JSONSchemaProps{}
-		if err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(v.Schema.OpenAPIV3Schema.DeepCopy(), props, nil); err != nil {
+		props, err := storedSchema(v.Schema.OpenAPIV3Schema.DeepCopy())
+		if err != nil {
 			return nil, err
 		}
 		s, err := structural.NewStructural(props)
@@ -75,6 +75,20 @@ func newReference(def *apiextensionsv1.CustomResourceDefinition, name string) (*
 		return out, nil
 	}
 	return nil, fmt.Errorf("there is no version %s", name)
+}
+
+// storedSchema returns a schema as the handler reads it from storage, where a default of 1e2 has become the integer 100.
+func storedSchema(sent *apiextensionsv1.JSONSchemaProps) (*apiextensions.JSONSchemaProps, error) {
+	var decoded, read apiextensions.JSONSchemaProps
+	var stored apiextensionsv1.JSONSchemaProps
+	if err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(sent, &decoded, nil); err != nil {
+		return nil, err
+	}
+	if err := apiextensionsv1.Convert_apiextensions_JSONSchemaProps_To_v1_JSONSchemaProps(&decoded, &stored, nil); err != nil {
+		return nil, err
+	}
+	err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(&stored, &read, nil)
+	return &read, err
 }
 
 // coerce is the handler's unstructuredSchemaCoercer.
