@@ -78,7 +78,7 @@ func (m *machine) dies(point string, args ...string) {
 	cmd := m.command(ctx, point, args...)
 	out, _ := cmd.CombinedOutput()
 	status := cmd.ProcessState.Sys().(syscall.WaitStatus)
-	if !status.Signaled() || status.Signal() != syscall.SIGKILL || !strings.HasSuffix(string(out), failpoint.ExitMessage(point)) {
+	if !status.Signaled() || status.Signal() != syscall.SIGKILL || !strings.Contains(string(out), failpoint.ExitMessage(point)) {
 		m.t.Fatalf("muster %v did not end at %s: %v\n%s", args, point, cmd.ProcessState, out)
 	}
 	m.hit[point] = true

@@ -137,7 +137,8 @@ func (p *process) dies(point string) error {
 		return fmt.Errorf("%s did not come to %s (%s) within %v", p.config.ID, point, failpoint.What(name), poll.Limit)
 	}
 	status := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
-	if said := p.said(); !status.Signaled() || status.Signal() != syscall.SIGKILL || !strings.HasSuffix(said, failpoint.ExitMessage(name)) {
+	// Other goroutines can log between the message and the kill.
+	if said := p.said(); !status.Signaled() || status.Signal() != syscall.SIGKILL || !strings.Contains(said, failpoint.ExitMessage(name)) {
 		return fmt.Errorf("%s ended by itself and not at %s: %v\n%s", p.config.ID, point, p.cmd.ProcessState, said)
 	}
 	return nil
