@@ -114,6 +114,7 @@ func TestReplacedRunsHaveFailed(t *testing.T) {
 		"after a downtime": {history(5, "SLS"), nil},
 		"is steady again":  {history(5, "RSSS"), nil},
 		"one run in four":  {history(1, "RSSRSSS"), list{"DEGRADED JobFailing cronjobs.batch/backup … has deleted 2 runs"}},
+		"far apart":        {history(1, "RRSSSSSSRR"), list{"DEGRADED JobFailing cronjobs.batch/backup … has deleted 4 runs"}},
 		"frequent, steady": {history(1, "RSRSSSSS"), nil},
 		"by turns":         {history(1, "RSRS"), list{"DEGRADED JobFailing cronjobs.batch/backup … has deleted 2 runs"}},
 	}.run(t)

@@ -41,10 +41,18 @@ func (r *cronRuns) unsteadyResults() (results []runResult) {
 	for i, run := range results {
 		isRecent := i >= len(results)-steadyRuns || !r.past(run.at, steadyTime)
 		if run.failed && isRecent {
-			return results[max(len(results)-recentRuns, 0):]
+			return r.lastResults(results)
 		}
 	}
 	return nil
+}
+
+// lastResults returns the last recentRuns, or all results in the window for downtime if a frequent schedule has more.
+func (r *cronRuns) lastResults(results []runResult) []runResult {
+	for len(results) > recentRuns && r.past(results[0].at, uptime.Window) {
+		results = results[1:]
+	}
+	return results
 }
 
 // replacements returns when concurrencyPolicy Replace has deleted a run that had a whole period. A run that began or was
