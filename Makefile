@@ -166,9 +166,11 @@ crash-points: setup-go ## Kill Raft members at every failpoint, one at a time an
 test-random: setup-go
 	@MUSTER_TEST_SEED=random scripts/go-test $@ - $(RANDOMIZED) -- -count 1 -timeout 25m $(ARGS)
 
+# The race detector crashes if two threads run timers of one synctest bubble at once (https://go.dev/issue/78156).
+# With -cpu 1, it still reports accesses that no synchronization orders.
 race: setup-go ## The concurrent packages with the race detector
 	@command -v gcc >/dev/null || scripts/setup gcc libc6-dev
-	@CGO_ENABLED=1 scripts/go-test $@ - $(CONCURRENT) -- -race -count 1 -timeout 30m $(ARGS)
+	@CGO_ENABLED=1 scripts/go-test $@ - $(CONCURRENT) -- -race -cpu 1 -parallel 2 -count 1 -timeout 30m $(ARGS)
 
 lint: setup-go lint-clients ## Lint and type-check every Go, TypeScript and Python file, the protos and the workflow
 	@scripts/lint
