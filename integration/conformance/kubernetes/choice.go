@@ -17,6 +17,8 @@ type Choice struct {
 	files string
 	// names, if set, is a regular expression for the names of the specs.
 	names string
+	// alone, if set, is part of the name of a spec that must not share the machine, although it is not marked Serial.
+	alone string
 }
 
 // conformanceLabel is that of the specs which distributions are certified with.
@@ -39,8 +41,9 @@ var (
 			})
 		},
 	}
-	// Autoscaling are those about HorizontalPodAutoscalers. None is skipped.
-	Autoscaling = ofFeature("HPA", "")
+	// Autoscaling are those about HorizontalPodAutoscalers. None is skipped. One spec has a tolerance of 2%, and its pods
+	// consume up to 1.4 cores. If other specs starve those pods, they catch up in a burst that exceeds the tolerance.
+	Autoscaling = ofFeature("HPA", "").withAlone("with small scale-up, large scale-down tolerances")
 	// NetworkPolicies are those about what gets through to pods and out of them.
 	NetworkPolicies = ofFeature("NetworkPolicy", networkPoliciesTable)
 	// Gang are the scheduler's specs for gang scheduling, which Kubernetes disables by default. None is skipped.
@@ -76,4 +79,9 @@ func ofFeature(name, skips string) Choice {
 	return Choice{filter: "Feature: containsAny " + name, skips: skips, has: func(labels []string) bool {
 		return slices.Contains(labels, "Feature:"+name)
 	}}
+}
+
+func (c Choice) withAlone(part string) Choice {
+	c.alone = part
+	return c
 }

@@ -10,7 +10,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -44,6 +46,9 @@ func Run(ctx context.Context, o Options) ([]Spec, error) {
 			return nil, err
 		}
 	}
+	if o.Choice.alone != "" {
+		return o.runAloneFirst(ctx)
+	}
 	procs := "--procs=" + strconv.Itoa(o.Procs)
 	if o.Choice.names == "" || o.Focus.String() == "" {
 		return o.results(ctx, procs, "--focus="+cmp.Or(o.Choice.names, o.Focus.String()))
@@ -63,6 +68,32 @@ func Run(ctx context.Context, o Options) ([]Spec, error) {
 		return listed, nil
 	}
 	return o.results(ctx, procs, "--focus="+Expression(both))
+}
+
+// runAloneFirst runs the spec that needs the whole machine, with its log in the directory "alone", and then the others.
+func (o Options) runAloneFirst(ctx context.Context) ([]Spec, error) {
+	part := o.Choice.alone
+	o.Choice.alone = ""
+
+	first := o
+	first.Procs = 1
+	first.Choice.names = regexp.QuoteMeta(part)
+	first.Dir = filepath.Join(o.Dir, "alone")
+	if err := os.MkdirAll(first.Dir, 0o755); err != nil {
+		return nil, err
+	}
+	alone, err := Run(ctx, first)
+	if err != nil {
+		return nil, err
+	}
+
+	o.Skips = append(slices.Clone(o.Skips), Skip{Part: part})
+	others, err := Run(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	others = slices.DeleteFunc(others, func(s Spec) bool { return strings.Contains(s.Name, part) })
+	return append(alone, others...), nil
 }
 
 // results runs ginkgo with additional flags, and reads its report.
