@@ -91,5 +91,10 @@ func wellFormed(op *storev1.Operation) bool {
 		op.GetAction() >= storev1.Action_ACTION_UNSPECIFIED &&
 		op.GetAction() <= storev1.Action_ACTION_DELETE &&
 		op.GetExpiresUnix() >= 0 &&
-		!slices.ContainsFunc(op.GetIndex(), func(value string) bool { return !utf8.ValidString(value) })
+		validIndex(op.GetIndex())
+}
+
+// validIndex reports whether a snapshot can hold the index values, which are protobuf strings.
+func validIndex(values []string) bool {
+	return !slices.ContainsFunc(values, func(value string) bool { return !utf8.ValidString(value) })
 }

@@ -152,6 +152,9 @@ func scan(r io.Reader, supports uint32, outcome func(*storev1.Outcome), entry fu
 			return nil, fmt.Errorf("read snapshot entry %d of %d: key %q has no resource or name, or holds a zero byte",
 				n+1, header.GetEntries(), keyOf(e.GetKey()))
 		}
+		if !validIndex(e.GetIndex()) {
+			return nil, fmt.Errorf("read snapshot entry %d of %d: index %q is not UTF-8", n+1, header.GetEntries(), e.GetIndex())
+		}
 		entry(e)
 	}
 	switch _, err := in.ReadByte(); {
