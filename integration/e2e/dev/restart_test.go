@@ -29,3 +29,17 @@ func TestUpAfterAReboot(t *testing.T) {
 	})
 	c.MustKubectl(t, "wait", "--for=jsonpath={.status.containerStatuses[0].restartCount}=1", "pod/sleeper")
 }
+
+// The kubeconfig names the load balancer, which notices a restarted server only at its next health check.
+func TestKubectlConnectsAsSoonAsTheOnlyServerHasStarted(t *testing.T) {
+	c := harness.NewCluster(t, 1, 0)
+	// Whether a request precedes that check depends on timing.
+	for range 5 {
+		c.MustDev(t, "kill", "server1")
+		if out, err := c.Kubectl(t.Context(), harness.OwnKubectl(), "", "get", "--raw=/livez"); err == nil {
+			t.Fatalf("a killed server responded: %s", out)
+		}
+		c.MustDev(t, "start", "server1")
+		c.MustKubectl(t, "get", "--raw=/livez")
+	}
+}

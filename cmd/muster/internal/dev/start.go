@@ -53,7 +53,13 @@ func (c *Cluster) responds(ctx context.Context, m *Member, process string) bool 
 	case m.Role == Node:
 		return accepts(ctx, "tcp", provision.Address(m.IP.String(), nodelink.AgentPort))
 	}
-	a, err := c.newAPI(provision.Address(m.IP.String(), provision.RESTPort))
+	// kubectl uses the load balancer, which rejects connections until a health check has found a live server.
+	return c.isLive(ctx, provision.Address(m.IP.String(), provision.RESTPort)) && c.isLive(ctx, c.balancerAddress())
+}
+
+// isLive reports whether the Kubernetes API responds at an address.
+func (c *Cluster) isLive(ctx context.Context, address string) bool {
+	a, err := c.newAPI(address)
 	if err != nil {
 		return false
 	}
