@@ -30,6 +30,7 @@ func TestRequestsAgreeWithProblems(t *testing.T) {
 		"down for 45 s":     {slices.Concat(samples(16, 0), samples(3, 1000)), "DEGRADED 43% errors", 1},
 		"down for 90 s":     {slices.Concat(samples(14, 0), samples(6, 1000)), "FAILING 86% errors", 1},
 		"down after errors": {slices.Concat(samples(15, 150), samples(5, 1000)), "FAILING 76% errors", 1},
+		"down with pauses":  {slices.Concat(samples(20, 0), samples(2, 1000), samples(1, 0), samples(2, 1000), samples(5, 0), samples(1, 1000)), "DEGRADED 29% errors", 1},
 		"down again":        {slices.Concat(samples(6, 1000), samples(20, 0), samples(3, 1000)), "FAILING 43% errors", 1},
 		"long recovered":    {append(samples(4, 1000), samples(7, 0)...), "UNSPECIFIED ", 0},
 	} {
