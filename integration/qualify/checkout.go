@@ -46,5 +46,8 @@ func (c Checkout) commitsAfter(ctx context.Context, release string) ([]string, e
 		return nil, nil
 	}
 	out, err := harness.Output(ctx, "git", "-C", string(c), "rev-list", release+"..HEAD")
-	return strings.Fields(out), err
+	if err != nil {
+		return nil, fmt.Errorf("list the commits since the latest release (in a shallow clone, run git fetch --unshallow): %w", err)
+	}
+	return strings.Fields(out), nil
 }

@@ -58,6 +58,19 @@ func TestRunRepeatsOnlyWhatHasNotPassed(t *testing.T) {
 	}
 }
 
+func TestCIAndConformanceRunAgainAfterEveryFix(t *testing.T) {
+	c := newCheckout(t)
+	suites := []Suite{traced("ci", "echo ok"), traced("conformance", "echo ok"), traced("chaos", "echo ok")}
+	c.shell(t, "git tag v1; touch feature.go; "+commitAll)
+	if err := c.Run(t.Context(), suites, "v1", io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	c.shell(t, "touch fix.go; "+commitAll)
+	if err := c.Status(t.Context(), suites, "v1", io.Discard); err == nil || !strings.HasSuffix(err.Error(), ": ci, conformance") {
+		t.Errorf("the status after a fix is %v", err)
+	}
+}
+
 // interrupter cancels a run when the suite b starts.
 type interrupter context.CancelFunc
 
@@ -126,5 +139,35 @@ echo '{{define "x"}}{{(benchmark "b").Cells "put" "peer" "nomad"}}{{end}}' >docs
 	const want = "a\n<!-- results: x -->\n\n12,346/s | 1.23/s | Not measured\n\n<!-- end -->\nb\n"
 	if got := c.shell(t, "cat README.md"); got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestTablesShowTheOutcomeAndVersionOfEachRun(t *testing.T) {
+	c := newCheckout(t)
+	c.shell(t, `mkdir -p docs/results docs/explanation
+cp '`+Checkout(harness.Root()).path(recordDir, "tables.tmpl")+`' docs/results
+printf '<!-- results: %s -->\n<!-- end -->\n' suites conformance | tee `+strings.Join(pages, " "))
+	results := map[string]*Result{
+		"ci":          {Command: ".ci/run", Commit: "old", Passed: 3},
+		"conformance": {Command: "make conformance ARGS='-procs 8'", Commit: "new", Passed: 5, Error: "tests failed", Failed: Cases{"timeout": {"a", "b"}}},
+	}
+	for suite, r := range results {
+		if err := c.save(suite, r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	files, err := c.render([]string{"new"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"ci.json) | 3 | 0 | 0 | Previous release |",
+		"conformance.json) | 5 | 2 | 0 | Release candidate |",
+		"Muster failed its last run",
+		"`chaos`",
+	} {
+		if !strings.Contains(files["README.md"], want) {
+			t.Errorf("the page lacks %q:\n%s", want, files["README.md"])
+		}
 	}
 }

@@ -69,7 +69,10 @@ func (c Checkout) load(suite string) (*Result, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	return &r, err
+	if err != nil {
+		return nil, fmt.Errorf("%w; restore or delete that file in %s", err, recordDir)
+	}
+	return &r, nil
 }
 
 func (c Checkout) save(suite string, r *Result) error {

@@ -24,7 +24,8 @@ const (
 )
 
 // Run runs each suite that has not passed on the checked-out commit, also after another suite has failed. If keepAfter
-// names a release, a pass on any later commit counts too. An interrupted suite leaves the record unchanged.
+// names a release, a pass on any later commit counts too, except for CI and conformance. An interrupted suite leaves the
+// record unchanged.
 func (c Checkout) Run(ctx context.Context, suites []Suite, keepAfter string, progress io.Writer) error {
 	kept, err := c.commitsAfter(ctx, keepAfter)
 	if err != nil {
@@ -56,7 +57,10 @@ func (c Checkout) Run(ctx context.Context, suites []Suite, keepAfter string, pro
 }
 
 func (r *Result) stands(s Suite, commit string, kept []string) bool {
-	return r != nil && r.Error == "" && r.Command == s.Command && (r.Commit == commit || slices.Contains(kept, r.Commit))
+	if r == nil || r.Error != "" || r.Command != s.Command {
+		return false
+	}
+	return r.Commit == commit || !s.coversEveryChange() && slices.Contains(kept, r.Commit)
 }
 
 // run returns an error only if the run says nothing about the commit.
@@ -138,7 +142,7 @@ func (c Checkout) Status(ctx context.Context, suites []Suite, keepAfter string, 
 			continue
 		case r.Error != "":
 			state = "FAILED"
-		case keepAfter != "" && !r.stands(s, commit, kept):
+		case keepAfter != "" && !slices.Contains(kept, r.Commit):
 			state = "previous release"
 		case r.Commit != commit:
 			state = "passed earlier"

@@ -1,7 +1,5 @@
 package qualify
 
-import "strings"
-
 // Suite is the unit that is run, recorded and repeated after an interruption.
 type Suite struct {
 	Name string
@@ -18,20 +16,18 @@ func target(name, title string, report format) Suite {
 // goTests is a make target that runs scripts/go-test.
 func goTests(name, title string) Suite { return target(name, title, goTestEvents(name)) }
 
-// With returns the suite with additional arguments for its make target.
-func (s Suite) With(args string) Suite {
-	args = strings.ReplaceAll(args, "'", `'\''`)
-	if strings.Contains(s.Command, " ARGS='") {
-		s.Command = strings.TrimSuffix(s.Command, "'") + " " + args + "'"
-	} else {
-		s.Command += " ARGS='" + args + "'"
-	}
+// with returns the suite with arguments for its make target. They must not contain single quotes.
+func (s Suite) with(args string) Suite {
+	s.Command += " ARGS='" + args + "'"
 	return s
 }
 
+// coversEveryChange reports whether the suite must pass on the released commit itself.
+func (s Suite) coversEveryChange() bool { return s.Name == "ci" || s.Name == "conformance" }
+
 // selection is a part of Kubernetes' end-to-end specs. Specs mostly wait, so more of them run than there are cores.
 func selection(name, title, procs string) Suite {
-	return Suite{"conformance-" + name, title, "make conformance", specs}.With("-" + name + " -procs " + procs)
+	return Suite{"conformance-" + name, title, "make conformance", specs}.with("-" + name + " -procs " + procs)
 }
 
 // Suites returns everything that a release must pass. Suites that often find bugs come first, because a fix
@@ -40,7 +36,7 @@ func Suites() []Suite {
 	chaosRounds := lines(`(round \d+, seed \d+): \d+ operations`, `(round \d+, seed \d+|^--- FAIL: \S+):? \D`)
 	return []Suite{
 		{"ci", "Unit, kernel and end-to-end tests", ".ci/run", goTestEvents("*")},
-		target("conformance", "Kubernetes conformance", certifiedSpecs).With("-procs 8"),
+		target("conformance", "Kubernetes conformance", certifiedSpecs).with("-procs 8"),
 		selection("stable", "Other stable specs of all SIGs", "8"),
 		selection("plugins", "CSI, DRA and device plugin specs", "6"),
 		selection("local", "Local PersistentVolume specs", "6"),
@@ -90,20 +86,20 @@ func Suites() []Suite {
 		goTests("test-monitoring", "The same queries against Prometheus"),
 		goTests("test-operators", "Third-party operators"),
 		goTests("test-plugins", "Third-party CSI drivers and device plugins"),
-		target("test-promql", "Prometheus' PromQL tests", goTestOutput).With("-v"),
+		target("test-promql", "Prometheus' PromQL tests", goTestOutput).with("-v"),
 		target("screenshots", "Accessibility of the dashboard", goTestOutput),
 		target("soak", "Two hours of churn, rollouts and backups", goTestOutput),
 
 		target("bench", "", figures("comparison")),
-		target("bench-api", "", figures("api")).With("-run failover"),
-		target("bench-growth", "", figures("growth")).With("-run growth"),
-		Suite{"bench-idle", "", "make bench-growth", figures("growth")}.With("-run idle"),
-		Suite{"bench-agents", "", "make bench-overload", figures("overload")}.With("-run ^agents"),
+		target("bench-api", "", figures("api")).with("-run failover"),
+		target("bench-growth", "", figures("growth")).with("-run growth"),
+		Suite{"bench-idle", "", "make bench-growth", figures("growth")}.with("-run idle"),
+		Suite{"bench-agents", "", "make bench-overload", figures("overload")}.with("-run ^agents"),
 		// The default rate can saturate two cores, and a recovery needs spare capacity.
-		target("bench-overload", "", figures("overload")).With("-churn-rate 10"),
-		target("bench-store", "", figures("store")).With(`-run "put/members=3/callers=64|list|watchers=1000"`),
-		target("bench-podstart", "", figures("podstart")).With("-bench PodStart"),
-		Suite{"bench-podcost", "", "make bench-podstart", figures("podcost")}.With("-bench PodCost"),
+		target("bench-overload", "", figures("overload")).with("-churn-rate 10"),
+		target("bench-store", "", figures("store")).with(`-run "put/members=3/callers=64|list|watchers=1000"`),
+		target("bench-podstart", "", figures("podstart")).with("-bench PodStart"),
+		Suite{"bench-podcost", "", "make bench-podstart", figures("podcost")}.with("-bench PodCost"),
 		target("bench-install", "", figures("install")),
 		target("bench-ingress", "", figures("ingress")),
 		target("bench-dashboard", "", goBenchmarks),

@@ -62,13 +62,6 @@ func TestBenchmarksKeepFigures(t *testing.T) {
 	}
 }
 
-func TestWithKeepsSelection(t *testing.T) {
-	const want = `make conformance ARGS='-stable -procs 8 -focus '\''a b'\'''`
-	if got := suiteNamed("conformance-stable").With("-focus 'a b'").Command; got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-}
-
 func TestRecordHasNoPrivateNames(t *testing.T) {
 	t.Setenv("GOPROXY", "http://user:secret@cache.example.com:8080/go")
 	c := newCheckout(t)

@@ -29,8 +29,7 @@ func run(ctx context.Context) error {
 	var only, skip regexp.Regexp
 	flag.TextVar(&only, "run", regexp.MustCompile(""), "select the suites whose names match this regular `expression`")
 	flag.TextVar(&skip, "skip", regexp.MustCompile("^$"), "omit the suites whose names match this regular `expression`")
-	keep := flag.Bool("keep", false, "do not repeat suites that have passed on any commit since the latest release")
-	with := flag.String("with", "", "`arguments` for the selected make targets, such as '-rounds 1'; the results are recorded, but qualify nothing")
+	keep := flag.Bool("keep", false, "do not repeat suites that have passed on any commit since the latest release, except ci and conformance")
 	status := flag.Bool("status", false, "print the record, and run nothing")
 	publish := flag.Bool("publish", false, "write the record into the manual's tables, and run nothing")
 	flag.Parse()
@@ -39,9 +38,6 @@ func run(ctx context.Context) error {
 	}
 	checkout := qualify.Checkout(harness.Root())
 	suites := slices.DeleteFunc(qualify.Suites(), func(s qualify.Suite) bool { return !only.MatchString(s.Name) || skip.MatchString(s.Name) })
-	for i := 0; *with != "" && i < len(suites); i++ {
-		suites[i] = suites[i].With(*with)
-	}
 	keepAfter := ""
 	if *keep {
 		keepAfter = harness.LatestRelease
