@@ -180,7 +180,11 @@ func (p Patch) applyJSONPatch(before []byte) (after []byte, found []error, err e
 		return nil, nil, apierrors.NewRequestEntityTooLargeError(fmt.Sprintf(
 			"The allowed maximum operations in a JSON patch is %d, got %d", maxJSONPatchOperations, len(operations)))
 	}
-	if after, err = operations.Apply(before); err != nil {
+	after, err = operations.Apply(before)
+	switch {
+	case apierrors.IsRequestEntityTooLargeError(err):
+		return nil, nil, err
+	case err != nil:
 		return nil, nil, unprocessable(err)
 	}
 	return after, found, nil

@@ -2,8 +2,10 @@ package codec
 
 import (
 	"errors"
+	"strings"
 
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
 // maxCopyBytes limits how much a patch's copy operations may add to an object, as in Kubernetes. Each copy
@@ -22,15 +24,73 @@ func DecodeJSONPatch(data []byte) (JSONPatch, error) {
 	return JSONPatch(patch), err
 }
 
-// Apply returns the patched document.
+// Apply returns the patched document. The error for a patch that is too expensive is an API error.
 func (p JSONPatch) Apply(document []byte) (patched []byte, err error) {
-	defer func() {
-		// The library panics for these operations. It changes only its own copy of the document.
-		if recover() != nil {
-			err = errors.New("an operation has no value, adds a field to null, or tests a list that contains null")
-		}
-	}()
+	// The library decodes and encodes a value once for each level that it opens, and recurses without a limit.
+	if p.maxDepth() > maxNesting/p.maxSize(document) {
+		return nil, apierrors.NewRequestEntityTooLargeError("the JSON patch is nested too deeply for the object's size; split it into smaller patches")
+	}
+	defer RecoverJSONPatch(&err)
 	return jsonpatch.Patch(p).Apply(document)
+}
+
+// RecoverJSONPatch turns a panic of the patch library into an error. Defer it directly. The library changes only its own
+// copy of the document.
+func RecoverJSONPatch(err *error) {
+	if recover() != nil {
+		*err = errors.New("an operation has no value, adds a field to null, or tests a list that contains null")
+	}
+}
+
+// maxSize bounds the size of the document between two operations. It is at least 1.
+func (p JSONPatch) maxSize(document []byte) int {
+	size, copied := 1+len(document), 0
+	for _, op := range p {
+		for _, field := range op {
+			if field != nil {
+				size += len(*field)
+			}
+		}
+		if op.Kind() == "copy" {
+			copied = min(size+2*copied, maxCopyBytes)
+		}
+	}
+	return size + copied
+}
+
+// maxDepth bounds the levels that the operations open. A move keeps the open levels of its value, so moves add up.
+func (p JSONPatch) maxDepth() int {
+	opened, lowered := 0, 0
+	for _, op := range p {
+		// Apply reports invalid fields.
+		path, _ := op.Path()
+		from, _ := op.From()
+		target, source := strings.Count(path, "/"), strings.Count(from, "/")
+		switch op.Kind() {
+		case "move":
+			lowered += max(target-source, 0)
+		case "test":
+			value, _ := op.ValueInterface()
+			target += depthOf(value)
+		}
+		opened = max(opened, target, source)
+	}
+	return opened + lowered
+}
+
+// depthOf returns the number of nested lists and maps in a decoded value.
+func depthOf(value any) (depth int) {
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			depth = max(depth, 1+depthOf(item))
+		}
+	case map[string]any:
+		for _, item := range value {
+			depth = max(depth, 1+depthOf(item))
+		}
+	}
+	return depth
 }
 
 // ErrBadMergePatch is the error of MergePatch for an invalid patch.

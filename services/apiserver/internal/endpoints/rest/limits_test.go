@@ -72,6 +72,7 @@ func TestExpensiveRequests(t *testing.T) {
 		{"a long strategic merge", "PATCH", pods + "/p", strategic, pod(`{"name":"c","env":[` + joined(`{"name":"E#"}`, 4000) + `]}`), 413, "lists of up to"},
 		{"a long order", "PATCH", pods + "/p", strategic, `{"spec":{"$setElementOrder/containers":[` + joined(`{"name":"c#"}`, 4000) + `]}}`, 413, "lists of up to"},
 		{"deep nesting", "PATCH", pods + "/p", merge, strings.Repeat(`{"a":`, 2000) + `"` + strings.Repeat("x", 100_000) + `"` + strings.Repeat("}", 2000), 413, "nested too deeply"},
+		{"deep moves", "PATCH", pods + "/p", "application/json-patch+json", "[" + joined(`{"op":"move","from":"/a","path":"/b/0/0/0/0"}`, 5000) + "]", 413, "nested too deeply"},
 		{"a tiny quantity", "POST", pods, "", pod(tiny), 400, "out of range"},
 		{"a tiny escaped quantity", "PATCH", pods + "/p", strategic, pod(strings.Replace(tiny, "1e", `1\u0065`, 1)), 400, "out of range"},
 		{"a tiny quantity in protobuf", "POST", pods, protobuf, strings.Replace(podProtobuf(t, quantity), "123456789012", "1e-999999999", 1), 400, "out of range"},
