@@ -30,9 +30,9 @@ func (p Patch) mergeStrategic(old, obj registry.Object) (string, []error, error)
 	if err := checkMerge(before, patch, old); err != nil {
 		return "", nil, err
 	}
-	after, err := strategicpatch.StrategicMergeMapPatch(before, patch, old)
+	after, err := mergeMaps(before, patch, old)
 	if err != nil {
-		return "", nil, strategicError(err)
+		return "", nil, err
 	}
 	shown := fmt.Sprintf("%+v", patch)
 	err = runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(after, obj, p.Validation != codec.Ignore)
@@ -43,6 +43,20 @@ func (p Patch) mergeStrategic(old, obj registry.Object) (string, []error, error)
 		return "", nil, invalidPatchError(shown, err)
 	}
 	return shown, found, nil
+}
+
+// mergeMaps merges a patch into an object of a type, and returns an API error if it cannot.
+func mergeMaps(object, patch map[string]any, typed registry.Object) (merged map[string]any, err error) {
+	defer func() {
+		// The library compares these values without checking their types.
+		if recover() != nil {
+			err = apierrors.NewBadRequest("a merge key, a directive or a list item in the strategic merge patch has the wrong type")
+		}
+	}()
+	if merged, err = strategicpatch.StrategicMergeMapPatch(object, patch, typed); err != nil {
+		return nil, strategicError(err)
+	}
+	return merged, nil
 }
 
 // maxMergedItems bounds the lists that a strategic merge patch merges, which takes quadratic time.

@@ -62,6 +62,11 @@ func TestMutating(t *testing.T) {
   - {patchType: ApplyConfiguration, applyConfiguration: {expression: "Object{data: {'d': '1'}}"}}`,
 		},
 		{
+			name: "an ignored test without a value", data: `{a: "1"}`, want: `{"a":"1"}`,
+			spec: never + `  failurePolicy: Ignore
+  mutations: [{patchType: JSONPatch, jsonPatch: {expression: "[JSONPatch{op: 'test', path: ''}]"}}]`,
+		},
+		{
 			name: "an unknown field", data: `{}`, want: `policy 'p' with binding 'b' denied request: error applying patch: failed to convert patch object to typed object: .spec: field not declared in schema`,
 			spec: never + `  mutations: [{patchType: ApplyConfiguration, applyConfiguration: {expression: "Object{spec: Object.spec{a: 1}}"}}]`,
 		},

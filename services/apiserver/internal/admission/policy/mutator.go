@@ -16,6 +16,7 @@ import (
 	celconfig "k8s.io/apiserver/pkg/apis/cel"
 	"k8s.io/apiserver/pkg/cel/environment"
 
+	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -43,13 +44,21 @@ func compileMutator(obj *admissionregistrationv1.MutatingAdmissionPolicy) (*muta
 	for _, mutation := range spec.Mutations {
 		if mutation.PatchType == admissionregistrationv1.PatchTypeJSONPatch {
 			as := &patch.JSONPatchCondition{Expression: mutation.JSONPatch.Expression}
-			m.patchers = append(m.patchers, patch.NewJSONPatcher(c.CompileMutatingEvaluator(as, has, environment.StoredExpressions)))
+			m.patchers = append(m.patchers, jsonPatcher{patch.NewJSONPatcher(c.CompileMutatingEvaluator(as, has, environment.StoredExpressions))})
 			continue
 		}
 		as := &patch.ApplyConfigurationCondition{Expression: mutation.ApplyConfiguration.Expression}
 		m.patchers = append(m.patchers, patch.NewApplyConfigurationPatcher(c.CompileMutatingEvaluator(as, has, environment.StoredExpressions)))
 	}
 	return m, nil
+}
+
+// jsonPatcher returns an error where the patch library panics, so that the policy's failurePolicy applies.
+type jsonPatcher struct{ patch.Patcher }
+
+func (p jsonPatcher) Patch(ctx context.Context, r patch.Request, budget int64) (changed runtime.Object, err error) {
+	defer codec.RecoverJSONPatch(&err)
+	return p.Patcher.Patch(ctx, r, budget)
 }
 
 // change applies the policy to the object in version k, with one set of parameters. A patch that fails is

@@ -213,6 +213,7 @@ func TestMalformedRequests(t *testing.T) {
 		{"broken JSON patch", "PATCH", a, `{}`, []string{"Content-Type: application/json-patch+json"}, 400, badRequest, ""},
 		{"failing test in a patch", "PATCH", a, `[{"op":"test","path":"/data/x","value":"z"}]`, []string{"Content-Type: application/json-patch+json"}, 422, invalid, ""},
 		{"test without a value in a patch", "PATCH", a, `[{"op":"test","path":""}]`, []string{"Content-Type: application/json-patch+json"}, 422, invalid, ""},
+		{"lists in a list of strings", "PATCH", a, `{"metadata":{"$setElementOrder/finalizers":[[]],"finalizers":[[]]}}`, []string{"Content-Type: application/strategic-merge-patch+json"}, 400, badRequest, "wrong type"},
 		{"patch of the name", "PATCH", a, `{"metadata":{"name":"b"}}`, []string{mergePatch}, 400, badRequest, "the name of the object (b) does not match the name on the URL (a)"},
 		{"patch of nothing", "PATCH", cms + "/none", `{}`, []string{mergePatch}, 404, notFound, `configmaps "none" not found`},
 
