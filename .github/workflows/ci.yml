@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        targets: [lint check-generated check-compatibility, test test-unit-slow test-dashboard test-grpc-examples check-size, test-kernel, test-e2e]
+        targets: [lint check-generated check-compatibility site, test test-unit-slow test-dashboard test-grpc-examples check-size, test-kernel, test-e2e]
     # The tests need Debian's packages and create namespaces. containerd cannot keep its data on
     # the container's overlay file system, so the directories that hold it are volumes.
     container:

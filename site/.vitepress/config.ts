@@ -30,6 +30,8 @@ export default defineConfig({
     anchor: { slugify: (heading) => slug(heading) },
     // On GitHub, braces are ordinary text.
     attrs: { disable: true },
+    // GitHub does not replace emoticons, such as the :/ in http(s)://.
+    emoji: { shortcuts: {} },
     config: (md) => {
       adaptLinks(md)
       escapeTemplates(md)
@@ -49,7 +51,23 @@ export default defineConfig({
     ],
     sidebar: sidebar(),
     outline: [2, 3],
-    search: { provider: 'local' },
+    search: {
+      provider: 'local',
+      options: {
+        // The index has the parts and the suffixes of a name such as proxy-body-size. A query keeps the name whole.
+        // VitePress copies these functions to the browser, so they cannot use anything outside themselves.
+        miniSearch: {
+          options: {
+            tokenize: (text) =>
+              (text.match(/[\p{L}\p{N}]+(-[\p{L}\p{N}]+)*/gu) ?? []).flatMap((name) => {
+                const parts = name.split('-')
+                return [...parts.slice(0, -1), ...parts.map((_, i) => parts.slice(i).join('-'))]
+              }),
+          },
+          searchOptions: { tokenize: (text) => text.match(/[\p{L}\p{N}]+(-[\p{L}\p{N}]+)*/gu) ?? [] },
+        },
+      },
+    },
     editLink: { pattern: `${repository}/edit/main/:path` },
     socialLinks: [{ icon: 'github', link: repository }],
   },
