@@ -4,6 +4,8 @@ package dev_test
 
 import (
 	"fmt"
+	"net"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -41,5 +43,24 @@ func TestKubectlConnectsAsSoonAsTheOnlyServerHasStarted(t *testing.T) {
 		}
 		c.MustDev(t, "start", "server1")
 		c.MustKubectl(t, "get", "--raw=/livez")
+	}
+}
+
+func TestStartSaysWhyAServerIsUnreachable(t *testing.T) {
+	c := harness.NewCluster(t, 1, 0)
+	c.MustDev(t, "pause", "server1")
+	if out := c.MustDev(t, "start", "server1"); !strings.Contains(out, "server1 is paused") {
+		t.Errorf("the start of a paused server printed %q", out)
+	}
+	c.MustDev(t, "resume", "server1")
+
+	c.MustDev(t, "stop")
+	other, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", c.State(t).BalancerPort))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	if _, err := c.Dev(t.Context(), "start", "server1"); err == nil || !strings.Contains(err.Error(), "the load balancer exited") {
+		t.Errorf("with the load balancer's port in use, the error is %v", err)
 	}
 }

@@ -11,7 +11,9 @@ type State struct {
 	// Index is the third byte of the members' IP addresses.
 	Index    byte
 	Balancer Process
-	Members  []Member
+	// BalancerPort is the port for kubectl on 127.0.0.1.
+	BalancerPort int
+	Members      []Member
 }
 
 // Member is a server or a node.

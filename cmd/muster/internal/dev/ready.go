@@ -174,8 +174,8 @@ func (c *Cluster) poll(ctx context.Context, what string, check func() error) err
 
 // firstDead returns an error with the last log lines of a process that has exited, if any.
 func (c *Cluster) firstDead() error {
-	if c.Balancer.state() == "dead" {
-		return errors.New("the load balancer exited:\n" + tail(filepath.Join(c.dir, "logs", "balancer.log")))
+	if err := c.balancerError(); err != nil {
+		return err
 	}
 	for _, m := range c.Members {
 		for _, process := range m.Processes {
@@ -185,6 +185,14 @@ func (c *Cluster) firstDead() error {
 		}
 	}
 	return nil
+}
+
+// balancerError returns an error with the last log lines of the load balancer, if it has exited.
+func (c *Cluster) balancerError() error {
+	if c.Balancer.state() != "dead" {
+		return nil
+	}
+	return errors.New("the load balancer exited:\n" + tail(filepath.Join(c.dir, "logs", "balancer.log")))
 }
 
 // tail is the last lines of a log.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +26,11 @@ const startTimeout = 10 * time.Second
 func (c *Cluster) awaitStart(ctx context.Context, m *Member, process string, warnings io.Writer) error {
 	if c.isCut(m) {
 		return nil // it is unreachable
+	}
+	if m.isPaused(process) {
+		_, _ = fmt.Fprintf(warnings, "Warning: %[1]s is paused. To resume it, run `%[2]s %[1]s`.\n",
+			path.Join(m.Name, process), commandFor("resume", c.Name, c.dir))
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -45,13 +51,19 @@ func (c *Cluster) awaitStart(ctx context.Context, m *Member, process string, war
 	}
 }
 
+// isPaused reports whether one of the member's processes, or the named one, is paused.
+func (m *Member) isPaused(only string) bool {
+	return slices.ContainsFunc(m.Processes, func(p Process) bool { return (only == "" || only == p.Name) && p.state() == "paused" })
+}
+
 // responds reports whether the member's process is serving.
 func (c *Cluster) responds(ctx context.Context, m *Member, process string) bool {
 	switch {
 	case process == containerdProcess:
 		return accepts(ctx, "unix", c.containerdSocket(m))
 	case m.Role == Node:
-		return accepts(ctx, "tcp", provision.Address(m.IP.String(), nodelink.AgentPort))
+		// The load balancer may have started with the node.
+		return accepts(ctx, "tcp", provision.Address(m.IP.String(), nodelink.AgentPort)) && accepts(ctx, "tcp", c.balancerAddress())
 	}
 	// kubectl uses the load balancer, which rejects connections until a health check has found a live server.
 	return c.isLive(ctx, provision.Address(m.IP.String(), provision.RESTPort)) && c.isLive(ctx, c.balancerAddress())
@@ -79,6 +91,9 @@ func accepts(ctx context.Context, network, address string) bool {
 
 // exitError returns the error of a started process that has exited.
 func (c *Cluster) exitError(m *Member, only string) error {
+	if err := c.balancerError(); err != nil {
+		return err
+	}
 	for _, process := range m.Processes {
 		if (only == "" || only == process.Name) && process.state() == "dead" {
 			log := filepath.Join(c.dir, "logs", m.Name+"-"+process.Name+".log")

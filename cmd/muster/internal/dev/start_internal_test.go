@@ -12,7 +12,11 @@ import (
 func TestStartWarnsOnlyWithoutAResponse(t *testing.T) {
 	// A relative directory keeps the socket's path short.
 	t.Chdir(t.TempDir())
-	c := &Cluster{Name: "slow", dir: "."}
+	self, err := readStat(os.Getpid())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &Cluster{Name: "slow", dir: ".", Balancer: Process{Pid: os.Getpid(), StartTime: self.startTime}}
 	m := &Member{Name: "node1", Role: Node}
 	warnings := func(t *testing.T) string {
 		var out strings.Builder
