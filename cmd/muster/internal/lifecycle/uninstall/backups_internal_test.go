@@ -12,7 +12,9 @@ func TestOnlyOwnBackupsAreRemoved(t *testing.T) {
 	for _, kept := range [][]string{nil, {"backups/monday.snap"}} {
 		var m Member
 		m.Dir = t.TempDir()
-		for _, name := range append([]string{own, own + ".tmp", "recovery.key", "trial-restore.tmp/raft"}, kept...) {
+		created := []string{own, own + ".tmp", "recovery.key", "trial-restore.tmp/raft", "images.tmp/index.json",
+			"restored-from.json", "restored-from.credentials", "restored-from.crt"}
+		for _, name := range append(created, kept...) {
 			path := filepath.Join(m.Dir, name)
 			if os.MkdirAll(filepath.Dir(path), 0o700) != nil || os.WriteFile(path, nil, 0o600) != nil {
 				t.Fatal(path)
