@@ -88,7 +88,8 @@ func HasLocalProxy(ctx context.Context, pair *pki.KeyPair) bool {
 // WithServers returns access with the addresses of all servers. It leaves access unchanged if that goes through
 // a load balancer or tunnel.
 func WithServers(access kubeconfig.Access, members []*clusterv1.Member) kubeconfig.Access {
-	if !IsDirect(access, members) {
+	// A file for the local API proxy names the servers themselves, even if all their addresses have changed since.
+	if access.Server != provision.LocalServer && !IsDirect(access, members) {
 		return access
 	}
 	access.GRPC = APIAddresses(members)

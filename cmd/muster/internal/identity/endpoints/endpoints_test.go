@@ -28,6 +28,8 @@ func TestWithServers(t *testing.T) {
 	first := kubeconfig.Access{Cluster: "c", Server: "https://10.0.0.1:6443", GRPC: []string{"10.0.0.1:6442"}, KeyPair: pair}
 	local, tunnel := first, first
 	local.Server = provision.LocalServer
+	moved := local
+	moved.GRPC = []string{"10.0.9.1:6442"}
 	tunnel.Server, tunnel.GRPC = "https://localhost:7443", []string{"localhost:7443"}
 	// One that has just joined has not said yet where it is.
 	members := []*clusterv1.Member{{ApiAddress: "10.0.0.1:6442", RestAddress: "10.0.0.1:6443"}, {ApiAddress: "10.0.0.2:6442"}, {Id: "new"}}
@@ -39,6 +41,7 @@ func TestWithServers(t *testing.T) {
 	}{
 		"of a server":  {first, first.Server, all},
 		"of a node":    {local, first.Server, all}, // the file may go elsewhere
+		"after a move": {moved, first.Server, all},
 		"for a tunnel": {tunnel, tunnel.Server, tunnel.GRPC},
 	} {
 		if got := WithServers(test.access, members); got.Server != test.server || !slices.Equal(got.GRPC, test.grpc) {
