@@ -40,7 +40,7 @@ func (m *Manager) reportConflict(c proxy.PortConflict) {
 		return
 	}
 	m.cfg.Recorder.Event(c.Service, corev1.EventTypeWarning, reason,
-		"Node %s does not forward %s/%s to the Service, because the port is reserved or in use there",
+		"Node %s does not forward %s/%s to the Service, because the port is reserved there, or a process has used it within the last minute",
 		m.cfg.NodeName, c.Frontend.Address, c.Frontend.Protocol)
 }
 

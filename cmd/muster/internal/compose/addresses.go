@@ -193,7 +193,7 @@ func (d *deployment) ingressEndpoint(s watched.Snapshot, service, address string
 		request := &http.Request{Method: http.MethodHead, URL: at, Header: http.Header{}}
 		response, err := transport.RoundTrip(request.WithContext(ctx))
 		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
-			e.note = fmt.Sprintf("(at %s; no trusted certificate yet: see `muster status -n %s`)", ip, d.Namespace)
+			e.note = fmt.Sprintf("(at %s; no trusted certificate yet: if that lasts for a minute, see `muster status -n %s`)", ip, d.Namespace)
 			return nil
 		}
 		if err != nil {
