@@ -115,7 +115,7 @@ func (f *composeUpFlags) addCreateFlags(c *cobra.Command) {
 	flags.BoolVarP(&f.RenewAnonymous, "renew-anon-volumes", "V", false,
 		"replace the services' pods and anonymous volumes; the old data goes to the trash")
 	flags.BoolVar(&f.IgnoreLocalChanges, "ignore-local-changes", false,
-		"keep the data of a PVC although the relative directory that it was copied from has changed since")
+		"keep the data of a PVC although the relative directory or the Docker volume that it was copied from has changed since")
 	addRemoveOrphans(c, &f.RemoveOrphans)
 	addTranslationFlags(c, &f.Domains, &f.Skip, &f.Node)
 	f.add(c)

@@ -1,6 +1,7 @@
 package compose_test
 
 import (
+	"archive/tar"
 	"errors"
 	"fmt"
 	"os"
@@ -180,5 +181,38 @@ func TestUpReportsDockersAnonymousVolumes(t *testing.T) {
 			c.must(c.up("services: {db: {image: runs}}", options{DryRun: true}))
 			c.says("docker cp --archive shop-db-1:/data/.", warns)
 		}
+	})
+}
+
+func TestSecondMigrationDoesNotStartOnOlderData(t *testing.T) {
+	const file = "{services: {db: {image: runs, volumes: ['data:/data']}}, volumes: {data: }}"
+	importing := options{DockerVolumes: compose.ImportVolumes}
+	simulate(t, func(c *cluster) {
+		c.must(c.up(file, options{}))
+		c.bindClaim(func(*corev1.PersistentVolumeClaim) {})
+		c.write("docker", `#!/bin/sh
+case $1$2 in
+volumels) echo shop_data ;;
+--version) echo podman ;;
+volumeexport) /bin/cat "${0%/*}/volume.tar" ;;
+esac`)
+		writeInDocker := func(at time.Time) {
+			var archive strings.Builder
+			files := tar.NewWriter(&archive)
+			c.must(errors.Join(files.WriteHeader(&tar.Header{Name: "rows", ModTime: at}), files.Close()))
+			c.write("volume.tar", archive.String())
+		}
+
+		writeInDocker(time.Now().Add(-time.Hour))
+		c.down(nil, compose.DownOptions{})
+		c.must(c.up(file, importing))
+
+		writeInDocker(time.Now().Add(time.Hour))
+		c.must(c.up(file, importing)) // The service is deployed.
+		c.down(nil, compose.DownOptions{})
+		c.fails(c.up(file, importing), "the docker volume shop_data has changed", "kubectl delete pvc data", "--ignore-local-changes")
+		c.equal(names[*appsv1.Deployment](c), "")
+		importing.IgnoreLocalChanges = true
+		c.must(c.up(file, importing))
 	})
 }

@@ -61,6 +61,9 @@ func (f *fill) measure(ctx context.Context) (err error) {
 			if err != nil {
 				return ignore(err, func(err error) bool { return errors.Is(err, io.EOF) })
 			}
+			if header.ModTime.After(f.modified) {
+				f.modified = header.ModTime
+			}
 			if strings.Trim(header.Name, "./") != "" {
 				f.count(header.Size)
 			}

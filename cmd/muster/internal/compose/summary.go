@@ -28,11 +28,11 @@ const (
 type sourceSummary struct {
 	// files excludes the top directory, and bytes is the disk space.
 	files, bytes int64
+	// modified is the latest modification time.
+	modified time.Time
 	// The remaining fields describe only a local path.
 	isDirectory bool
 	digest      string
-	// modified is the latest modification time.
-	modified time.Time
 }
 
 func (s *sourceSummary) count(size int64) {

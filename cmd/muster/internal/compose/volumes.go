@@ -68,7 +68,7 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 	d.fills = map[string]*fill{}
 	var local map[string]builder.Tool
 	var undecided []error
-	errs := []error{d.planDirectories(ctx)}
+	errs := []error{d.planDirectories(ctx), d.checkEarlierImports(ctx)}
 	for _, v := range d.volumes() {
 		claim := claimIn(d.before, v.Claim)
 		if hasData(claim) || v.Upload != "" {
@@ -115,6 +115,38 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 			"to start empty on purpose, run:\n  %[1]s --docker-volumes %[3]s", d.Command, ImportVolumes, IgnoreVolumes))
 	} else if d.DockerVolumes == ImportVolumes {
 		d.warnOfUnimported(local)
+	}
+	return errors.Join(errs...)
+}
+
+// checkEarlierImports rejects an import that would start a service on older data than Docker has, as after a rollback to
+// Docker. It does not stop the update of a deployed service.
+func (d *deployment) checkEarlierImports(ctx context.Context) error {
+	if d.DockerVolumes != ImportVolumes || d.IgnoreLocalChanges || d.inCluster() {
+		return nil
+	}
+	unused := slices.DeleteFunc(d.volumes(), func(v translate.Volume) bool {
+		_, user := usersOf(withoutUnstarted(d.before), v.Claim, nil)
+		return v.DockerName == "" || user != "" || !hasData(claimIn(d.before, v.Claim))
+	})
+	if len(unused) == 0 {
+		return nil
+	}
+	local, err := builder.Volumes(ctx)
+	if err != nil {
+		d.warn("it is unknown whether Docker has newer data than the volumes: %v", err)
+	}
+	var errs []error
+	for _, v := range unused {
+		f := &fill{tool: local[v.DockerName], volume: v.DockerName}
+		if f.tool == "" {
+			continue
+		}
+		if err := f.measure(ctx); err != nil {
+			errs = append(errs, fmt.Errorf("read %s: %w", f, err))
+		} else if f.files > 0 && f.differsFrom(claimIn(d.before, v.Claim)) {
+			errs = append(errs, d.outdatedCopy(f, v.Claim))
+		}
 	}
 	return errors.Join(errs...)
 }
