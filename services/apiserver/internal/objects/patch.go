@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -104,11 +105,26 @@ func (p Patch) apply(old registry.Object) (registry.Object, error) {
 	for _, text := range warnings {
 		p.Warn(text)
 	}
-	gvk := old.GetObjectKind().GroupVersionKind()
-	if got := obj.GetObjectKind().GroupVersionKind(); got != gvk {
-		return nil, apierrors.NewBadRequest(fmt.Sprintf("the patch changes the object's type from %s to %s", gvk, got))
+	if err := keepType(old, obj); err != nil {
+		return nil, err
 	}
 	return obj, nil
+}
+
+// keepType rejects a patch that changes the kind or the API version. As in Kubernetes, a built-in object may omit them.
+func keepType(old, patched registry.Object) error {
+	want, got := old.GetObjectKind().GroupVersionKind(), patched.GetObjectKind().GroupVersionKind()
+	if _, isCustom := patched.(registry.Unstructured); !isCustom {
+		got.Kind = cmp.Or(got.Kind, want.Kind)
+		if got.GroupVersion().Empty() {
+			got = want.GroupVersion().WithKind(got.Kind)
+		}
+	}
+	if got != want {
+		return apierrors.NewBadRequest(fmt.Sprintf("the patch changes the object's type from %s to %s", want, got))
+	}
+	patched.GetObjectKind().SetGroupVersionKind(want)
+	return nil
 }
 
 // invalidPatchError is the error for an invalid patch result. Kubernetes quotes the patch if it is strategic,

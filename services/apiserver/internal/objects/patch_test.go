@@ -51,6 +51,7 @@ func TestPatchRefusals(t *testing.T) {
 		"strategic, wrong type":   {strategic, codec.Warn, `{"data":{"y":1}}`, 422, `patch: Invalid value: "map[data:map[y:1]]"`},
 		"strategic, unknown":      {strategic, codec.Strict, `{"dada":{}}`, 422, `strict decoding error: unknown field "dada"`},
 		"strategic, no object":    {strategic, codec.Warn, `[]`, 400, "json: cannot unmarshal array into Go value of type map[string]interface {}"},
+		"other kind":              {merge, codec.Warn, `{"apiVersion":null,"kind":"Secret"}`, 400, "the patch changes the object's type"},
 		"other name":              {merge, codec.Warn, `{"metadata":{"name":"b"}}`, 400, "the name of the object (b) does not match the name on the URL (a)"},
 		"other namespace":         {merge, codec.Warn, `{"metadata":{"namespace":"b"}}`, 400, "the namespace of the provided object does not match the namespace sent on the request"},
 		"other uid":               {merge, codec.Warn, `{"metadata":{"uid":"b"}}`, 422, "metadata.uid: Invalid value: \"b\": field is immutable"},
@@ -101,6 +102,8 @@ func TestPatchWarnings(t *testing.T) {
 		"strategic":         {strategic, `{"dada":{},"data":{"y":"1","y":"1"}}`, `duplicate field "data.y", unknown field "dada"`},
 		"apply":             {apply, "apiVersion: v1\nkind: ConfigMap\ndata: {y: a}\ndata: {y: \"1\"}\n", "error converting YAML to JSON: yaml: unmarshal errors:\n  line 4: key \"data\" already set in map"},
 		"nothing":           {merge, `{}`, ""},
+		"no kind":           {jsonPatch, `[{"op":"remove","path":"/kind"}]`, ""},
+		"no type":           {merge, `{"apiVersion":null,"kind":null}`, ""},
 		"type is no matter": {strategic, `{"apiVersion":"v1","kind":"ConfigMap"}`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
