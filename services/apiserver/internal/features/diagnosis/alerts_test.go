@@ -68,6 +68,11 @@ func TestAnOutageOfAQuietSiteIsDormantUntilARepair(t *testing.T) {
 		if len(report.Problems) > 0 || len(report.Dormant) != c.dormant || c.dormant > 0 && report.Dormant[0] != id {
 			t.Errorf("%s: got %+v", name, report)
 		}
+		// Another incident with this victim must not resolve either.
+		web := diagnosis.Victim{Kind: "Deployment", Namespace: "shop", Name: "web"}
+		if down := report.Unrecovered[web].Down; down != (c.dormant > 0) {
+			t.Errorf("%s: the workload is down: %t", name, down)
+		}
 	}
 }
 

@@ -121,7 +121,7 @@ func (r *cronRuns) failsByTurns() {
 	if replaced := replacedIn(results); len(replaced) > 0 {
 		p.note("replaced", replacedText(replaced))
 	}
-	p.next = fmt.Sprintf("Read the logs. The problem ends after %d successful runs in a row, and %s without a failure.",
+	p.next = fmt.Sprintf("Read the logs. The problem ends at the latest after %d successful runs in a row, and %s without a failure.",
 		steadyRuns, count(int(steadyTime.Minutes()), "minute"))
 }
 
