@@ -55,6 +55,8 @@ prometheus:
     selector: {}
     podMetricsEndpoints:
     - port: metrics
+      # Keep the namespace of each route.
+      honorLabels: true
       relabelings:
       - {action: replace, sourceLabels: [__meta_kubernetes_pod_node_name], targetLabel: node}
       - {action: replace, replacement: muster-ingress, targetLabel: job}
