@@ -100,10 +100,7 @@ groups:
     labels: {severity: warning}
     annotations: {summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} time out or hang.'}
   - alert: MusterIngressSlow
-    expr: |-
-      histogram_quantile(0.95, sum by (namespace, kind, name, le) (rate(muster_ingress_request_duration_seconds_bucket[5m]))) > 2.5
-      unless sum by (namespace, kind, name) (rate(muster_ingress_errors_total{reason="timeout"}[5m]) or rate(muster_ingress_hung_requests_total[5m]))
-      / sum by (namespace, kind, name) (rate(muster_ingress_requests_total[5m])) > 0.15
+    expr: histogram_quantile(0.95, sum by (namespace, kind, name, le) (rate(muster_ingress_request_duration_seconds_bucket[5m]))) > 2.5
     for: 15m
     labels: {severity: warning}
     annotations: {summary: '5% of the requests to {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} take longer than {{ $value | humanizeDuration }}.'}

@@ -31,11 +31,11 @@ groups:
       description: The workload has had {{ $value }} replicas for 15 minutes, and cannot grow with its load.
       next_step: Raise maxReplicas, or find the cause of the load.
   - alert: MusterIngressSlow
-    # Requests that time out or hang are the problem RouteErrors.
+    # Exclude only the routes that have enough failures for the problem RouteErrors.
     expr: |-
       histogram_quantile(0.95, sum by (namespace, kind, name, le) (rate(muster_ingress_request_duration_seconds_bucket[5m]))) > 2.5
-      unless sum by (namespace, kind, name) (rate(muster_ingress_errors_total{reason="timeout"}[5m]) or rate(muster_ingress_hung_requests_total[5m]))
-      / sum by (namespace, kind, name) (rate(muster_ingress_requests_total[5m])) > 0.15
+      unless (sum by (namespace, kind, name) (increase(muster_ingress_errors_total{reason="timeout"}[5m]) or increase(muster_ingress_hung_requests_total[5m])) >= 3)
+      / sum by (namespace, kind, name) (increase(muster_ingress_requests_total[5m])) > 0.15
     for: 15m
     labels: {severity: warning}
     annotations:

@@ -173,6 +173,21 @@ func TestHangingRequestsAreNotAlsoSlow(t *testing.T) {
 	}
 }
 
+func TestTooFewTimeoutsForAProblemAreSlow(t *testing.T) {
+	const (
+		route   = `namespace="shop", kind="Ingress", name="web", service="web"`
+		buckets = `muster_ingress_request_duration_seconds_bucket{` + route
+		rare    = ` 0 0 0 1 1 1 2 2 2 3 3`
+	)
+	rule := rules.BuiltIn()[slices.IndexFunc(rules.BuiltIn(), func(r rules.Rule) bool { return r.Name == "MusterIngressSlow" })]
+	query := over(t, buckets+`, le="2.5"} 0x10`, buckets+`, le="60"}`+rare, buckets+`, le="+Inf"}`+rare,
+		`muster_ingress_requests_total{`+route+`}`+rare, `muster_ingress_errors_total{`+route+`, reason="timeout"}`+rare)
+	result, err := rule.Evaluate(t.Context(), query, epoch.Add(10*time.Minute))
+	if err != nil || len(result.Found) != 1 {
+		t.Errorf("got %d alerts and %v, want one alert", len(result.Found), err)
+	}
+}
+
 // The tests of deploy/monitoring/alerts.yml thereby cover the built-in rules.
 func TestBuiltInRulesAreThoseForPrometheus(t *testing.T) {
 	text, err := os.ReadFile("../../../../../../deploy/monitoring/alerts.yml")
@@ -185,7 +200,8 @@ func TestBuiltInRulesAreThoseForPrometheus(t *testing.T) {
 	}
 	for _, r := range rules.BuiltIn() {
 		same := func(p rules.Rule) bool {
-			sameExpr := p.Expr == r.Expr || r.Name == certificateRule
+			// Only a built-in rule can leave a case to a problem.
+			sameExpr := p.Expr == r.Expr || r.Name == certificateRule || strings.HasPrefix(r.Expr, p.Expr+"\nunless ")
 			return p.Name == r.Name && sameExpr && p.For == r.For && p.Labels["severity"] == r.Labels["severity"]
 		}
 		if !slices.ContainsFunc(published, same) || r.Annotations["description"] == "" || r.Annotations["next_step"] == "" {
