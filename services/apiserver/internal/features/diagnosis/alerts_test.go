@@ -109,3 +109,16 @@ func TestANewLeaderResumesTheOutageOfAQuietSite(t *testing.T) {
 		t.Errorf("after a success: %q", dormant)
 	}
 }
+
+// An incident stays open without a limit only for a victim that is down.
+func TestAWorkloadIsDownIfMostRequestsFail(t *testing.T) {
+	web := diagnosis.Victim{Kind: "Deployment", Namespace: "shop", Name: "web"}
+	for failed, want := range map[int]bool{200: false, 1000: true} {
+		source := parse(t, site()...)
+		source.measured = traffic("backend", samples(8, failed)...)
+		got, impaired := new(diagnosis.Finder).Report(source, nil, now).Unrecovered[web]
+		if !impaired || got.Down != want {
+			t.Errorf("%d of 1000 requests fail: impaired is %t, and down is %t", failed, impaired, got.Down)
+		}
+	}
+}

@@ -18,8 +18,6 @@ type outage struct {
 	last time.Time
 	// resumed is set if the outage may be that of another route to the same Service.
 	resumed bool
-	// workload is that of the backend's pods, if there is one.
-	workload ref
 }
 
 // problemID returns the ID of a backend's RouteErrors. All routes of a Service share it.
@@ -55,19 +53,21 @@ func (s *routeRules) endOutages() {
 				succeeded = true
 			}
 		}
-		b := s.backendOf(key)
-		o.workload = b.workload
 		s.outages[key] = o
 		route := lookUp(s.scan, key.route)
-		if succeeded || route == nil || s.past(o.last, maxSilence) || s.changedSince(key, b, modified(route), o.last) {
+		if succeeded || route == nil || s.past(o.last, maxSilence) || s.changedSince(key, modified(route), o.last) {
 			delete(s.outages, key)
 			ended[o.id] = true
 		}
 	}
 	maps.DeleteFunc(s.outages, func(_ routeBackend, o outage) bool { return o.resumed && ended[o.id] })
+	for key := range s.outages {
+		s.downForClients = with(s.downForClients, s.backendOf(key).workload)
+	}
 }
 
 // changedSince reports whether a backend has changed after a failure, or has another problem by now.
-func (s *routeRules) changedSince(key routeBackend, b backendPods, routeChanged, failure time.Time) bool {
+func (s *routeRules) changedSince(key routeBackend, routeChanged, failure time.Time) bool {
+	b := s.backendOf(key)
 	return latest(routeChanged, b.changed, b.ready).After(failure) || s.causes[key] != nil || b.stopped
 }

@@ -39,6 +39,8 @@ type scan struct {
 	gitStatuses gitStatuses
 	// failingRequests has the workloads whose requests may still fail, whatever the state of their pods.
 	failingRequests map[ref]bool
+	// downForClients has the workloads most of whose last requests have failed.
+	downForClients map[ref]bool
 }
 
 func newScan(source Source, namespace string, now time.Time) *scan {

@@ -141,6 +141,7 @@ func (s *routeRules) checkRequests(key routeBackend, routeChanged time.Time) {
 	}
 	if f.health() == failing {
 		p.health = failing
+		s.downForClients = with(s.downForClients, b.workload)
 		if p.cause == finding.RouteErrors {
 			s.outages[key] = outage{id: p.id, last: f.last}
 		}

@@ -51,10 +51,8 @@ func assessImpact(s *scan, drained map[Victim]drain) *impact {
 	x.assessReplicas()
 	x.assessJobs()
 	x.assessCronJobs()
-	for _, o := range s.outages {
-		if o.workload.name != "" {
-			x.unrecovered[o.workload.victim()] = Impairment{Down: true}
-		}
+	for workload := range s.downForClients {
+		x.unrecovered[workload.victim()] = Impairment{Down: true}
 	}
 	for workload := range s.failingRequests {
 		if _, known := x.unrecovered[workload.victim()]; !known {

@@ -219,20 +219,6 @@ func TestOnlyADegradedVictimIsGivenUp(t *testing.T) {
 	}
 }
 
-func TestAVictimOfAnotherIncidentIsNotGivenUp(t *testing.T) {
-	w := newWorld(t)
-	requests := problem("Requests", "shop/a")
-	w.unrecovered = map[alert.Workload]alert.Impairment{workload("shop/a"): {}} // Its pods are ready.
-	w.run(2*time.Minute, requests)
-	w.run(2*time.Minute, problem("Secret", "shop/a", "shop/b"))
-	w.run(time.Hour, requests)
-	w.expect("all", "firing Requests: Requests", "firing Secret: Secret")
-	w.down()
-	w.run(2 * time.Minute)
-	slices.Sort(w.messages["all"])
-	w.expect("all", "resolved Requests: Requests", "resolved Secret: Secret")
-}
-
 func TestFlappingIsNoFlood(t *testing.T) {
 	w := newWorld(t)
 	for i := range 12 {

@@ -218,7 +218,7 @@ func (a Alert) recovering(v Victim, handedOver bool, r Result) Victim {
 		impaired = false
 	case a.aboutNode(): // The node works again, and its next failure must be news.
 		impaired = impaired && !handedOver && !overdue
-	case !impairment.Down && !handedOver:
+	case !impairment.Down:
 		impaired = impaired && !overdue
 	}
 	if impaired {
