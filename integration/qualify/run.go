@@ -60,7 +60,7 @@ func (r *Result) stands(s Suite, commit string, kept []string) bool {
 	if r == nil || r.Error != "" || r.Command != s.Command {
 		return false
 	}
-	return r.Commit == commit || !s.coversEveryChange() && slices.Contains(kept, r.Commit)
+	return r.Commit == commit || (!s.coversEveryChange() && slices.Contains(kept, r.Commit))
 }
 
 // run returns an error only if the run says nothing about the commit.

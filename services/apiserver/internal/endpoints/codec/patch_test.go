@@ -79,7 +79,7 @@ func TestJSONPatchNestingLimit(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err = patch.Apply([]byte(`{"a": [], "b": {}}`))
-			if c.rejected && !apierrors.IsRequestEntityTooLargeError(err) || !c.rejected && err != nil {
+			if (c.rejected && !apierrors.IsRequestEntityTooLargeError(err)) || (!c.rejected && err != nil) {
 				t.Errorf("got the error %v, want a rejection: %t", err, c.rejected)
 			}
 		})
