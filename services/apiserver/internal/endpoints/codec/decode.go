@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	kjson "sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // Message is an object that has a protobuf encoding.
@@ -22,17 +24,12 @@ type Message interface {
 	Unmarshal([]byte) error
 }
 
-// custom is a custom resource: it has no Go type but for its metadata, and decodes itself.
-type custom interface {
-	ReadJSON(data []byte, strict bool) ([]error, error)
-}
-
 // protobufMagic begins every object in Kubernetes' protobuf envelope.
 var protobufMagic = []byte("k8s\x00")
 
 // DecodeYAML reads YAML, as DecodeJSON does.
 func DecodeYAML(data []byte, into runtime.Object, gvk schema.GroupVersionKind, v Validation) ([]string, error) {
-	if err := checkAliases(data); err != nil && !json.Valid(data) {
+	if err := bounded.CheckYAML(data); err != nil && !json.Valid(data) {
 		return nil, unrecognized(gvk, err, data)
 	}
 	var found []error
@@ -58,9 +55,9 @@ func DecodeYAML(data []byte, into runtime.Object, gvk schema.GroupVersionKind, v
 // DecodeJSON decodes JSON into an object of the expected gvk, which is assumed if the data names no type.
 func DecodeJSON(data []byte, into runtime.Object, gvk schema.GroupVersionKind, v Validation) ([]string, error) {
 	// checkType costs as much as decoding. A strict decoding without findings has read the same two fields.
-	_, isCustom := into.(custom)
+	_, isCustom := into.(bounded.Custom)
 	decoded, typed := into.GetObjectKind().(*metav1.TypeMeta)
-	decodeFirst := typed && !isCustom && v != Ignore && cheap(data)
+	decodeFirst := typed && !isCustom && v != Ignore && bounded.Cheap(data)
 	if !decodeFirst {
 		if err := checkType(data, gvk); err != nil {
 			return nil, err
@@ -93,7 +90,7 @@ func DecodeFields(data []byte, into runtime.Object, v Validation) ([]string, err
 
 // Read decodes JSON, and returns errors for unknown and duplicate fields unless v is Ignore.
 func (v Validation) Read(data []byte, into any) ([]error, error) {
-	if own, ok := into.(custom); ok {
+	if own, ok := into.(bounded.Custom); ok {
 		return own.ReadJSON(data, v != Ignore)
 	}
 	if v == Ignore {

@@ -6,6 +6,8 @@ import (
 
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // maxCopyBytes limits how much a patch's copy operations may add to an object, as in Kubernetes. Each copy
@@ -27,7 +29,7 @@ func DecodeJSONPatch(data []byte) (JSONPatch, error) {
 // Apply returns the patched document. The error for a patch that is too expensive is an API error.
 func (p JSONPatch) Apply(document []byte) (patched []byte, err error) {
 	// The library decodes and encodes a value once for each level that it opens, and recurses without a limit.
-	if p.maxDepth() > maxNesting/p.maxSize(document) {
+	if p.maxDepth() > bounded.MaxNesting/p.maxSize(document) {
 		return nil, apierrors.NewRequestEntityTooLargeError("the JSON patch is nested too deeply for the object's size; split it into smaller patches")
 	}
 	defer RecoverJSONPatch(&err)

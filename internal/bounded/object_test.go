@@ -1,4 +1,4 @@
-package codec_test
+package bounded_test
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // The generated decoders ignore the wire type of a map's value, and the high bits of a field number.
@@ -25,7 +25,7 @@ func TestLimitsCoverLenientProtobuf(t *testing.T) {
 		if err := decoded.Unmarshal(data); err != nil || len(decoded.Limits) != 1 {
 			t.Fatalf("%s: the decoder does not reach the quantity: %v", name, err)
 		}
-		if codec.CheckProtobuf(data, &decoded) == nil {
+		if bounded.CheckProtobuf(data, &decoded) == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}
@@ -33,7 +33,7 @@ func TestLimitsCoverLenientProtobuf(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := codec.CheckProtobuf(valid, &corev1.ResourceRequirements{}); err != nil {
+	if err := bounded.CheckProtobuf(valid, &corev1.ResourceRequirements{}); err != nil {
 		t.Error(err)
 	}
 }

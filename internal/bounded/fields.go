@@ -1,4 +1,4 @@
-package codec
+package bounded
 
 import (
 	"maps"
@@ -45,7 +45,7 @@ func fieldsOf(t reflect.Type) *fields {
 
 // typeOf returns the struct that describes an object. For a custom resource it describes only the metadata.
 func typeOf(obj any) reflect.Type {
-	if _, ok := obj.(custom); ok {
+	if _, ok := obj.(Custom); ok {
 		return reflect.TypeFor[metav1.PartialObjectMetadata]()
 	}
 	return indirect(reflect.TypeOf(obj))

@@ -1,0 +1,26 @@
+// Package bounded parses text that an API user controls, within limits on memory and CPU time.
+//
+// A request's size limit does not protect the code that later parses an annotation, a resource name or the data of a
+// ConfigMap. Servers and agents parse such text only through this package, which the linter enforces. Every limit is
+// far above real use. A caller treats a LimitError like any other invalid text: it reports the error and continues.
+package bounded
+
+import "fmt"
+
+// LimitError reports that input exceeds a limit. Its text names the limit and its value.
+type LimitError struct {
+	// OutOfRange is true if a single value is invalid, and false if the input as a whole is too large.
+	OutOfRange bool
+
+	message string
+}
+
+func (e *LimitError) Error() string { return e.message }
+
+func tooLarge(format string, args ...any) error {
+	return &LimitError{message: fmt.Sprintf(format, args...)}
+}
+
+func outOfRange(format string, args ...any) error {
+	return &LimitError{OutOfRange: true, message: fmt.Sprintf(format, args...)}
+}
