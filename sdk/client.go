@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"google.golang.org/grpc/resolver/manual"
 	"google.golang.org/grpc/stats"
 
+	"github.com/musterhq/muster/internal/process/jitter"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk/exchange"
 )
@@ -126,7 +126,7 @@ func Dial(cfg Config) (*Client, error) {
 
 	addresses := append([]string(nil), cfg.Servers...)
 	// Shuffle to spread clients across the servers.
-	rand.Shuffle(len(addresses), func(i, j int) { addresses[i], addresses[j] = addresses[j], addresses[i] })
+	jitter.Shuffle(addresses)
 	res := manual.NewBuilderWithScheme("muster")
 	c.links = newLinks(addresses, cfg.Dialer, func(order []string) { res.UpdateState(state(order)) })
 	res.InitialState(state(addresses))

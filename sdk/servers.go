@@ -2,7 +2,6 @@ package sdk
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/process/jitter"
 	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
@@ -83,7 +83,7 @@ func (l *links) replace(addresses []string, all bool) (changed bool) {
 		l.mu.Unlock()
 		return false
 	}
-	rand.Shuffle(len(added), func(i, j int) { added[i], added[j] = added[j], added[i] })
+	jitter.Shuffle(added)
 	l.order = append(stay, added...)
 	order := slices.Clone(l.order)
 	l.mu.Unlock()

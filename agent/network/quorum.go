@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/process/jitter"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/transport/rtt"
 	"github.com/musterhq/muster/internal/version"
@@ -51,7 +51,7 @@ func (r reachability) queryPeers(ctx context.Context) (o announce.Opinion) {
 	others := slices.DeleteFunc(r.cfg.Nodes.List(), func(n *corev1.Node) bool {
 		return n.Name == r.cfg.NodeName || nodelink.AgentAddress(n) == "" || !version.IsMuster(n.Status.NodeInfo.KubeletVersion)
 	})
-	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	jitter.Shuffle(others)
 	slices.SortStableFunc(others, func(x, y *corev1.Node) int { return cmp.Compare(rank(node.IsReady(y)), rank(node.IsReady(x))) })
 	others = others[:min(len(others), maxQuorumPeers)]
 	answers := make(chan *agentv1.ReachMajorityResponse)

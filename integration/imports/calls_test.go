@@ -19,11 +19,12 @@ var ownedCode = []struct {
 	pattern    *regexp.Regexp
 }{
 	{"internal/linux/durable", "durable.ReplaceFile or durable.Rename, or their NoSync variants", regexp.MustCompile(`\bos\.Rename\(`)},
+	{"internal/process/jitter", "package jitter, which tests can seed", regexp.MustCompile(`\brand\.(N|Perm|Shuffle)\(`)},
 	{"internal/process/wait", "wait.Sleep", regexp.MustCompile(
 		`select \{\n\s*case <-\S+\.Done\(\):\n(\s*return.*\n)?\s*case <-time\.After\(.*\):\n(\s*return.*\n)?\s*\}`)},
 }
 
-func TestOnlyOwnersRenameFilesAndSleep(t *testing.T) {
+func TestOnlyOwnersContainOwnedCode(t *testing.T) {
 	root := os.DirFS("../..")
 	check := func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

@@ -41,7 +41,7 @@ var rules = []rule{
 	{
 		in: "sdk", deny: ours(""),
 		allow: ours("sdk", "proto", "internal/transport/rtt", "internal/process/tick", "internal/process/fair", "internal/process/wait",
-			"internal/compat/apierror"),
+			"internal/process/jitter", "internal/compat/apierror"),
 		why: "the SDK must not add Muster's components to its users' dependencies",
 	},
 	{in: "internal/compat/apierror", deny: ours(""), why: "the SDK imports this package"},

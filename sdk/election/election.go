@@ -10,13 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/jitter"
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/rtt"
@@ -160,7 +160,7 @@ func (e *elector) acquire(ctx context.Context) bool {
 // the moment at which the lease expires.
 func (e *elector) retryDelay() time.Duration {
 	// Jitter keeps candidates from retrying in lockstep.
-	jittered := e.RetryPeriod + rand.N(e.RetryPeriod/5+1)
+	jittered := e.RetryPeriod + jitter.Below(e.RetryPeriod/5+1)
 	if left := time.Until(e.expiry()); left > 0 {
 		return min(left, jittered)
 	}

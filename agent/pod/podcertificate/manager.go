@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
 	certificatesv1 "k8s.io/api/certificates/v1"
@@ -15,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/jitter"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -24,8 +24,8 @@ const (
 	issueTimeout = 2 * time.Second
 	// initialPollDelay is the delay before a request is first polled. The delay doubles each time.
 	initialPollDelay = 25 * time.Millisecond
-	// jitter spreads the renewals of pods that started together.
-	jitter = 5 * time.Minute
+	// renewalJitter spreads the renewals of pods that started together.
+	renewalJitter = 5 * time.Minute
 	// overdue is how late a renewal may be before an event is recorded.
 	overdue = 10 * time.Minute
 )
@@ -169,7 +169,7 @@ func (m *Manager) check(ctx context.Context, pod *corev1.Pod, c *certificate, p 
 func issued(key []byte, status *certificatesv1.PodCertificateRequestStatus) certificate {
 	c := certificate{Credential: Credential{Key: key, Chain: plainChain(status.CertificateChain)}}
 	if status.BeginRefreshAt != nil {
-		c.renewAt = status.BeginRefreshAt.Add(rand.N(jitter))
+		c.renewAt = status.BeginRefreshAt.Add(jitter.Below(renewalJitter))
 	}
 	if status.NotAfter != nil {
 		c.notAfter = status.NotAfter.Time

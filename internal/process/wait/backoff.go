@@ -1,8 +1,9 @@
 package wait
 
 import (
-	"math/rand/v2"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/jitter"
 )
 
 // Backoff is a delay that starts at Initial and doubles up to Max. It is not safe for concurrent use.
@@ -33,8 +34,8 @@ func Exponential(initial, limit time.Duration, doublings int) time.Duration {
 
 // Jitter returns a random duration from d/2 to d, so that clients that failed together do not retry together.
 func Jitter(d time.Duration) time.Duration {
-	return d/2 + rand.N(d/2+1)
+	return d/2 + jitter.Below(d/2+1)
 }
 
 // Spread returns a random duration from d to 1.5 d, for a minimum delay that a server has given many clients.
-func Spread(d time.Duration) time.Duration { return d + rand.N(d/2+1) }
+func Spread(d time.Duration) time.Duration { return d + jitter.Below(d/2+1) }

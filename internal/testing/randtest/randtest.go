@@ -1,23 +1,27 @@
-// Package randtest seeds property tests and other randomized tests.
+// Package randtest seeds property tests, other randomized tests, and Muster's own jitter.
 //
 // The seed is fixed, so that a test fails because of a change and not by chance. Set
-// MUSTER_TEST_SEED=random to try another seed with more iterations. A test that fails prints
-// the value of MUSTER_TEST_SEED that reproduces its input.
+// MUSTER_TEST_SEED=random to try another seed with more iterations, and also MUSTER_TEST_QUICK=1
+// to keep the default iterations. A test that fails prints the values that reproduce its input.
 package randtest
 
 import (
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"os"
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"pgregory.net/rapid"
+
+	"github.com/musterhq/muster/internal/process/jitter"
 )
 
-const variable = "MUSTER_TEST_SEED"
+const variable, quickVariable = "MUSTER_TEST_SEED", "MUSTER_TEST_QUICK"
 
 // processSeed is read during a test and not at startup, because only then does go test include
 // the variable in its cache key.
@@ -46,11 +50,29 @@ func Seed(t testing.TB) uint64 {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if t.Failed() && os.Getenv(variable) != "" {
-			t.Logf("reproduce with %s=%d", variable, seed)
+		if t.Failed() {
+			t.Log("reproduce with", environment(seed))
 		}
 	})
 	return seed
+}
+
+// environment returns the variables that select a seed and the iterations of this process.
+func environment(seed uint64) string {
+	if quick() {
+		return fmt.Sprintf("%s=%d %s=1", variable, seed, quickVariable)
+	}
+	return fmt.Sprintf("%s=%d", variable, seed)
+}
+
+func quick() bool { return os.Getenv(variable) == "" || os.Getenv(quickVariable) != "" }
+
+// Bubble runs test in virtual time, like synctest.Test, and seeds package jitter from Seed and the test's name.
+// The jitter thus does not depend on earlier tests, but parallel tests share it.
+func Bubble(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	jitter.Seed(Seed(t), uint64(crc32.ChecksumIEEE([]byte(t.Name()))))
+	synctest.Test(t, test)
 }
 
 // Seeds returns n consecutive seeds, starting with Seed.
@@ -69,9 +91,9 @@ func New(t testing.TB) *rand.Rand {
 	return rand.New(rand.NewPCG(Seed(t), 2))
 }
 
-// Iterations returns few by default, and many when MUSTER_TEST_SEED is set.
+// Iterations returns few by default, and many when MUSTER_TEST_SEED is set without MUSTER_TEST_QUICK.
 func Iterations(few, many int) int {
-	if os.Getenv(variable) == "" {
+	if quick() {
 		return few
 	}
 	return many

@@ -6,11 +6,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/musterhq/muster/internal/process/jitter"
 )
 
 func TestParse(t *testing.T) {
@@ -34,6 +37,40 @@ func TestCheckSeedsRapid(t *testing.T) {
 	if got, want := flag.Lookup("rapid.seed").Value.String(), strconv.FormatUint(Seed(t), 10); got != want {
 		t.Errorf("rapid's seed is %s, want %s", got, want)
 	}
+}
+
+func TestEnvironmentKeepsTheIterations(t *testing.T) {
+	for _, test := range []struct {
+		seed, quick string
+		iterations  int
+		want        string
+	}{
+		{"", "", 1, "MUSTER_TEST_SEED=7 MUSTER_TEST_QUICK=1"},
+		{"7", "1", 1, "MUSTER_TEST_SEED=7 MUSTER_TEST_QUICK=1"},
+		{"random", "", 100, "MUSTER_TEST_SEED=7"},
+	} {
+		t.Setenv(variable, test.seed)
+		t.Setenv(quickVariable, test.quick)
+		if got, iterations := environment(7), Iterations(1, 100); got != test.want || iterations != test.iterations {
+			t.Errorf("%+v: got %q and %d iterations", test, got, iterations)
+		}
+	}
+}
+
+func TestBubbleSeedsJitter(t *testing.T) {
+	draw := func(t *testing.T) (order []int) {
+		Bubble(t, func(*testing.T) { order = jitter.Perm(20) })
+		return order
+	}
+	first := draw(t)
+	if again := draw(t); !slices.Equal(again, first) {
+		t.Errorf("the same test drew %v, and then %v", first, again)
+	}
+	t.Run("another name", func(t *testing.T) {
+		if slices.Equal(draw(t), first) {
+			t.Errorf("two tests drew %v", first)
+		}
+	})
 }
 
 var (

@@ -4,12 +4,12 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/process/jitter"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/transport/rtt"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
@@ -118,7 +118,7 @@ func (m *Monitor) askPeers(ctx context.Context, name string) (reached, responded
 	defer cancel()
 	responses := make(chan *agentv1.ReachResponse)
 	nodes, asked := m.nodes.List(), 0
-	for _, i := range rand.Perm(len(nodes)) {
+	for _, i := range jitter.Perm(len(nodes)) {
 		n := nodes[i]
 		if n.Name == name || external(n) || readiness(n) != corev1.ConditionTrue || nodelink.AgentAddress(n) == "" {
 			continue
@@ -192,7 +192,7 @@ func (m *Monitor) probeAll(lost string) {
 		m.probedAll = now
 		for name := range m.targets {
 			if name != lost {
-				time.AfterFunc(rand.N(probeAllJitter), func() { m.hint(name) })
+				time.AfterFunc(jitter.Below(probeAllJitter), func() { m.hint(name) })
 			}
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/musterhq/muster/internal/compat/conditiontext"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/nodestate"
+	"github.com/musterhq/muster/internal/process/jitter"
 	"github.com/musterhq/muster/internal/transport/tunnel"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -224,7 +224,7 @@ func nextProbe(r Report, nodes int) time.Duration {
 	case r.Outcome == Responded && r.Ready:
 		between := min(max(probeInterval, time.Duration(nodes)*intervalPerNode), maxHealthyInterval)
 		// Add jitter, so that a thousand nodes are not probed simultaneously.
-		next := between*7/8 + rand.N(between/4)
+		next := between*7/8 + jitter.Below(between/4)
 		tick := (between * probesPerTick / time.Duration(max(nodes, 1))).Round(probeTick)
 		tick = min(max(tick, probeTick), maxProbeTick)
 		return next - time.Duration(time.Now().Add(next).UnixNano()%int64(tick))

@@ -1,12 +1,12 @@
 package cluster
 
 import (
-	"math/rand/v2"
 	"net"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/process/jitter"
 	"github.com/musterhq/muster/internal/version"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -25,7 +25,7 @@ func missingNodes(view state.View, alive func(node string) bool) (addresses []st
 			missing = append(missing, entry)
 		}
 	}
-	rand.Shuffle(len(missing), func(i, j int) { missing[i], missing[j] = missing[j], missing[i] })
+	jitter.Shuffle(missing)
 	for _, entry := range missing[:min(len(missing), maxMissing)] {
 		var node corev1.Node
 		if node.Unmarshal(entry.Value()) != nil || nodelink.Tunnelled(&node) || !version.IsMuster(node.Status.NodeInfo.KubeletVersion) {

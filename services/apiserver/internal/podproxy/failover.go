@@ -3,7 +3,6 @@ package podproxy
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
@@ -13,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/nodestate"
+	"github.com/musterhq/muster/internal/process/jitter"
 	"github.com/musterhq/muster/internal/process/wait"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 
@@ -116,7 +116,7 @@ func (f *Finder) relays(ctx context.Context, except string) []string {
 		return nil
 	}
 	var names []string
-	for _, i := range rand.Perm(len(nodes)) {
+	for _, i := range jitter.Perm(len(nodes)) {
 		obj, err := nodes[i].Decode()
 		if err != nil || obj.GetName() == except || !nodestate.Ready(obj.(*corev1.Node)) {
 			continue

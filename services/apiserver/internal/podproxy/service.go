@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"strconv"
 
@@ -14,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/process/jitter"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
 
@@ -74,7 +74,7 @@ func (f *Finder) shuffled(ctx context.Context, namespace, name, port string) ([]
 	if err == nil && len(all) == 0 {
 		err = fmt.Errorf("%w for service %q", ErrNoEndpoints, name)
 	}
-	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	jitter.Shuffle(all)
 	return all, err
 }
 

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"sync"
 	"time"
@@ -16,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/musterhq/muster/internal/process/jitter"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
 
@@ -76,7 +76,7 @@ func watchOptions(r *http.Request) (objects.WatchOptions, time.Duration, error) 
 	if seconds != nil && *seconds > 0 {
 		return o, time.Duration(*seconds) * time.Second, nil
 	}
-	return o, watchTimeout + rand.N(watchTimeout), nil
+	return o, watchTimeout + jitter.Below(watchTimeout), nil
 }
 
 // watchStream writes the events of one watch.

@@ -2,13 +2,13 @@ package rpc
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/musterhq/muster/internal/process/jitter"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
 	"github.com/musterhq/muster/internal/process/panics"
@@ -26,7 +26,7 @@ const streamLifetime = 5 * time.Minute
 
 // Exchange serves a stream of calls on single objects.
 func (s *Service) Exchange(stream grpc.BidiStreamingServer[apiv1.ExchangeRequest, apiv1.ExchangeResponse]) error {
-	life, cancel := context.WithTimeout(s.life, streamLifetime/2+rand.N(streamLifetime))
+	life, cancel := context.WithTimeout(s.life, streamLifetime/2+jitter.Below(streamLifetime))
 	defer cancel()
 	return exchange.Serve(stream, life.Done(), s.answerNow, s.Answer)
 }
