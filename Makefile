@@ -108,7 +108,7 @@ down: ## Remove the local cluster and its data
 	@[ -x bin/muster ] || $(MAKE) muster
 	@bin/muster dev down --yes --name $(NAME) --data-dir $(DATA_DIR)
 
-test: setup-go ## The quick unit tests of every component and, as root, the quick start on a real cluster
+test: setup-go ## The quick unit tests, those of the changed packages and, as root, the quick start on a real cluster
 	@scripts/test
 
 test-unit: setup-go ## All unit tests and clusters in virtual time; needs only Go
