@@ -20,7 +20,7 @@ import (
 	"github.com/musterhq/muster/internal/linux/filetree/internal/treetest"
 )
 
-func pack(t *testing.T, dir string) []byte {
+func pack(t testing.TB, dir string) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	_, err := archive.Pack(t.Context(), &out, dir, archive.Privileged)
@@ -35,7 +35,7 @@ func unpack(t *testing.T, data []byte, o archive.Options) (string, archive.Summa
 }
 
 // build returns an archive whose regular files consist of the letter x.
-func build(t *testing.T, headers ...tar.Header) []byte {
+func build(t testing.TB, headers ...tar.Header) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
