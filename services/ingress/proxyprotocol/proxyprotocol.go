@@ -4,6 +4,7 @@ package proxyprotocol
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -46,21 +47,34 @@ func Read(in *bufio.Reader) (Header, error) {
 	}
 }
 
+// readLine stops at a line break, or after maxLine bytes.
+func readLine(in *bufio.Reader) ([]byte, error) {
+	line := make([]byte, 0, maxLine)
+	for len(line) < maxLine && !bytes.HasSuffix(line, []byte("\n")) {
+		next, err := in.ReadByte()
+		if err != nil {
+			return nil, err
+		}
+		line = append(line, next)
+	}
+	return line, nil
+}
+
 func readText(in *bufio.Reader) (Header, error) {
-	line, err := in.ReadSlice('\n')
+	line, err := readLine(in)
 	if err != nil {
 		return Header{}, err
 	}
 	text, ended := strings.CutSuffix(string(line), "\r\n")
 	words := strings.Split(text, " ")
 	switch {
-	case !ended || len(line) > maxLine:
+	case !ended:
 	case words[1] == "UNKNOWN":
 		return Header{}, nil
 	case len(words) == 6 && (words[1] == "TCP4" || words[1] == "TCP6"):
 		source, err1 := netip.ParseAddrPort(net.JoinHostPort(words[2], words[4]))
 		destination, err2 := netip.ParseAddrPort(net.JoinHostPort(words[3], words[5]))
-		if err1 == nil && err2 == nil && source.Addr().Zone() == "" {
+		if err1 == nil && err2 == nil && source.Addr().Zone() == "" && destination.Addr().Zone() == "" {
 			return Header{source, destination}, nil
 		}
 	}
