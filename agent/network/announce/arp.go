@@ -33,8 +33,8 @@ func (s *arpSpeaker) answer(ours func(netip.Addr) bool, conflict func(Problem)) 
 		if broken := (*net.OpError)(nil); errors.As(err, &broken) {
 			return err
 		}
-		if err != nil {
-			continue // not an ARP packet
+		if err != nil || !s.understands(packet) {
+			continue
 		}
 		if packet.Operation == arp.OperationRequest && packet.SenderIP != packet.TargetIP && ours(packet.TargetIP) {
 			// If the reply is lost, the client retries.
@@ -46,6 +46,12 @@ func (s *arpSpeaker) answer(ours func(netip.Addr) bool, conflict func(Problem)) 
 			conflict(Problem{Address: packet.SenderIP, ConflictingMAC: packet.SenderHardwareAddr.String()})
 		}
 	}
+}
+
+// understands reports whether a packet maps IPv4 addresses to the link's kind of MAC addresses.
+func (s *arpSpeaker) understands(p *arp.Packet) bool {
+	isIPv4 := p.ProtocolType == uint16(ethernet.EtherTypeIPv4) && p.SenderIP.Is4()
+	return isIPv4 && len(p.SenderHardwareAddr) == len(s.link.HardwareAddr)
 }
 
 // announce sends gratuitous ARP as both a request and a reply, since some hosts honour only one (RFC 5227).

@@ -68,18 +68,25 @@ func (s *ndpSpeaker) answer(ours func(netip.Addr) bool, _ func(Problem)) error {
 		if err != nil {
 			return err
 		}
-		solicitation, ok := message.(*ndp.NeighborSolicitation)
-		if !ok || !ours(solicitation.TargetAddress) {
-			continue
+		target, to := replyTo(message, from)
+		if target.IsValid() && ours(target) {
+			// If the reply is lost, the client retries.
+			_ = s.advertise(target, to, to != allNodes)
 		}
-		// Duplicate address detection uses the unspecified source address, so the reply goes to all nodes.
-		solicited := !from.WithZone("").IsUnspecified()
-		if !solicited {
-			from = allNodes
-		}
-		// If the reply is lost, the client retries.
-		_ = s.advertise(solicitation.TargetAddress, from, solicited)
 	}
+}
+
+// replyTo returns the address that a message solicits, if any, and the destination of the reply.
+func replyTo(message ndp.Message, from netip.Addr) (target, to netip.Addr) {
+	solicitation, ok := message.(*ndp.NeighborSolicitation)
+	if !ok {
+		return netip.Addr{}, netip.Addr{}
+	}
+	// Duplicate address detection uses the unspecified source address, so the reply goes to all nodes.
+	if from.WithZone("").IsUnspecified() {
+		return solicitation.TargetAddress, allNodes
+	}
+	return solicitation.TargetAddress, from
 }
 
 func (s *ndpSpeaker) announce(address netip.Addr) error { return s.advertise(address, allNodes, false) }
