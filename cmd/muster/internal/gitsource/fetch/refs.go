@@ -102,7 +102,12 @@ func (a *advertisement) add(line, requested string) error {
 	if !plumbing.IsHash(id) {
 		return errCorrupt("a ref has no object ID")
 	}
-	if name == head || strings.TrimSuffix(name, peeled) == requested || strings.HasPrefix(name, branchPrefix) || strings.HasPrefix(name, tagPrefix) {
+	wanted := name == head || name == requested || strings.HasPrefix(name, branchPrefix) || strings.HasPrefix(name, tagPrefix)
+	if tag, isPeeled := strings.CutSuffix(name, peeled); isPeeled {
+		// The line does not count toward the limit, so it is kept only after its tag.
+		wanted = a.has(tag) && !strings.HasSuffix(tag, peeled)
+	}
+	if wanted {
 		a.ids[strings.Clone(name)] = plumbing.NewHash(id)
 	}
 	return nil
