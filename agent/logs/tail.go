@@ -8,8 +8,8 @@ import (
 	"os"
 )
 
-// window is the read size when searching for the last lines of a log.
-const window = maxEntry
+// window is the read size when searching for the last lines of a log. It holds an entry and the newline before it.
+const window = maxEntry + 1
 
 // seekTail sets the offsets of a log's files so that its last n lines are read, without
 // reading what is before them. It returns how many of the files are not needed.
@@ -51,8 +51,11 @@ func (t *tail) seek(f *os.File) (found bool, err error) {
 		if start > 0 { // The next window has all of the first line.
 			first = bytes.IndexByte(whole, '\n') + 1
 		}
-		if first == len(whole) { // No log has lines that long.
-			end = start
+		if first == len(whole) {
+			end = start // No entry is that long.
+			if len(whole) < n {
+				end += int64(len(whole)) // A torn line fills the window, but the line before it may be an entry.
+			}
 			continue
 		}
 		if at, found := t.within(whole[first:]); found {
@@ -69,7 +72,7 @@ func (t *tail) seek(f *os.File) (found bool, err error) {
 func (t *tail) within(buf []byte) (at int, found bool) {
 	for len(buf) > 0 {
 		begin := bytes.LastIndexByte(buf[:len(buf)-1], '\n') + 1
-		if e, ok := Parse(buf[begin:]); ok {
+		if e, ok := Parse(buf[begin:]); ok && len(buf)-begin <= maxEntry {
 			if !t.begun {
 				t.begun, t.ends = true, t.lines
 				if !e.Partial { // Otherwise the last line is unterminated.
