@@ -24,14 +24,14 @@ const (
 
 var unlimited = segment.Policy{Limit: math.MaxInt64}
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-func newConfig(t *testing.T, fileSize int64) segment.Config {
+func newConfig(t testing.TB, fileSize int64) segment.Config {
 	keys, err := keyring.InMemory()
 	must(t, err)
 	return segment.Config{Dir: t.TempDir(), Keys: keys, FileSize: fileSize, Logger: slog.New(slog.DiscardHandler)}

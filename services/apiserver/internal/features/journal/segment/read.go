@@ -151,13 +151,16 @@ func (l *Log) Import(encoded []byte, forgotten func(*historyv1.Record) bool) err
 	if from.After != l.Through() || from.Through <= from.After {
 		return fmt.Errorf("revisions %d to %d do not follow revision %d", from.After+1, from.Through, l.Through())
 	}
+	records := block.GetRecords()
+	if err := checkOrder(records, from); err != nil {
+		return err
+	}
 	for b, u := range from.Usage {
 		if u.Evicted > 0 {
 			l.pending.count(b, Usage{Evicted: u.Evicted, EvictedTime: u.EvictedTime})
 		}
 	}
 	l.pending.cover(from.After, from.Since, from.Since)
-	records := block.GetRecords()
 	for i, r := range records {
 		if !forgotten(r) {
 			l.Add(r)
@@ -168,5 +171,17 @@ func (l *Log) Import(encoded []byte, forgotten func(*historyv1.Record) bool) err
 	}
 	l.Cover(from.Through, from.Until)
 	l.Flush()
+	return nil
+}
+
+// checkOrder rejects records that would make files overlap, which Open then deletes.
+func checkOrder(records []*historyv1.Record, of *Summary) error {
+	earliest := of.After + 1
+	for _, r := range records {
+		if r.GetRevision() < earliest || r.GetRevision() > of.Through {
+			return fmt.Errorf("a record has revision %d, which is not between %d and %d", r.GetRevision(), earliest, of.Through)
+		}
+		earliest = r.GetRevision()
+	}
 	return nil
 }
