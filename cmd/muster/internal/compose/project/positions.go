@@ -1,6 +1,7 @@
 package project
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -98,6 +99,9 @@ func (s *sources) add(path string, text []byte, dir string) (err error) {
 }
 
 func (s *sources) read(path string) ([]byte, error) {
+	if len(s.files) > maxReferences { // Symlinks can give one file any number of paths.
+		return nil, errors.New("too many files")
+	}
 	if err := s.check(path); err != nil {
 		return nil, err
 	}
@@ -153,19 +157,23 @@ func (p position) String() string {
 	return fmt.Sprintf("%s:%d", p.file.name, p.line)
 }
 
-// maxExtends ends the search in a cycle of extends.
-const maxExtends = 10
+// extended is a service that a search has followed extends to.
+type extended struct {
+	file    *source
+	service string
+}
 
 func (s *sources) find(path Path) position {
 	best := position{file: s.merged[len(s.merged)-1]}
+	visited := map[extended]bool{}
 	for _, file := range slices.Backward(s.merged) {
-		s.search(file, path, maxExtends, &best)
+		s.search(file, path, visited, &best)
 	}
 	return best
 }
 
 // search replaces best if a file, or a service that it extends, has more of the path.
-func (s *sources) search(file *source, path Path, hops int, best *position) {
+func (s *sources) search(file *source, path Path, visited map[extended]bool, best *position) {
 	for _, node := range slices.Backward(file.documents) {
 		var extends *yaml.Node
 		for depth, element := range path {
@@ -181,7 +189,7 @@ func (s *sources) search(file *source, path Path, hops int, best *position) {
 				_, extends = child(node, "extends")
 			}
 		}
-		if extends == nil || hops == 0 {
+		if extends == nil {
 			continue
 		}
 		base := file
@@ -191,8 +199,10 @@ func (s *sources) search(file *source, path Path, hops int, best *position) {
 		if _, name := child(extends, "service"); name != nil {
 			extends = name
 		}
-		if base != nil {
-			s.search(base, Path{"services", s.value(extends)}.At(path[2:]...), hops-1, best)
+		next := extended{base, s.value(extends)}
+		if base != nil && !visited[next] {
+			visited[next] = true
+			s.search(base, Path{"services", next.service}.At(path[2:]...), visited, best)
 		}
 	}
 }
@@ -202,7 +212,10 @@ func (s *sources) step(node *yaml.Node, element string) (start, value *yaml.Node
 	if node.Kind != yaml.SequenceNode {
 		return child(node, element)
 	}
-	word := regexp.MustCompile(`(^|[\s:=/{-])` + regexp.QuoteMeta(element) + `($|[\s:=?-]|/(tcp|udp|sctp)?($|:))`)
+	word, err := regexp.Compile(`(^|[\s:=/{-])` + regexp.QuoteMeta(element) + `($|[\s:=?-]|/(tcp|udp|sctp)?($|:))`)
+	if err != nil { // The element is too long, or is not UTF-8.
+		return nil, nil
+	}
 	mentions := func(n *yaml.Node) bool { return word.MatchString(s.value(n)) || word.MatchString(n.Value) }
 	for i, item := range items(node) {
 		if element == "["+strconv.Itoa(i)+"]" || mentions(item) || slices.ContainsFunc(item.Content, mentions) {

@@ -171,3 +171,24 @@ func TestReadTreeEndsInCycle(t *testing.T) {
 		t.Error("no error")
 	}
 }
+
+// Without a limit, the search for the mistake's line would follow each of these cycles exponentially often.
+func TestBranchingCyclesAreReported(t *testing.T) {
+	extends := func(file string) string {
+		return "---\nservices: {web: {image: web, prots: [], extends: {service: web" + file + "}}}\n"
+	}
+	for _, compose := range []string{
+		strings.Repeat(extends(""), 20),
+		strings.Repeat(extends(", file: a/compose.yaml")+extends(", file: b/compose.yaml"), 5),
+		"include: [a/compose.yaml, b/compose.yaml]",
+	} {
+		dir := t.TempDir()
+		err := errors.Join(os.Symlink(".", dir+"/a"), os.Symlink(".", dir+"/b"), os.WriteFile(dir+"/compose.yaml", []byte(compose), 0o644))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := project.Load(t.Context(), project.Options{Files: []string{dir + "/compose.yaml"}}); err == nil {
+			t.Errorf("no error for %s", compose)
+		}
+	}
+}

@@ -79,7 +79,11 @@ func intersect(left, right []Match) (matches []Match, err error) {
 }
 
 func matcher(call *ast.CallExpr) (matches []Match, err error) {
-	name := fmt.Sprint(call.Fun)
+	function, isName := call.Fun.(*ast.Ident)
+	if !isName {
+		return nil, errors.New("it has a syntax error")
+	}
+	name := function.Name
 	for _, argument := range call.Args {
 		var value string
 		if literal, ok := argument.(*ast.BasicLit); ok {
