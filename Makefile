@@ -238,7 +238,7 @@ debian-sshd:
 	@scripts/debian-unpack sshd openssh-server libwrap0
 
 released: setup-go
-	@for commit in 4b3ab64 324d21b ad4ce6d8 b4af3f16; do scripts/released $$commit >/dev/null; done
+	@for commit in $$(awk '/^v/ {print $$2}' scripts/releases.txt); do scripts/released $$commit >/dev/null; done
 
 cni-plugins:
 	@GOWORK=off GOBIN='$(CURDIR)/build/cni' go install github.com/containernetworking/plugins/plugins/{main/bridge,ipam/host-local,meta/portmap}@v1.10.0

@@ -40,11 +40,11 @@ func run(ctx context.Context) error {
 	suites := slices.DeleteFunc(qualify.Suites(), func(s qualify.Suite) bool { return !only.MatchString(s.Name) || skip.MatchString(s.Name) })
 	keepAfter := ""
 	if *keep {
-		keepAfter = harness.LatestRelease
+		keepAfter = harness.LatestRelease().Commit
 	}
 	switch {
 	case *publish:
-		return checkout.Publish(ctx, harness.LatestRelease)
+		return checkout.Publish(ctx, harness.LatestRelease().Commit)
 	case len(suites) == 0:
 		return errors.New("-run and -skip select no suite; -status alone lists all suites")
 	case *status:

@@ -15,9 +15,9 @@ import (
 // TestUpgradeDuringARollout upgrades a cluster that has a volume, a backup and a canary that awaits approval, from each
 // release with these features. No request to the Ingress or the Service may fail.
 func TestUpgradeDuringARollout(t *testing.T) {
-	for _, r := range releases {
-		if r.level >= 3 {
-			t.Run("from "+r.commit, func(t *testing.T) { upgradeDuringARollout(t, r.binary(t)) })
+	for _, r := range harness.Releases() {
+		if r.Level >= 3 {
+			t.Run("from "+r.Version, func(t *testing.T) { upgradeDuringARollout(t, releasedBinary(t, r)) })
 		}
 	}
 }

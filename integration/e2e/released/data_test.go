@@ -4,9 +4,9 @@ package released_test
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,6 +27,16 @@ const (
 	serverAddress = "10.99.0.1"
 )
 
+// reports show stored data that is not an object, in the fixtures from a feature level on. The histories of changes and
+// alerts are missing, because their records expire.
+var reports = []struct {
+	level         int
+	command, want string
+}{
+	{5, "backup host-path list", "/mnt/media excluded"},
+	{5, "rotate status", "signing key uses RS256"},
+}
+
 // TestReleasedDataOpens opens a data directory and restores a backup of each release, and
 // compares the objects with those that the release served.
 func TestReleasedDataOpens(t *testing.T) {
@@ -36,25 +46,25 @@ func TestReleasedDataOpens(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	for _, r := range releases {
-		t.Run(fmt.Sprintf("format %d", r.level), func(t *testing.T) {
-			fixture := filepath.Join("testdata", strconv.Itoa(r.level))
+	for _, r := range harness.Releases() {
+		t.Run(r.Version, func(t *testing.T) {
+			fixture := filepath.Join("testdata", strconv.Itoa(r.Level))
 			want := readObjects(t, filepath.Join(fixture, "objects.json.gz"))
 			tmp := t.TempDir()
 			harness.MustOutput(t, "tar", "-xzf", filepath.Join(fixture, "data.tar.gz"), "-C", tmp)
 			data := filepath.Join(tmp, serverName)
 
-			t.Run("data directory", func(t *testing.T) { checkServes(t, harness.Muster(), data, want) })
+			t.Run("data directory", func(t *testing.T) { checkServes(t, harness.Muster(), data, r.Level, want) })
 			// Until the feature level is raised, the release must still be able to open the data.
-			t.Run("rollback", func(t *testing.T) { checkServes(t, r.binary(t), data, want) })
+			t.Run("rollback", func(t *testing.T) { checkServes(t, releasedBinary(t, r), data, r.Level, want) })
 			t.Run("backup", func(t *testing.T) {
 				restored := filepath.Join(tmp, "restored")
 				args := append([]string{"snapshot", "restore", filepath.Join(fixture, "backup.snap")}, serverFlags(restored)...)
-				if r.level >= 2 { // These backups are encrypted.
+				if r.Level >= 2 { // These backups are encrypted.
 					args = append(args, "--key-file", filepath.Join(data, "recovery.key"), "--keep-identity")
 				}
 				harness.MustOutput(t, harness.Muster(), args...)
-				checkServes(t, harness.Muster(), restored, want)
+				checkServes(t, harness.Muster(), restored, r.Level, want)
 			})
 		})
 	}
@@ -64,13 +74,14 @@ func serverFlags(dir string) []string {
 	return []string{"--name", serverName, "--advertise-address", serverAddress, "--data-dir", dir}
 }
 
-// checkServes starts a server on a data directory and checks that it serves the objects.
-func checkServes(t *testing.T, binary, dir string, want []object) {
+// checkServes starts a server on a data directory and checks that it serves the objects, and the reports of a feature level.
+func checkServes(t *testing.T, binary, dir string, level int, want []object) {
 	t.Helper()
 	server := start(t, binary, append([]string{"server"}, serverFlags(dir)...)...)
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
 	var config *rest.Config
 	server.await(t, func() (err error) {
-		if config, err = adminConfig(dir); err != nil {
+		if config, err = adminConfig(dir, kubeconfig); err != nil {
 			return err
 		}
 		return discovery.NewDiscoveryClientForConfigOrDie(config).RESTClient().Get().AbsPath("/readyz").Do(t.Context()).Error()
@@ -82,16 +93,25 @@ func checkServes(t *testing.T, binary, dir string, want []object) {
 		}
 	}
 	t.Logf("compared %d objects", len(want))
+	for _, report := range reports {
+		if level < report.level {
+			continue
+		}
+		out := harness.MustOutput(t, binary, append(strings.Fields(report.command), "--kubeconfig", kubeconfig)...)
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), report.want) {
+			t.Errorf("muster %s does not print %q:\n%s", report.command, report.want, out)
+		}
+	}
 	server.stop(t)
 	if state := server.cmd.ProcessState; !state.Success() {
 		t.Errorf("server shutdown: %s", state)
 	}
 }
 
-// adminConfig issues a new client certificate, because the one in the stored kubeconfig expires
+// adminConfig writes a kubeconfig with a new client certificate, because the one in the stored kubeconfig expires
 // a year after the fixture was created.
-func adminConfig(dir string) (*rest.Config, error) {
-	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(dir, "kubeconfig"))
+func adminConfig(dir, kubeconfig string) (*rest.Config, error) {
+	stored, err := clientcmd.LoadFromFile(filepath.Join(dir, "kubeconfig"))
 	if err != nil {
 		return nil, err
 	}
@@ -99,9 +119,21 @@ func adminConfig(dir string) (*rest.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, user := range stored.AuthInfos {
+		user.ClientCertificateData, user.ClientKeyData, err = ca.Issue(pki.AdminIdentity(), nil, time.Hour)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if err := clientcmd.WriteToFile(*stored, kubeconfig); err != nil {
+		return nil, err
+	}
+	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
+	if err != nil {
+		return nil, err
+	}
 	config.QPS, config.WarningHandler = -1, rest.NoWarnings{}
-	config.CertData, config.KeyData, err = ca.Issue(pki.AdminIdentity(), nil, time.Hour)
-	return config, err
+	return config, nil
 }
 
 // listAll lists the objects of every resource that the server serves.

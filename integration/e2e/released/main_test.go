@@ -13,26 +13,11 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// release is a released version of Muster.
-type release struct {
-	commit string
-	// level is the highest feature level that the release supports. Its stored data has the
-	// format of that number.
-	level int
-}
-
-var releases = []release{
-	{harness.FirstRelease, 1},
-	{harness.SecondRelease, 2},
-	{harness.ThirdRelease, 3},
-	{harness.FourthRelease, 4},
-}
-
-func (r release) binary(t *testing.T) string {
+func releasedBinary(t *testing.T, r harness.Release) string {
 	t.Helper()
-	path, err := harness.Released(t.Context(), r.commit)
+	path, err := harness.Released(t.Context(), r.Commit)
 	if err != nil {
-		t.Fatalf("%v\nTests have no network: run scripts/released %s first.", err, r.commit)
+		t.Fatalf("%v\nTests have no network: run make released first.", err)
 	}
 	return path
 }

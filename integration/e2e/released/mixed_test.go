@@ -14,7 +14,7 @@ import (
 // TestMixedVersions upgrades a cluster of the latest release one member at a time, rolls it back, and upgrades it permanently.
 // Every combination of versions must report the same problems, and finish the rollouts that the other version has begun.
 func TestMixedVersions(t *testing.T) {
-	old := releases[len(releases)-1].binary(t)
+	old := releasedBinary(t, harness.LatestRelease())
 	c := newMixedCluster(t, old)
 	c.createProblems()
 	c.checkProblems("the release")

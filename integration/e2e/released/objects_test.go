@@ -25,7 +25,8 @@ type objectKey struct{ kind, namespace, name string }
 
 func (k objectKey) String() string { return k.kind + " " + k.namespace + "/" + k.name }
 
-// object is an object as a release served it. The content has no metadata and no status.
+// object is an object as a release served it. The content has no status. Its only metadata is the labels
+// and annotations, from feature level 5 on.
 type object struct {
 	key     objectKey
 	uid     string
@@ -42,6 +43,8 @@ func (o *object) UnmarshalJSON(text []byte) error {
 	o.key, o.uid = objectKey{row[1], row[2], row[3]}, row[4]
 	err := utiljson.Unmarshal([]byte(row[6]), &o.content) // It decodes numbers as client-go does.
 	delete(o.content, "apiVersion")                       // The preferred version may change.
+	// This hash changes whenever a controller adds a field to its object.
+	unstructured.RemoveNestedField(o.content, "metadata", "annotations", "muster.io/applied")
 	return err
 }
 

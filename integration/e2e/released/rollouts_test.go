@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 
@@ -37,9 +36,6 @@ var workloads = map[string]workload{
 
 var restarted = []string{"restart-deployment", "restart-statefulset", "restart-daemonset"}
 
-// surging are the restarted workloads that have one surge pod while their gate is closed.
-var surging = []string{"restart-deployment", "restart-daemonset"}
-
 var rolledBack = map[string]problem{
 	"Deployment/bad": {"RolloutRolledBack/Deployment/apps/bad", degraded, "RolloutRolledBack", "The rollout of bad was rolled back", ""},
 }
@@ -68,7 +64,7 @@ func (c mixedCluster) beginRollouts(client string) rollouts {
 		c.request(`kubectl get ingress shop -n apps -o jsonpath='{.status.loadBalancer.ingress[0].ip}'`),
 		c.request(`kubectl get service shop -n apps -o jsonpath='{.spec.clusterIP}'`),
 	}
-	r.stopWatch = c.watchPods(client == harness.Muster())
+	r.stopWatch = c.watchPods()
 
 	c.run("kubectl set env -n apps deployment/shop statefulset/checked VERSION=second")
 	c.run("kubectl set env -n apps deployment/bad VERSION=bad")
@@ -137,9 +133,8 @@ func (r rollouts) checkAndDelete() {
 }
 
 // watchPods checks, until stop is called, that no deletion leaves a workload with too few ready pods, and that no pod is
-// replaced twice. A pod that becomes unready is no error, because a busy machine can cause that. rollback is true if the
-// release continues the rollouts of the version under test.
-func (c mixedCluster) watchPods(rollback bool) (stop func()) {
+// replaced twice. A pod that becomes unready is no error, because a busy machine can cause that.
+func (c mixedCluster) watchPods() (stop func()) {
 	client := c.cluster.dial(c.T)
 	ctx, cancel := context.WithCancel(c.Context())
 	var watching sync.WaitGroup
@@ -152,7 +147,7 @@ func (c mixedCluster) watchPods(rollback bool) (stop func()) {
 	watching.Go(func() {
 		for event, err := range sdk.Watch[*corev1.Pod](ctx, client, sdk.WatchOptions{Namespace: "apps", SendInitialEvents: true}).All() {
 			if err == nil && event.Object != nil && event.Type != sdk.Bookmark {
-				err = history.record(event.Object, event.Type == sdk.Deleted, rollback)
+				err = history.record(event.Object, event.Type == sdk.Deleted)
 			}
 			if err != nil && ctx.Err() == nil {
 				c.Errorf("watch pods: %v", err)
@@ -162,41 +157,30 @@ func (c mixedCluster) watchPods(rollback bool) (stop func()) {
 	return stop
 }
 
-// podHistory records each pod that a workload has ever had.
-type podHistory map[string]map[types.UID]podRecord
+// podHistory records, for each pod that a workload has ever had, whether the pod is ready.
+type podHistory map[string]map[types.UID]bool
 
-type podRecord struct{ ready, everReady, terminating bool }
-
-func (h podHistory) record(pod *corev1.Pod, deleted, rollback bool) error {
+func (h podHistory) record(pod *corev1.Pod, deleted bool) error {
 	name := pod.Labels["app"]
 	if h[name] == nil {
-		h[name] = map[types.UID]podRecord{}
+		h[name] = map[types.UID]bool{}
 	}
 	pods := h[name]
-	last, known := pods[pod.UID]
+	wasReady, known := pods[pod.UID]
 	terminating := deleted || pod.DeletionTimestamp != nil
-	isReady := !terminating && podstate.Ready(pod)
-	pods[pod.UID] = podRecord{ready: isReady, everReady: last.everReady || isReady, terminating: terminating}
+	pods[pod.UID] = !terminating && podstate.Ready(pod)
 
 	ready := 0
-	discarded := false
-	for _, p := range pods {
-		if p.ready {
+	for _, isReady := range pods {
+		if isReady {
 			ready++
-		}
-		if p.terminating && !p.everReady {
-			discarded = true
 		}
 	}
 	w := workloads[name]
-	if terminating && last.ready && ready < w.minReady {
+	if terminating && wasReady && ready < w.minReady {
 		return fmt.Errorf("the deletion of %s leaves %d ready pods, want at least %d", pod.Name, ready, w.minReady)
 	}
-	limit := 2 * w.replicas
-	if rollback && discarded && slices.Contains(surging, name) {
-		limit++ // v0.4.0 recreates the unready surge pod; see the DESIGN.md of restartonchange.
-	}
-	if !known && len(pods) > limit {
+	if !known && len(pods) > 2*w.replicas {
 		return fmt.Errorf("%s is pod number %d of a workload with %d replicas", pod.Name, len(pods), w.replicas)
 	}
 	return nil

@@ -56,7 +56,7 @@ func TestUpgradeWithApplications(t *testing.T) {
 	}
 	changeVersion("muster upgrade "+version+" --from "+harness.Muster(), version)
 	c.run(first, "cd store && muster compose exec -T files sh -c 'echo upgraded >>/data/index.html'")
-	changeVersion("muster upgrade rollback", harness.LatestRelease)
+	changeVersion("muster upgrade rollback", harness.LatestRelease().Commit)
 	changeVersion("muster upgrade "+version, version)
 
 	c.run(first, "muster upgrade confirm", "feature level 5")
@@ -72,8 +72,8 @@ func TestUpgradeWithApplications(t *testing.T) {
 
 // newPackagedCluster installs the latest release as its package does, on three servers that also run pods and on one node.
 func newPackagedCluster(t *testing.T, site *machines.Site) *cluster {
-	binary := machines.ReleasedBinary(t, harness.LatestRelease)
-	source := machines.Release(t, harness.LatestRelease)
+	binary := machines.ReleasedBinary(t, harness.LatestRelease().Commit)
+	source := machines.Release(t, harness.LatestRelease().Commit)
 	c := &cluster{t: t}
 	for i, name := range []string{"first", "second", "third", "fourth"} {
 		m := site.BootBare(t, name, fmt.Sprint("10.0.0.", i+1))

@@ -15,7 +15,7 @@ import (
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
-const released = harness.FirstRelease
+var released = harness.ReleaseCommit("v0.1.0")
 
 // cluster is of three servers and two nodes. Its commands are the new program's.
 type cluster struct {

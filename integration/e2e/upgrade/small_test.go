@@ -56,10 +56,10 @@ func TestUpgradeOfASmallCluster(t *testing.T) {
 // break some features. Both ways to upgrade must end with units that do not.
 func TestUpgradeOfTheUnits(t *testing.T) {
 	t.Parallel()
-	old := machines.ReleasedBinary(t, harness.SecondRelease)
+	old := machines.ReleasedBinary(t, harness.ReleaseCommit("v0.2.0"))
 	const doctor, current = "muster doctor || true", "muster.service does not restrict"
 	m := machines.New(t).BootBare(t, "first", "10.0.0.1")
-	oldSource := machines.Release(t, harness.SecondRelease)
+	oldSource := machines.Release(t, harness.ReleaseCommit("v0.2.0"))
 	m.Install(t, old, oldSource)
 	m.Must(t, "systemctl enable --now muster")
 	version := strings.TrimPrefix(strings.Fields(m.Must(t, harness.Muster()+" version"))[1], "v")

@@ -12,13 +12,12 @@ import (
 	"github.com/musterhq/muster/integration/framework/harness"
 )
 
-const (
-	// pods prints what would change if a pod or a container started again.
-	pods = "kubectl get pods -o jsonpath='{.items[*].status.containerStatuses[*].containerID}'"
-	// trying succeeds while a server runs the version on trial.
-	trying = `grep '"starts":1' /usr/libexec/muster/upgrader.json && readlink /usr/bin/muster | grep -v ` + released +
-		` && systemctl is-active muster-server && [ /proc/$(systemctl show --property=MainPID --value muster-server)/exe -ef /usr/bin/muster ]`
-)
+// pods prints what would change if a pod or a container started again.
+const pods = "kubectl get pods -o jsonpath='{.items[*].status.containerStatuses[*].containerID}'"
+
+// trying succeeds while a server runs the version on trial.
+var trying = `grep '"starts":1' /usr/libexec/muster/upgrader.json && readlink /usr/bin/muster | grep -v ` + released +
+	` && systemctl is-active muster-server && [ /proc/$(systemctl show --property=MainPID --value muster-server)/exe -ef /usr/bin/muster ]`
 
 // TestUpgrade has no write fail and no request to a Service get lost, whatever happens to the upgrade.
 func TestUpgrade(t *testing.T) {
