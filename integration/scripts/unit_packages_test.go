@@ -77,7 +77,8 @@ func TestUnitPackagesAddsTheChangedPackages(t *testing.T) {
 			quick, report, slow, all := strings.Fields(parts[0]), parts[1], strings.Fields(parts[2]), strings.Fields(parts[3])
 
 			added := strings.Fields(c.added)
-			if want := append(added, "listed"); !slices.Equal(quick, want) {
+			want := strings.Fields(c.added + " listed")
+			if !slices.Equal(quick, want) {
 				t.Errorf("the quick packages are %q, want %q", quick, want)
 			}
 			if !strings.Contains(report, c.report) || strings.Count(report, "Added ") != len(added) {
