@@ -21,6 +21,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -244,7 +245,7 @@ func (m *Manager) controllers() []controller.Controller {
 // Run runs the caches and, while this instance is the leader, the controllers. It returns after ctx is
 // canceled and everything has stopped.
 func (m *Manager) Run(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := errgroup.WithContext(batch.WithPool(ctx))
 	g.Go(func() error { return m.caches.Run(ctx) })
 	for _, recorder := range m.recorders {
 		g.Go(func() error { return recorder.Run(ctx) })

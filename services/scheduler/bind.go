@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/scheduler/core"
 	"github.com/musterhq/muster/services/scheduler/core/devices"
@@ -18,8 +19,8 @@ import (
 )
 
 const (
-	// batch is how many pods are placed before their bindings are sent.
-	batch = 256
+	// batchSize is how many pods are placed before their bindings are sent.
+	batchSize = 256
 	// inFlight limits the number of batches being bound concurrently.
 	inFlight = 4
 	// batchDelay is the longest that pods wait for earlier bindings, so that they can share a transaction
@@ -56,10 +57,10 @@ func (s *Scheduler) lead(ctx context.Context) error {
 	g.SetLimit(inFlight)
 	binding := newInFlightCounter()
 	for {
-		if active, _ := s.queue.Len(); active < batch {
+		if active, _ := s.queue.Len(); active < batchSize {
 			binding.wait(ctx, batchDelay)
 		}
-		items := s.queue.Pop(ctx, batch)
+		items := s.queue.Pop(ctx, batchSize)
 		if items == nil {
 			return g.Wait()
 		}
@@ -137,7 +138,7 @@ func objectsOf(items []*queue.Item) []*corev1.Pod {
 }
 
 // bind sends the bindings of a batch. Each pod with volumes to bind or with ResourceClaims gets a separate
-// transaction; the other pods share one.
+// transaction; the other pods share as few as their size allows.
 func (s *Scheduler) bind(ctx context.Context, items []*queue.Item, results []core.Result) {
 	// Finish a started batch even during shutdown, so that the next leader sees the pods bound.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sendTimeout)
@@ -145,7 +146,7 @@ func (s *Scheduler) bind(ctx context.Context, items []*queue.Item, results []cor
 	var g errgroup.Group
 	g.SetLimit(maxConcurrency)
 	defer func() { _ = g.Wait() }() // none returns an error
-	ops, of := make([]sdk.Operation, 0, len(items)), make([]int, 0, len(items))
+	plain, of := make([]*corev1.Pod, 0, len(items)), make([]int, 0, len(items))
 	sequences := map[string][]int{}
 	pods := objectsOf(items) // An item must not be read after it has returned to the queue.
 	for i, it := range items {
@@ -154,18 +155,21 @@ func (s *Scheduler) bind(ctx context.Context, items []*queue.Item, results []cor
 			sequences[key] = append(sequences[key], i)
 			continue
 		}
-		ops, of = append(ops, sdk.BindOp(it.Pod.Object, results[i].Node.Name)), append(of, i)
+		plain, of = append(plain, it.Pod.Object), append(of, i)
 	}
 	for _, sequence := range sequences {
 		g.Go(func() error {
 			versions := claimVersions{}
 			for _, i := range sequence {
-				s.bindWithClaims(ctx, items[i], &results[i], versions)
+				admitted, release := batch.Admit(ctx, pods[i].Size())
+				s.bindWithClaims(admitted, items[i], &results[i], versions)
+				release()
 			}
 			return nil
 		})
 	}
-	for i, err := range s.client.TransactEach(ctx, ops...) {
+	binding := func(i int) sdk.Operation { return sdk.BindOp(plain[i], results[of[i]].Node.Name) }
+	for i, err := range batch.Each(ctx, s.client.TransactEach, plain, binding) {
 		s.finishBinding(ctx, items[of[i]], results[of[i]].Node.Name, err)
 	}
 	s.updateGroupStatus(ctx, pods, nil)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/scheduler/core"
 	"github.com/musterhq/muster/services/scheduler/queue"
@@ -45,7 +46,7 @@ func (s *Scheduler) report(ctx context.Context, items []*queue.Item, results []c
 	}
 	sending, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	for i, err := range s.client.TransactEach(sending, ops...) {
+	for i, err := range batch.Each(sending, s.client.TransactEach, of, func(i int) sdk.Operation { return ops[i] }) {
 		if err != nil && ctx.Err() == nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 			s.log.Warn("pod condition update failed", "namespace", of[i].Namespace, "pod", of[i].Name, "error", err)
 		}

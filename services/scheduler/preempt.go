@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/process/batch"
+	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/scheduler/cache"
 	"github.com/musterhq/muster/services/scheduler/core"
@@ -63,7 +65,8 @@ func (s *Scheduler) preemptor(pod *corev1.Pod) (kind string, uid types.UID) {
 }
 
 // evict sets the DisruptionTarget condition of a pod and deletes the pod.
-func (s *Scheduler) evict(ctx context.Context, victim, by *corev1.Pod, node string) error {
+func (s *Scheduler) evict(ctx context.Context, victim, by *corev1.Pod, node string) (err error) {
+	defer panics.Recover(s.log, "preempting a pod", &err)
 	if victim.DeletionTimestamp != nil {
 		return nil
 	}
@@ -72,6 +75,8 @@ func (s *Scheduler) evict(ctx context.Context, victim, by *corev1.Pod, node stri
 		s.queue.Wake(func(p *core.Pod) bool { return p.Object.UID == victim.UID })
 		return nil
 	}
+	ctx, release := batch.Admit(ctx, victim.Size())
+	defer release()
 	kind, uid := s.preemptor(by)
 	why, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"uid": victim.UID},

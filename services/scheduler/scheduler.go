@@ -22,6 +22,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/process/batch"
 	schedulerv1 "github.com/musterhq/muster/proto/muster/scheduler/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/election"
@@ -124,7 +125,7 @@ func (s *Scheduler) Leading() bool { return s.leading.Load() }
 
 // Run schedules pods until ctx is canceled, and then returns nil.
 func (s *Scheduler) Run(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := errgroup.WithContext(batch.WithPool(ctx))
 	g.Go(func() error { return s.nodes.Run(ctx) })
 	g.Go(func() error { return s.pods.Run(ctx) })
 	g.Go(func() error { return s.services.Run(ctx) })

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -65,6 +66,8 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if !ok {
 		return controller.Result{}, nil
 	}
+	ctx, release := batch.Admit(ctx, cron.Size())
+	defer release()
 	jobs, err := c.jobsOf(ctx, cron)
 	if err != nil {
 		return controller.Result{}, err
@@ -126,12 +129,8 @@ func (c *Controller) write(ctx context.Context, cron *batchv1.CronJob, status ba
 
 // remove deletes finished Jobs and, in the background, their pods.
 func (c *Controller) remove(ctx context.Context, cron *batchv1.CronJob, jobs []*batchv1.Job) error {
-	ops := make([]sdk.Operation, 0, len(jobs))
-	for _, job := range jobs {
-		ops = append(ops, deletion(job))
-	}
 	var failed []error
-	for i, err := range c.client.TransactEach(ctx, ops...) {
+	for i, err := range batch.Each(ctx, c.client.TransactEach, jobs, func(i int) sdk.Operation { return deletion(jobs[i]) }) {
 		switch {
 		case err == nil:
 			c.events.Event(cron, corev1.EventTypeNormal, podcontrol.ReasonDeleted, "Deleted job %v", jobs[i].Name)

@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/completion"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -128,6 +129,8 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 		// The garbage collector cleans up after a deleted DaemonSet.
 		return controller.Result{}, nil
 	}
+	ctx, release := batch.Admit(ctx, set.Size())
+	defer release()
 	defer c.reconcileDone(set)
 	selector, err := metav1.LabelSelectorAsSelector(set.Spec.Selector)
 	if err != nil {
@@ -225,18 +228,18 @@ func (c *Controller) act(ctx context.Context, set *appsv1.DaemonSet, plan Plan, 
 	if len(plan.Failed) > 0 {
 		c.failed.GC()
 	}
-	pods := make([]*corev1.Pod, 0, len(plan.Create))
 	finished := completion.Of(set)
-	for _, node := range plan.Create {
+	build := func(i int) *corev1.Pod {
+		node := plan.Create[i]
 		source, revision := set, hash
 		if checked.Reverts(slotOf(node)) {
 			source, revision = stableSet(set, checked), checked.Stable.Labels[hashLabel]
 		}
 		pod := newPod(source, revision, node)
 		handOverFinished(finished.For(&source.Spec.Template), pod)
-		pods = append(pods, pod)
+		return pod
 	}
-	return errors.Join(c.control.Delete(ctx, set, plan.Delete), c.control.Create(ctx, set, pods))
+	return errors.Join(c.control.Delete(ctx, set, plan.Delete), c.control.Create(ctx, set, len(plan.Create), build))
 }
 
 // prune deletes the oldest revisions that no pod uses.

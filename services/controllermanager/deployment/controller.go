@@ -16,6 +16,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/completion"
 	model "github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -109,6 +110,8 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if !ok {
 		return controller.Result{}, nil
 	}
+	ctx, release := batch.Admit(ctx, d.Size())
+	defer release()
 	selector, err := metav1.LabelSelectorAsSelector(d.Spec.Selector)
 	if err != nil {
 		return controller.Result{}, fmt.Errorf("read selector of deployment %s/%s: %w", d.Namespace, d.Name, err)
@@ -157,7 +160,8 @@ func (c *Controller) apply(ctx context.Context, d *appsv1.Deployment, plan Plan)
 	for _, rs := range slices.Concat(plan.Update, plan.Verify) {
 		ops = append(ops, sdk.UpdateOp(rs))
 	}
-	for _, rs := range plan.Delete {
+	// The watch events of these deletions trigger the reconcile that continues.
+	for _, rs := range plan.Delete[:min(len(plan.Delete), batch.Fit(batch.Largest(plan.Delete)), sdk.MaxOperations/2)] {
 		ops = append(ops, sdk.DeleteOp[*appsv1.ReplicaSet](rs.Namespace, rs.Name,
 			sdk.DeleteOptions{UID: rs.UID, ResourceVersion: rs.ResourceVersion}))
 	}

@@ -54,6 +54,7 @@ func Decide(svc *corev1.Service, backends []backend.Backend, present *corev1.End
 // subsetsOf groups the addresses by their ports, as Kubernetes orders them.
 func subsetsOf(svc *corev1.Service, backends []backend.Backend) ([]corev1.EndpointSubset, bool) {
 	byPorts := map[string]*corev1.EndpointSubset{}
+	byID := map[backend.PortsID]*corev1.EndpointSubset{}
 	count, cut := 0, false
 	for _, b := range readyFirst(backends) {
 		address := b.Address(backend.Families(svc)[0])
@@ -64,12 +65,16 @@ func subsetsOf(svc *corev1.Service, backends []backend.Backend) ([]corev1.Endpoi
 			cut = true
 			break
 		}
-		ports := endpointPorts(b.Ports)
-		key := portsKey(ports)
-		if byPorts[key] == nil {
-			byPorts[key] = &corev1.EndpointSubset{Ports: ports}
+		id := b.PortsID()
+		if byID[id] == nil {
+			ports := endpointPorts(b.Ports)
+			key := portsKey(ports)
+			if byPorts[key] == nil {
+				byPorts[key] = &corev1.EndpointSubset{Ports: ports}
+			}
+			byID[id] = byPorts[key]
 		}
-		add(byPorts[key], svc, b, address)
+		add(byID[id], svc, b, address)
 	}
 	var out []corev1.EndpointSubset
 	for _, key := range slices.Sorted(maps.Keys(byPorts)) {

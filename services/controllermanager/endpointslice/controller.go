@@ -7,6 +7,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -63,6 +64,9 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	existing := c.slices.ByIndex(serviceIndex, req.Namespace+"/"+req.Name)
 	var plan Plan
 	if svc, ok := c.source.Service(req); ok {
+		var release func()
+		ctx, release = batch.Admit(ctx, svc.Size())
+		defer release()
 		plan = Decide(svc, c.source.Backends(svc), existing, c.source.Zone)
 	} else {
 		plan.Delete = slices.DeleteFunc(slices.Clone(existing), copied)
@@ -73,19 +77,32 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 // copied reports whether a client copied the slice, including its managed-by label. Managed slices have an owner.
 func copied(s *discoveryv1.EndpointSlice) bool { return metav1.GetControllerOf(s) == nil }
 
-// Apply applies the plan in one transaction.
+// transactionBytes is the encoded size from which a plan is split. It is enough for 10,000 ordinary endpoints.
+const transactionBytes = 4 * batch.MaxBytes
+
+// Apply applies the plan in one transaction. Only a plan of very many or very large slices takes several, in order.
 func (p Plan) Apply(ctx context.Context, client *sdk.Client) error {
 	var ops []sdk.Operation
-	for _, s := range p.Create {
-		ops = append(ops, sdk.CreateOp(s))
+	bytes := 0
+	all := slices.Concat(p.Create, p.Update, p.Delete)
+	for i, s := range all {
+		switch {
+		case i < len(p.Create):
+			ops = append(ops, sdk.CreateOp(s))
+		case i < len(p.Create)+len(p.Update):
+			ops = append(ops, sdk.UpdateOp(s))
+		default:
+			ops = append(ops, sdk.DeleteOp[*discoveryv1.EndpointSlice](s.Namespace, s.Name,
+				sdk.DeleteOptions{UID: s.UID, ResourceVersion: s.ResourceVersion}))
+		}
+		bytes += s.Size()
+		if i+1 < len(all) && bytes < transactionBytes && len(ops) < sdk.MaxOperations {
+			continue
+		}
+		if _, err := client.Transact(ctx, ops...); err != nil {
+			return err
+		}
+		ops, bytes = nil, 0
 	}
-	for _, s := range p.Update {
-		ops = append(ops, sdk.UpdateOp(s))
-	}
-	for _, s := range p.Delete {
-		ops = append(ops, sdk.DeleteOp[*discoveryv1.EndpointSlice](s.Namespace, s.Name,
-			sdk.DeleteOptions{UID: s.UID, ResourceVersion: s.ResourceVersion}))
-	}
-	_, err := client.Transact(ctx, ops...)
-	return err
+	return nil
 }

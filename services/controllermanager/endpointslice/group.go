@@ -25,6 +25,12 @@ type endpointGroup struct {
 	endpoints []discoveryv1.Endpoint
 }
 
+// groupID finds a backend's group without building the key, whose cost grows with the number of ports.
+type groupID struct {
+	ports  backend.PortsID
+	traits string
+}
+
 // group groups the backends by IP family, ports and traits. A family without backends gets an empty group, and
 // thus a placeholder slice.
 func group(svc *corev1.Service, backends []backend.Backend, zone Zone) map[string]*endpointGroup {
@@ -34,21 +40,25 @@ func group(svc *corev1.Service, backends []backend.Backend, zone Zone) map[strin
 		if family == corev1.IPv6Protocol {
 			kind = discoveryv1.AddressTypeIPv6
 		}
-		found := false
+		byID := map[groupID]*endpointGroup{}
 		for _, b := range backends {
 			address := b.Address(family)
 			if address == "" {
 				continue
 			}
-			found = true
-			ports, traits := slicePorts(b.Ports), traitsOfBackend(b)
-			key := groupKey(kind, ports) + traits.key()
-			if groups[key] == nil {
-				groups[key] = &endpointGroup{key: key, family: kind, ports: ports, traits: traits}
+			traits := traitsOfBackend(b)
+			id := groupID{b.PortsID(), traits.key()}
+			if byID[id] == nil {
+				ports := slicePorts(b.Ports)
+				key := groupKey(kind, ports) + id.traits
+				if groups[key] == nil {
+					groups[key] = &endpointGroup{key: key, family: kind, ports: ports, traits: traits}
+				}
+				byID[id] = groups[key]
 			}
-			groups[key].endpoints = append(groups[key].endpoints, endpoint(svc, b, address, zone))
+			byID[id].endpoints = append(byID[id].endpoints, endpoint(svc, b, address, zone))
 		}
-		if !found {
+		if len(byID) == 0 {
 			key := groupKey(kind, nil)
 			groups[key] = &endpointGroup{key: key, family: kind}
 		}

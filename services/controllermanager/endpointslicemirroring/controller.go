@@ -65,6 +65,9 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	plan := endpointslice.Plan{Delete: existing}
 	svc, served := c.services.Get(req.Namespace, req.Name)
 	if ep, ok := c.endpoints.Get(req.Namespace, req.Name); ok && served && mirrored(svc, ep) {
+		if err := checkSize(ep); err != nil {
+			return controller.Result{}, err
+		}
 		plan = Decide(ep, existing)
 	}
 	return controller.Result{}, plan.Apply(ctx, c.client)

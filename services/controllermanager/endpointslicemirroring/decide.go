@@ -37,6 +37,19 @@ func mirrored(svc *corev1.Service, ep *corev1.Endpoints) bool {
 		ep.Labels[discoveryv1.LabelSkipMirror] != "true" && !lock
 }
 
+// maxCopiedBytes limits the labels and annotations that the slices of one Endpoints object repeat.
+const maxCopiedBytes = 4 << 20
+
+// checkSize rejects Endpoints whose slices would be many times larger than the object.
+func checkSize(ep *corev1.Endpoints) error {
+	copied := len(ep.Subsets) * slice(ep, "", "", nil).Size()
+	if copied > maxCopiedBytes {
+		return fmt.Errorf("the EndpointSlices of %d subsets would have %d bytes of metadata, and the limit is %d: use fewer subsets, labels or annotations",
+			len(ep.Subsets), copied, maxCopiedBytes)
+	}
+	return nil
+}
+
 // Decide reconciles the slices with the Endpoints. Each IP family and set of ports has one slice with a
 // deterministic name.
 func Decide(ep *corev1.Endpoints, existing []*discoveryv1.EndpointSlice) endpointslice.Plan {
@@ -66,13 +79,17 @@ func wantedSlices(ep *corev1.Endpoints) map[string]*discoveryv1.EndpointSlice {
 	wanted := map[string]*discoveryv1.EndpointSlice{}
 	for _, subset := range ep.Subsets {
 		ports := slicePorts(subset.Ports)
+		names := map[discoveryv1.AddressType]string{}
 		add := func(addresses []corev1.EndpointAddress, ready bool) {
 			for _, a := range addresses {
 				family, e, err := endpoint(a, ready)
 				if err != nil {
 					continue // Validation rejects invalid addresses.
 				}
-				name := sliceName(ep, family, ports)
+				if names[family] == "" {
+					names[family] = sliceName(ep, family, ports)
+				}
+				name := names[family]
 				if wanted[name] == nil {
 					wanted[name] = slice(ep, name, family, ports)
 				}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -88,6 +89,8 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if Finished(job) != nil {
 		return c.release(ctx, job)
 	}
+	ctx, release := batch.Admit(ctx, job.Size())
+	defer release()
 	defer c.reconcileDone(job)
 	selector, err := metav1.LabelSelectorAsSelector(job.Spec.Selector)
 	if err != nil {
@@ -121,11 +124,11 @@ func (c *Controller) cachesStale(ctx context.Context, job *batchv1.Job, candidat
 		return false, nil
 	}
 	selector := metav1.FormatLabelSelector(job.Spec.Selector)
-	page, err := sdk.List[*corev1.Pod](ctx, c.client, sdk.ListOptions{Namespace: job.Namespace, LabelSelector: selector})
+	listed, err := lookup.ListPods(ctx, c.client, sdk.ListOptions{Namespace: job.Namespace, LabelSelector: selector}, candidates)
 	if err != nil {
 		return false, fmt.Errorf("list pods of job %s/%s: %w", job.Namespace, job.Name, err)
 	}
-	there := slices.DeleteFunc(page.Items, func(pod *corev1.Pod) bool { return !metav1.IsControlledBy(pod, job) })
+	there := slices.DeleteFunc(listed, func(pod *corev1.Pod) bool { return !metav1.IsControlledBy(pod, job) })
 	return standing(there) > seen, nil
 }
 
@@ -137,10 +140,17 @@ func standing(pods []*corev1.Pod) int {
 // step decides and acts.
 func (c *Controller) step(ctx context.Context, job *batchv1.Job, owned []*corev1.Pod, now time.Time) (controller.Result, error) {
 	known := c.states.of(job.UID)
-	observed := Observed{Job: job, Pods: owned, Failures: known.failures, BatchSize: batchSizeFor(job), MaxCreate: known.maxCreate(len(owned)), Now: now}
+	observed := Observed{Job: job, Pods: owned, Failures: known.failures, BatchSize: burst, MaxCreate: known.maxCreate(len(owned)), Now: now}
 	plan := Decide(observed)
 	if wait := known.later(job, plan, now); wait > 0 {
 		return controller.Result{RequeueAfter: wait}, nil
+	}
+	planned, size := max(len(plan.Create), len(plan.Release), len(plan.Delete)), largestPod(job, plan)
+	fit, release := batch.Reserve(ctx, planned, func(int) int { return size })
+	defer release()
+	if fit < planned {
+		observed.BatchSize = fit
+		plan = Decide(observed)
 	}
 	err := c.act(ctx, job, plan)
 	if refused, named := sdk.RefusedOperation(err); named && refused < len(plan.Create) {

@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 )
@@ -80,11 +81,7 @@ func (c *Controller) release(ctx context.Context, job *batchv1.Job) (controller.
 
 // releaseUncounted removes the finalizer from pods. A concurrent change triggers another attempt.
 func (c *Controller) releaseUncounted(ctx context.Context, pods []*corev1.Pod) error {
-	ops := make([]sdk.Operation, 0, len(pods))
-	for _, pod := range pods {
-		ops = append(ops, releaseOp(pod))
-	}
-	for _, err := range c.client.TransactEach(ctx, ops...) {
+	for _, err := range batch.Each(ctx, c.client.TransactEach, pods, func(i int) sdk.Operation { return releaseOp(pods[i]) }) {
 		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 			return fmt.Errorf("remove the tracking finalizer from pods: %w", err)
 		}

@@ -9,6 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/process/batch"
 )
 
 const (
@@ -17,9 +19,6 @@ const (
 	cacheTimeout = 5 * time.Second
 	// burst limits the pods that one transaction creates, deletes and counts, each separately.
 	burst = 300
-	// burstBytes limits the size of the created pods, and that of the released ones. podBytes estimates a
-	// pod's size beyond its template.
-	burstBytes, podBytes = 12 << 20, 16 << 10
 	// readyAfter delays updates of status.ready, which saves most of them for short-lived pods, as in Kubernetes.
 	readyAfter = time.Second
 	// growth is the slow-start factor for creating pods. An invalid template is rejected only once, and a
@@ -107,9 +106,13 @@ func (k *jobState) later(job *batchv1.Job, plan Plan, now time.Time) time.Durati
 	return k.unready.Add(readyAfter).Sub(now)
 }
 
-// batchSizeFor is how many of the job's pods fit into a transaction.
-func batchSizeFor(job *batchv1.Job) int {
-	return max(1, min(burst, burstBytes/(job.Spec.Template.Size()+podBytes)))
+// largestPod returns the encoded size of the largest pod that the plan writes.
+func largestPod(job *batchv1.Job, plan Plan) int {
+	largest := max(batch.Largest(plan.Release), batch.Largest(plan.Delete))
+	if len(plan.Create) > 0 {
+		return max(largest, job.Spec.Template.Size())
+	}
+	return largest
 }
 
 // maxCreate is how many pods may be created now.

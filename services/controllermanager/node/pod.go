@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 )
@@ -30,7 +31,7 @@ func (c *Controller) markNotReady(ctx context.Context, node *corev1.Node, pods [
 	if readiness(node) == corev1.ConditionTrue {
 		return nil
 	}
-	return each(pods, func(pod *corev1.Pod) error {
+	return each(ctx, pods, func(pod *corev1.Pod) error {
 		stale := readiness(node) == corev1.ConditionUnknown && podstate.Condition(pod, corev1.PodReady) != nil
 		due := podstate.Ready(pod) || stale || pod.DeletionTimestamp != nil
 		if !due || podstate.MarkedLost(pod) || podstate.Terminal(pod) {
@@ -45,12 +46,14 @@ func (c *Controller) markNotReady(ctx context.Context, node *corev1.Node, pods [
 }
 
 // each calls do for all pods concurrently, so that the writes share disk syncs. It ignores deleted pods.
-func each(pods []*corev1.Pod, do func(*corev1.Pod) error) error {
+func each(ctx context.Context, pods []*corev1.Pod, do func(*corev1.Pod) error) error {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrency)
 	errs := make([]error, len(pods))
 	for i, pod := range pods {
 		group.Go(func() error {
+			_, release := batch.Admit(ctx, pod.Size())
+			defer release()
 			if err := do(pod); !apierrors.IsNotFound(err) {
 				errs[i] = err
 			}
@@ -81,7 +84,7 @@ func (c *Controller) evict(ctx context.Context, node *corev1.Node, pods []*corev
 		}
 		due = append(due, pod)
 	}
-	return next, each(due, func(pod *corev1.Pod) error {
+	return next, each(ctx, due, func(pod *corev1.Pod) error {
 		err := c.evictOne(ctx, pod, readiness(node) != corev1.ConditionTrue, now)
 		if err == nil {
 			c.events.Event(pod, corev1.EventTypeNormal, "TaintManagerEviction", "Marking for deletion Pod %s/%s", pod.Namespace, pod.Name)

@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
+	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 )
@@ -24,6 +25,7 @@ type Controller struct {
 	client    *sdk.Client
 	events    podcontrol.Recorder
 	cache     volumes.Cache
+	pods      lookup.ByNamespace[*corev1.Pod]
 	snapshots Snapshots
 	// capacityLock is held from reading the nodes' capacity until the cache shows the new volume, so that the
 	// next PVC cannot get the same capacity.
@@ -32,7 +34,10 @@ type Controller struct {
 
 // New creates the controller. Call it before the caches run.
 func New(client *sdk.Client, caches *controller.Caches, events podcontrol.Recorder, snapshots Snapshots) *Controller {
-	return &Controller{client: client, events: events, snapshots: snapshots, cache: volumes.NewCache(caches), capacityLock: make(chan struct{}, 1)}
+	return &Controller{
+		client: client, events: events, snapshots: snapshots, cache: volumes.NewCache(caches), pods: lookup.Namespaces[*corev1.Pod](caches),
+		capacityLock: make(chan struct{}, 1),
+	}
 }
 
 // Name implements controller.Controller.
@@ -231,11 +236,11 @@ func (c *Controller) users(ctx context.Context, claim *corev1.PersistentVolumeCl
 	if slices.ContainsFunc(cached, func(pod *corev1.Pod) bool { return Uses(pod, claim) }) {
 		return cached, nil
 	}
-	page, err := sdk.List[*corev1.Pod](ctx, c.client, sdk.ListOptions{Namespace: claim.Namespace})
+	pods, err := lookup.ListPods(ctx, c.client, sdk.ListOptions{Namespace: claim.Namespace}, c.pods.In(claim.Namespace))
 	if err != nil {
 		return nil, fmt.Errorf("list the pods of PersistentVolumeClaim %s/%s: %w", claim.Namespace, claim.Name, err)
 	}
-	return page.Items, nil
+	return pods, nil
 }
 
 func (c *Controller) disks() []Disk {

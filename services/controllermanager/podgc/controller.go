@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -125,6 +126,8 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 // end marks the pod Failed, as its node would have, and force-deletes it. Controllers with a finalizer on the
 // pod can rely on the phase.
 func (c *Controller) end(ctx context.Context, pod *corev1.Pod, cause Cause) error {
+	ctx, release := batch.Admit(ctx, pod.Size())
+	defer release()
 	var ops []sdk.Operation
 	if !podstate.Terminal(pod) {
 		failed, err := failure(pod, cause, time.Now())
@@ -162,11 +165,8 @@ func (c *Controller) deleteTerminated(ctx context.Context, now time.Time) (contr
 		return controller.Result{RequeueAfter: wait}, nil
 	}
 	c.lastSweep = now
-	var ops []sdk.Operation
-	for _, pod := range Excess(c.pods.ByIndex(terminatedIndex, ""), c.threshold) {
-		ops = append(ops, deletion(pod))
-	}
-	for _, err := range c.client.TransactEach(ctx, ops...) {
+	pods := Excess(c.pods.ByIndex(terminatedIndex, ""), c.threshold)
+	for _, err := range batch.Each(ctx, c.client.TransactEach, pods, func(i int) sdk.Operation { return deletion(pods[i]) }) {
 		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 			return controller.Result{}, fmt.Errorf("delete terminated pods: %w", err)
 		}

@@ -9,14 +9,15 @@ import (
 )
 
 // handOverFinished keeps new pods from repeating finished work. Only the replicas that were added since then run.
-func handOverFinished(rs *appsv1.ReplicaSet, pods []*corev1.Pod) {
-	if len(pods) == 0 {
-		return
-	}
-	for _, run := range completion.Of(rs).For(&rs.Spec.Template) {
-		added := max(int(ptr.Deref(rs.Spec.Replicas, 1))-run.Replicas, 0)
-		for _, pod := range pods[:max(len(pods)-added, 0)] {
-			run.HandOver(pod)
+// The returned function takes each of count new pods with its position.
+func handOverFinished(rs *appsv1.ReplicaSet, count int) func(i int, pod *corev1.Pod) {
+	runs := completion.Of(rs).For(&rs.Spec.Template)
+	return func(i int, pod *corev1.Pod) {
+		for _, run := range runs {
+			added := max(int(ptr.Deref(rs.Spec.Replicas, 1))-run.Replicas, 0)
+			if i < count-added {
+				run.HandOver(pod)
+			}
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/internal/model/failover"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -120,6 +121,8 @@ func (c *Controller[T]) Reconcile(ctx context.Context, req controller.Request) (
 	if !ok {
 		return controller.Result{}, nil
 	}
+	ctx, release := batch.Admit(ctx, batch.Size(object))
+	defer release()
 	rs := set[T]{object, c.of.set(object)}
 	defer c.reconcileDone(object)
 	selector, err := metav1.LabelSelectorAsSelector(rs.Spec.Selector)
@@ -205,16 +208,20 @@ func (c *Controller[T]) act(ctx context.Context, rs set[T], plan Plan) (reason s
 	if err := c.control.Delete(ctx, rs.object, plan.Delete); err != nil {
 		return podcontrol.ReasonDeleteFailed, err
 	}
-	pods := make([]*corev1.Pod, plan.Create+len(plan.Replace))
-	for i := range pods {
-		pods[i] = podcontrol.NewPod(rs, c.of.kind, &rs.Spec.Template)
-		delete(pods[i].Annotations, failover.Annotation) // The template may be a copy of a replacement.
+	count := plan.Create + len(plan.Replace)
+	if count == 0 {
+		return "", nil
 	}
-	for i, original := range plan.Replace {
-		metav1.SetMetaDataAnnotation(&pods[plan.Create+i].ObjectMeta, failover.Annotation, original.Name)
-	}
-	handOverFinished(rs.ReplicaSet, pods)
-	return podcontrol.ReasonCreateFailed, c.control.Create(ctx, rs.object, pods)
+	handOver := handOverFinished(rs.ReplicaSet, count)
+	return podcontrol.ReasonCreateFailed, c.control.Create(ctx, rs.object, count, func(i int) *corev1.Pod {
+		pod := podcontrol.NewPod(rs, c.of.kind, &rs.Spec.Template)
+		delete(pod.Annotations, failover.Annotation) // The template may be a copy of a replacement.
+		if i >= plan.Create {
+			metav1.SetMetaDataAnnotation(&pod.ObjectMeta, failover.Annotation, plan.Replace[i-plan.Create].Name)
+		}
+		handOver(i, pod)
+		return pod
+	})
 }
 
 // related counts the pods of all sets with the same owner, by node.

@@ -16,6 +16,7 @@ import (
 	dra "k8s.io/dynamic-resource-allocation/resourceclaim"
 
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -91,6 +92,8 @@ func (c *PodController) Reconcile(ctx context.Context, req controller.Request) (
 	if !ok || !podstate.Active(pod) {
 		return controller.Result{}, nil
 	}
+	ctx, release := batch.Admit(ctx, pod.Size())
+	defer release()
 	result, err := c.generate(ctx, pod)
 	return result, errors.Join(err, c.reserve(ctx, pod))
 }
@@ -101,7 +104,11 @@ func (c *PodController) generate(ctx context.Context, pod *corev1.Pod) (controll
 	var tx sdk.Transaction
 	var entries, generic []string // generic pairs each claim's name with its prefix
 	statuses := slices.Clone(pod.Status.ResourceClaimStatuses)
+	bytes := 0
 	for _, entry := range pod.Spec.ResourceClaims {
+		if bytes >= batch.MaxBytes || tx.Len() == sdk.MaxOperations-1 {
+			break // The update of the pod triggers the reconcile that continues.
+		}
 		missing, err := c.missing(ctx, pod, &entry)
 		if err != nil {
 			return controller.Result{}, err
@@ -116,6 +123,7 @@ func (c *PodController) generate(ctx context.Context, pod *corev1.Pod) (controll
 		}
 		claim := FromTemplate(pod, entry.Name, template, rand.String(5))
 		tx.Create(claim)
+		bytes += claim.Size()
 		entries, generic = append(entries, entry.Name), append(generic, claim.Name, claim.GenerateName)
 		statuses = append(slices.DeleteFunc(statuses, func(s corev1.PodResourceClaimStatus) bool { return s.Name == entry.Name }),
 			corev1.PodResourceClaimStatus{Name: entry.Name, ResourceClaimName: &claim.Name})

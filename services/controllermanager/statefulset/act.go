@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 )
@@ -35,7 +36,7 @@ func backoffKey(set *appsv1.StatefulSet, ordinal int) string {
 }
 
 // act applies the plan. PVC owners are updated before excess pods are deleted, and PVCs are created before
-// their pods. A rejected PVC blocks only its own pod.
+// their pods. A rejected PVC does not block the other pods of its batch.
 func (c *Controller) act(ctx context.Context, set *appsv1.StatefulSet, plan Plan) error {
 	for _, e := range plan.Events {
 		c.events.Event(set, e.Type, e.Reason, "%v", finding.With(errors.New(e.Message), e.Findings))
@@ -52,16 +53,13 @@ func (c *Controller) act(ctx context.Context, set *appsv1.StatefulSet, plan Plan
 		c.ended.GC()
 	}
 	pods, taken := c.free(set, slices.DeleteFunc(plan.Create, func(pod *corev1.Pod) bool { return lacking[pod.Name] }))
-	return errors.Join(refused, c.control.Delete(ctx, set, plan.Delete), c.control.Create(ctx, set, pods), taken)
+	planned := func(i int) *corev1.Pod { return pods[i] }
+	return errors.Join(refused, c.control.Delete(ctx, set, plan.Delete), c.control.Create(ctx, set, len(pods), planned), taken)
 }
 
 // update updates objects, ignoring deleted ones.
 func update[T sdk.Object](ctx context.Context, client *sdk.Client, objects []T) error {
-	ops := make([]sdk.Operation, 0, len(objects))
-	for _, obj := range objects {
-		ops = append(ops, sdk.UpdateOp(obj))
-	}
-	for _, err := range client.TransactEach(ctx, ops...) {
+	for _, err := range batch.Each(ctx, client.TransactEach, objects, func(i int) sdk.Operation { return sdk.UpdateOp(objects[i]) }) {
 		if err != nil && !apierrors.IsNotFound(err) {
 			return err
 		}
@@ -69,26 +67,32 @@ func update[T sdk.Object](ctx context.Context, client *sdk.Client, objects []T) 
 	return nil
 }
 
-// createClaims creates PVCs, and returns the names of the pods for which that failed. A PVC may already exist
-// if the cache is stale.
+// claimsAtOnce limits the cost of rejected PVCs, after each of which the others of its batch are sent again.
+const claimsAtOnce = 64
+
+// createClaims creates PVCs until a batch has a rejection, and returns the names of the pods that lack a PVC.
+// A PVC may already exist if the cache is stale.
 func (c *Controller) createClaims(ctx context.Context, set *appsv1.StatefulSet, claims []*corev1.PersistentVolumeClaim) (lacking map[string]bool, err error) {
 	lacking = map[string]bool{}
-	ops := make([]sdk.Operation, 0, len(claims))
-	for _, claim := range claims {
-		ops = append(ops, sdk.CreateOp(claim))
-	}
-	for i, refused := range c.client.TransactEach(ctx, ops...) {
-		pod := podOf(set, claims[i].Name)
-		switch {
-		case refused == nil:
-			c.events.Event(set, corev1.EventTypeNormal, podcontrol.ReasonCreated, "Create Claim %s Pod %s in StatefulSet %s success", claims[i].Name, pod, set.Name)
-		case apierrors.IsAlreadyExists(refused):
-		default:
-			if err == nil { // Record one event: the failures usually share a cause.
-				c.events.Event(set, corev1.EventTypeWarning, podcontrol.ReasonCreateFailed, "Create Claim %s for Pod %s in StatefulSet %s failed error: %s", claims[i].Name, pod, set.Name, sdk.Reason(refused))
+	for len(claims) > 0 && err == nil {
+		some := claims[:min(len(claims), claimsAtOnce)]
+		claims = claims[len(some):]
+		for i, refused := range batch.Each(ctx, c.client.TransactEach, some, func(i int) sdk.Operation { return sdk.CreateOp(some[i]) }) {
+			name, pod := some[i].Name, podOf(set, some[i].Name)
+			switch {
+			case refused == nil:
+				c.events.Event(set, corev1.EventTypeNormal, podcontrol.ReasonCreated, "Create Claim %s Pod %s in StatefulSet %s success", name, pod, set.Name)
+			case apierrors.IsAlreadyExists(refused):
+			default:
+				if err == nil { // Record one event: the failures usually share a cause.
+					c.events.Event(set, corev1.EventTypeWarning, podcontrol.ReasonCreateFailed, "Create Claim %s for Pod %s in StatefulSet %s failed error: %s", name, pod, set.Name, sdk.Reason(refused))
+				}
+				lacking[pod], err = true, refused
 			}
-			lacking[pod], err = true, refused
 		}
+	}
+	for _, unsent := range claims {
+		lacking[podOf(set, unsent.Name)] = true
 	}
 	return lacking, err
 }

@@ -37,17 +37,22 @@ func policyOf(set *appsv1.StatefulSet) appsv1.StatefulSetPersistentVolumeClaimRe
 }
 
 // claims plans an ordinal's missing PVCs, and returns the terminating ones, which must be gone first.
-func (d *decision) claims(ordinal int) (leaving []string) {
+// complete is false if the plan has no space for all of them.
+func (d *decision) claims(ordinal int) (leaving []string, complete bool) {
 	for i := range d.Set.Spec.VolumeClaimTemplates {
 		template := &d.Set.Spec.VolumeClaimTemplates[i]
 		switch claim := d.Claim(claimName(d.Set, template.Name, ordinal)); {
+		case claim == nil && d.full():
+			return leaving, false
 		case claim == nil:
-			d.plan.Claims = append(d.plan.Claims, newClaim(d.Set, template, ordinal))
+			claim = newClaim(d.Set, template, ordinal)
+			d.plan.Claims = append(d.plan.Claims, claim)
+			d.bytes += claim.Size()
 		case claim.DeletionTimestamp != nil:
 			leaving = append(leaving, claim.Name)
 		}
 	}
-	return leaving
+	return leaving, true
 }
 
 // inherited returns an ordinal's PVCs that are owned by its deleted pod, or by a deleted set of the same
@@ -86,9 +91,9 @@ func (d *decision) syncClaimOwners(ordinal int, pod *corev1.Pod) {
 				"PersistentVolumeClaim %s has a conflicting OwnerReference that acts as a manging controller, the retention policy is ignored for this claim", claim.Name)
 		}
 		if changed {
-			claim = claim.DeepCopy()
-			claim.OwnerReferences = refs
-			d.plan.Owners = append(d.plan.Owners, claim)
+			updated := *claim
+			updated.OwnerReferences = refs
+			d.plan.Owners = append(d.plan.Owners, &updated)
 		}
 	}
 }
@@ -127,11 +132,17 @@ func (d *decision) owners(claim *corev1.PersistentVolumeClaim, pod *corev1.Pod, 
 
 // podOf returns the name of the set's pod that a PVC belongs to, or "".
 func podOf(set *appsv1.StatefulSet, claim string) string {
-	for _, t := range set.Spec.VolumeClaimTemplates {
-		if pod, ok := strings.CutPrefix(claim, t.Name+"-"); ok {
-			if _, ok := ordinalOf(set, pod); ok {
-				return pod
-			}
+	at := strings.LastIndex(claim, "-"+set.Name+"-")
+	if at < 0 {
+		return ""
+	}
+	template, pod := claim[:at], claim[at+1:]
+	if _, ok := ordinalOf(set, pod); !ok {
+		return ""
+	}
+	for i := range set.Spec.VolumeClaimTemplates {
+		if set.Spec.VolumeClaimTemplates[i].Name == template {
+			return pod
 		}
 	}
 	return ""

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -113,6 +114,8 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if !ok {
 		return controller.Result{}, nil
 	}
+	ctx, release := batch.Admit(ctx, set.Size())
+	defer release()
 	defer c.reconcileDone(set)
 	selector, err := metav1.LabelSelectorAsSelector(set.Spec.Selector)
 	if err != nil {

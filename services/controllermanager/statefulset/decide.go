@@ -5,6 +5,7 @@ package statefulset
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 	"github.com/musterhq/muster/services/controllermanager/internal/replacement"
 	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
@@ -93,7 +95,9 @@ type decision struct {
 	gate    replacement.Gate
 	// unreadyRestarts is how many more unready pods a restart may replace now.
 	unreadyRestarts int
-	plan            Plan
+	// bytes is the encoded size of the pods and PVCs that the plan creates.
+	bytes int
+	plan  Plan
 }
 
 // Decide returns the next step for the set: it scales up, then scales down, and then replaces old pods as far
@@ -153,13 +157,17 @@ func (d *decision) member(ordinal int) bool { return d.first <= ordinal && ordin
 
 // scaleUp ensures an available pod for each ordinal, and reports whether to continue.
 func (d *decision) scaleUp(l limits) bool {
-	for ordinal := d.first; ordinal < d.end && len(d.plan.Create) < burst; ordinal++ {
-		if !d.syncPod(ordinal, l) && d.ordered {
+	for ordinal := d.first; ordinal < d.end && !d.full(); ordinal++ {
+		available := d.syncPod(ordinal, l)
+		if d.ordered && !available {
 			return false
 		}
 	}
 	return !d.blocked
 }
+
+// full reports whether the plan creates as much as one reconcile may. The watch events trigger the next one.
+func (d *decision) full() bool { return len(d.plan.Create) >= burst || d.bytes >= batch.MaxBytes }
 
 // syncPod reconciles the pod of an ordinal, and reports whether it is available. A replacement is only
 // created after the old pod is gone, so there are never two.
@@ -193,20 +201,25 @@ func (d *decision) syncPod(ordinal int, l limits) bool {
 		d.claims(ordinal)
 	}
 	if !identified(pod, ordinal) {
-		d.plan.Relabel = append(d.plan.Relabel, identify(pod.DeepCopy(), ordinal))
+		relabeled := *pod
+		relabeled.Labels = maps.Clone(pod.Labels)
+		d.plan.Relabel = append(d.plan.Relabel, identify(&relabeled, ordinal))
 	}
 	return d.available(pod)
 }
 
 // create plans an ordinal's pod and PVCs. PVCs that are being deleted must be gone first.
 func (d *decision) create(ordinal int, l limits) {
-	pod := newPod(d.Set, d.revision(ordinal, l), ordinal)
-	leaving := append(d.inherited(ordinal), d.claims(ordinal)...)
-	if len(leaving) == 0 {
+	leaving, complete := d.claims(ordinal)
+	leaving = append(d.inherited(ordinal), leaving...)
+	switch {
+	case len(leaving) > 0:
+		d.event(corev1.EventTypeWarning, podcontrol.ReasonCreateFailed, "Create Pod %s in StatefulSet %s failed error: pvc %s is being deleted", podName(d.Set, ordinal), d.Set.Name, leaving[0])
+	case complete:
+		pod := newPod(d.Set, d.revision(ordinal, l), ordinal)
 		d.plan.Create = append(d.plan.Create, pod)
-		return
+		d.bytes += pod.Size()
 	}
-	d.event(corev1.EventTypeWarning, podcontrol.ReasonCreateFailed, "Create Pod %s in StatefulSet %s failed error: pvc %s is being deleted", pod.Name, d.Set.Name, leaving[0])
 }
 
 // replaceEnded deletes a terminated pod so that it is recreated. Repeated failures back off, to avoid a hot

@@ -57,14 +57,17 @@ func identified(pod *corev1.Pod, ordinal int) bool {
 
 // podVolumes returns the pod's PVC volumes, plus the template's volumes that have other names.
 func podVolumes(set *appsv1.StatefulSet, template []corev1.Volume, ordinal int) []corev1.Volume {
-	var out []corev1.Volume
+	out := slices.Grow([]corev1.Volume(nil), len(set.Spec.VolumeClaimTemplates)+len(template))
+	taken := map[string]bool{}
 	for _, t := range set.Spec.VolumeClaimTemplates {
+		taken[t.Name] = true
 		out = append(out, corev1.Volume{Name: t.Name, VolumeSource: corev1.VolumeSource{
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claimName(set, t.Name, ordinal)},
 		}})
 	}
 	for _, v := range template {
-		if !slices.ContainsFunc(out, func(c corev1.Volume) bool { return c.Name == v.Name }) {
+		if !taken[v.Name] {
+			taken[v.Name] = true
 			out = append(out, v)
 		}
 	}
@@ -73,10 +76,14 @@ func podVolumes(set *appsv1.StatefulSet, template []corev1.Volume, ordinal int) 
 
 // hasClaims reports whether the pod uses the set's PVCs. A pod adopted from an earlier set may not.
 func hasClaims(set *appsv1.StatefulSet, pod *corev1.Pod, ordinal int) bool {
+	claims := map[string]string{}
+	for i := range pod.Spec.Volumes {
+		if v := &pod.Spec.Volumes[i]; v.PersistentVolumeClaim != nil {
+			claims[v.Name] = v.PersistentVolumeClaim.ClaimName
+		}
+	}
 	for _, t := range set.Spec.VolumeClaimTemplates {
-		if !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
-			return v.Name == t.Name && v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claimName(set, t.Name, ordinal)
-		}) {
+		if claims[t.Name] != claimName(set, t.Name, ordinal) {
 			return false
 		}
 	}

@@ -6,6 +6,7 @@ package restartonchange
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
@@ -225,25 +227,20 @@ func (c *Controller) disable(ctx context.Context, req controller.Request, w *wor
 
 // mark gives the mark to those pods that lack it.
 func (c *Controller) mark(ctx context.Context, pods []*corev1.Pod, mark configrestart.Mark) error {
-	var ops []sdk.Operation
-	for _, pod := range pods {
-		value := mark.Value(pod)
-		if value == pod.Annotations[configrestart.StateAnnotation] {
-			continue
-		}
+	pods = slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool {
+		return mark.Value(pod) == pod.Annotations[configrestart.StateAnnotation]
+	})
+	op := func(i int) sdk.Operation {
 		encoded := "null"
-		if value != "" {
+		if value := mark.Value(pods[i]); value != "" {
 			encoded = strconv.Quote(value)
 		}
 		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`, configrestart.StateAnnotation, encoded)
-		ops = append(ops, sdk.PatchOp[*corev1.Pod](pod.Namespace, pod.Name, "", types.MergePatchType, patch))
+		return sdk.PatchOp[*corev1.Pod](pods[i].Namespace, pods[i].Name, "", types.MergePatchType, patch)
 	}
-	if len(ops) == 0 {
-		return nil
-	}
-	for i, err := range c.client.TransactEach(ctx, ops...) {
+	for i, err := range batch.Each(ctx, c.client.TransactEach, pods, op) {
 		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
-			return fmt.Errorf("%s: %w", ops[i], err)
+			return fmt.Errorf("%s: %w", op(i), err)
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
+	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 )
 
 // cached returns the workload from the caches, or nil.
@@ -49,11 +50,11 @@ func (c *Controller) listPods(ctx context.Context, w *workload, version string) 
 		opts.ResourceVersion = version
 		opts.ResourceVersionMatch = metav1.ResourceVersionMatchExact
 	}
-	page, err := sdk.List[*corev1.Pod](ctx, c.client, opts)
+	listed, err := lookup.ListPods(ctx, c.client, opts, w.pods)
 	if err != nil {
 		return nil, fmt.Errorf("list pods: %w", err)
 	}
-	return slices.DeleteFunc(page.Items, func(pod *corev1.Pod) bool {
+	return slices.DeleteFunc(listed, func(pod *corev1.Pod) bool {
 		ref := metav1.GetControllerOfNoCopy(pod)
 		return ref == nil || !slices.Contains(w.owners, ref.UID)
 	}), nil

@@ -7,12 +7,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/net"
 
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
-	"github.com/musterhq/muster/internal/model/restart"
 	"github.com/musterhq/muster/internal/model/rollout"
 )
 
@@ -26,18 +24,10 @@ type Backend struct {
 	// Terminating is true if the pod is being deleted.
 	Terminating bool
 	// Ports are the Service's ports resolved for this pod, without the named target ports that it lacks. A
-	// pod without ports still has a DNS record.
+	// pod without ports still has a DNS record. Backends with equal ports share the slice.
 	Ports []Port
 	// Side is set while a rollout divides the traffic of the pod's Deployment.
 	Side rollout.SliceSide
-}
-
-// Port is a Service port resolved for a pod.
-type Port struct {
-	Name        string
-	Protocol    corev1.Protocol
-	AppProtocol *string
-	Number      int32
 }
 
 // Selects reports whether the Service selects pods with these labels. A Service without a selector selects none.
@@ -54,6 +44,7 @@ func managed(svc *corev1.Service) bool {
 // a pod's node, the pod's status is stale and the pod counts as not ready.
 func Of(svc *corev1.Service, pods []*corev1.Pod, nodeReady func(node string) bool) []Backend {
 	var out []Backend
+	resolver := portResolver{svc: svc, known: map[string][]Port{}}
 	for _, pod := range pods {
 		if !Selects(svc, pod.Labels) || podstate.Terminal(pod) || len(addresses(pod)) == 0 {
 			continue
@@ -61,7 +52,7 @@ func Of(svc *corev1.Service, pods []*corev1.Pod, nodeReady func(node string) boo
 		b := Backend{Pod: pod, Terminating: pod.DeletionTimestamp != nil}
 		b.Serving = podstate.Ready(pod) && nodeReady(pod.Spec.NodeName)
 		b.Ready = svc.Spec.PublishNotReadyAddresses || (b.Serving && !b.Terminating)
-		b.Ports = ports(svc, pod)
+		b.Ports = resolver.resolve(pod)
 		out = append(out, b)
 	}
 	if dockercompat.Enabled(svc.Annotations, dockercompat.NotReadyFallback) {
@@ -124,49 +115,4 @@ func (b Backend) Hostname(svc *corev1.Service) string {
 		return b.Pod.Spec.Hostname
 	}
 	return ""
-}
-
-func ports(svc *corev1.Service, pod *corev1.Pod) []Port {
-	var out []Port
-	for _, sp := range svc.Spec.Ports {
-		number, ok := targetPort(pod, sp)
-		if !ok {
-			continue
-		}
-		out = append(out, Port{Name: sp.Name, Protocol: orTCP(sp.Protocol), AppProtocol: sp.AppProtocol, Number: number})
-	}
-	return out
-}
-
-// targetPort resolves a service port in a pod: a number as it is (the port's own
-// when there is no target), a name by the containers' declared ports.
-func targetPort(pod *corev1.Pod, sp corev1.ServicePort) (int32, bool) {
-	if sp.TargetPort.Type == intstr.Int {
-		if sp.TargetPort.IntVal == 0 {
-			return sp.Port, true
-		}
-		return sp.TargetPort.IntVal, true
-	}
-	for _, c := range serving(pod) {
-		for _, p := range c.Ports {
-			if p.Name == sp.TargetPort.StrVal && orTCP(p.Protocol) == orTCP(sp.Protocol) {
-				return p.ContainerPort, true
-			}
-		}
-	}
-	return 0, false
-}
-
-// orTCP applies the default protocol.
-func orTCP(p corev1.Protocol) corev1.Protocol { return cmp.Or(p, corev1.ProtocolTCP) }
-
-// serving returns the containers that run for the pod's life: sidecars too.
-func serving(pod *corev1.Pod) []corev1.Container {
-	out := slices.Clone(pod.Spec.Containers)
-	for _, c := range pod.Spec.InitContainers {
-		if restart.Sidecar(&c) {
-			out = append(out, c)
-		}
-	}
-	return out
 }

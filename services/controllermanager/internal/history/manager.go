@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
@@ -83,11 +84,11 @@ func (k *Manager) keep(ctx context.Context, set Set, plan Plan) (*appsv1.Control
 
 // Delete deletes revisions.
 func (k *Manager) Delete(ctx context.Context, revisions []*appsv1.ControllerRevision) error {
-	var ops []sdk.Operation
-	for _, r := range revisions {
-		ops = append(ops, sdk.DeleteOp[*appsv1.ControllerRevision](r.Namespace, r.Name, sdk.DeleteOptions{UID: r.UID}))
+	deletion := func(i int) sdk.Operation {
+		r := revisions[i]
+		return sdk.DeleteOp[*appsv1.ControllerRevision](r.Namespace, r.Name, sdk.DeleteOptions{UID: r.UID})
 	}
-	for _, err := range k.client.TransactEach(ctx, ops...) {
+	for _, err := range batch.Each(ctx, k.client.TransactEach, revisions, deletion) {
 		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 			return err
 		}

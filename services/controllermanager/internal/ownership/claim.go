@@ -7,6 +7,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -18,20 +19,19 @@ func Claim[O, T sdk.Object](ctx context.Context, client *sdk.Client, owner O, ki
 			return err
 		}
 	}
-	var ops []sdk.Operation
-	for _, obj := range sorted.Adopt {
-		obj = obj.DeepCopyObject().(T)
-		Adopted(owner, kind, obj)
-		obj.SetFinalizers(append(without(obj.GetFinalizers(), finalizers), finalizers...))
-		ops = append(ops, sdk.UpdateOp(obj))
-	}
-	for _, obj := range sorted.Release {
-		obj = obj.DeepCopyObject().(T)
-		Released(owner, obj)
+	objects := slices.Concat(sorted.Adopt, sorted.Release)
+	update := func(i int) sdk.Operation {
+		obj := objects[i].DeepCopyObject().(T)
 		obj.SetFinalizers(without(obj.GetFinalizers(), finalizers))
-		ops = append(ops, sdk.UpdateOp(obj))
+		if i < len(sorted.Adopt) {
+			Adopted(owner, kind, obj)
+			obj.SetFinalizers(append(obj.GetFinalizers(), finalizers...))
+		} else {
+			Released(owner, obj)
+		}
+		return sdk.UpdateOp(obj)
 	}
-	for _, err := range client.TransactEach(ctx, ops...) {
+	for _, err := range batch.Each(ctx, client.TransactEach, objects, update) {
 		if err != nil && !apierrors.IsNotFound(err) {
 			return err
 		}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 )
@@ -38,8 +39,9 @@ const (
 	// batchGrowth is the slow-start factor between batches, so that an invalid template is rejected once and
 	// not 500 times.
 	batchGrowth = 4
-	// batchBytes limits the encoded size of a batch.
-	batchBytes = 8 << 20
+	// reconcileBytes limits the encoded size of the pods that one reconcile creates, because the expectations
+	// keep them until the next one.
+	reconcileBytes = 4 * batch.MaxBytes
 )
 
 // Recorder records events.
@@ -92,14 +94,30 @@ func (c *Control) recordEvent(owner sdk.Object, reason, pod string, err error) {
 	c.events.Event(owner, kind, reason, "%s", finding.With(message, findings))
 }
 
-// Create creates the pods in atomic batches of growing size. Duplicate names within a batch are regenerated.
-func (c *Control) Create(ctx context.Context, owner sdk.Object, pods []*corev1.Pod) error {
-	for batch := 1; len(pods) > 0; batch *= batchGrowth {
-		size := min(batch, len(pods), sdk.MaxOperations, 1+batchBytes/pods[0].Size())
-		if err := c.CreateWith(ctx, owner, pods[:size]); err != nil {
+// Create creates up to n pods in atomic batches of growing size, and stops at the first rejection. It builds each
+// pod just before its batch is sent. Of large pods it creates only the first few, whose watch events trigger the
+// next reconcile. Duplicate names within a batch are regenerated.
+func (c *Control) Create(ctx context.Context, owner sdk.Object, n int, build func(i int) *corev1.Pod) error {
+	var unsent []*corev1.Pod
+	sent, bytes := 0, 0
+	size := func(i int) int {
+		if i == len(unsent) {
+			unsent = append(unsent, build(sent+i))
+		}
+		return unsent[i].Size()
+	}
+	send := func(limit int) error {
+		count, release := batch.Reserve(ctx, min(limit, n-sent), size)
+		defer release()
+		pods := unsent[:count]
+		unsent, sent = unsent[count:], sent+count
+		bytes += count * batch.Largest(pods)
+		return c.CreateWith(ctx, owner, pods)
+	}
+	for limit := 1; sent < n && bytes < reconcileBytes; limit = min(limit*batchGrowth, sdk.MaxOperations) {
+		if err := send(limit); err != nil {
 			return err
 		}
-		pods = pods[size:]
 	}
 	return nil
 }
@@ -176,15 +194,16 @@ func generate(prefix string) string {
 func (c *Control) Delete(ctx context.Context, owner sdk.Object, pods []*corev1.Pod) error {
 	pods = slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return pod.UID == "" })
 	uids := make([]types.UID, 0, len(pods))
-	ops := make([]sdk.Operation, 0, len(pods))
 	for _, pod := range pods {
 		uids = append(uids, pod.UID)
-		ops = append(ops, sdk.DeleteOp[*corev1.Pod](pod.Namespace, pod.Name, sdk.DeleteOptions{UID: pod.UID}))
+	}
+	deletion := func(i int) sdk.Operation {
+		return sdk.DeleteOp[*corev1.Pod](pods[i].Namespace, pods[i].Name, sdk.DeleteOptions{UID: uids[i]})
 	}
 	c.expectations.deleting(owner.GetUID(), uids, time.Now())
 	var failed []error
 	var first string
-	for i, err := range c.client.TransactEach(ctx, ops...) {
+	for i, err := range batch.Each(ctx, c.client.TransactEach, pods, deletion) {
 		switch {
 		case err == nil:
 			c.recordEvent(owner, ReasonDeleted, pods[i].Name, nil)

@@ -46,7 +46,8 @@ func TestPodsAreCreatedAndDeleted(t *testing.T) {
 			pods = append(pods, podcontrol.NewPod(owner, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"), &corev1.PodTemplateSpec{}))
 		}
 		pods[7].Name = pods[6].Name
-		if err := control.Create(ctx, owner, pods); err != nil || len(pods[7].Name) != 63 || len(*told) != 30 {
+		planned := func(i int) *corev1.Pod { return pods[i] }
+		if err := control.Create(ctx, owner, len(pods), planned); err != nil || len(pods[7].Name) != 63 || len(*told) != 30 {
 			t.Fatalf("%v, name %s, events %v", err, pods[7].Name, *told)
 		}
 		// Before the cache shows them they are known all the same.
@@ -84,7 +85,7 @@ func TestPodsAreCreatedAndDeleted(t *testing.T) {
 			return sdktest.Refuse(apierrors.NewForbidden(corev1.Resource("pods"), "", errors.New("exceeded quota")))
 		})
 		*told = nil
-		if err := control.Create(ctx, owner, pods); !apierrors.IsForbidden(err) || tried != 1 || len(*told) != 1 || (*told)[0] != podcontrol.ReasonCreateFailed {
+		if err := control.Create(ctx, owner, len(pods), planned); !apierrors.IsForbidden(err) || tried != 1 || len(*told) != 1 || (*told)[0] != podcontrol.ReasonCreateFailed {
 			t.Errorf("%v after %d tries, events %v", err, tried, *told)
 		}
 		if coming, err := control.PendingCreates(ctx, owner, nil, time.Now()); err != nil || len(coming) != 0 {
@@ -124,7 +125,7 @@ func TestEventOfARejectedPodHasTheServersFinding(t *testing.T) {
 		control := podcontrol.New(client, lookup.ByOwner[*corev1.Pod]{}, &got)
 		owner := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "web"}}
 		pod := podcontrol.NewPod(owner, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"), &corev1.PodTemplateSpec{})
-		err := control.Create(t.Context(), owner, []*corev1.Pod{pod})
+		err := control.Create(t.Context(), owner, 1, func(int) *corev1.Pod { return pod })
 		if finding.First(got) != want {
 			t.Errorf("the event for %v has the findings %+v", err, got)
 		}
