@@ -81,6 +81,19 @@ func (c *cache) onChange(call func(old, new sdk.AnyObject)) (remove func()) {
 	}
 }
 
+// addIndex recovers from the panics of values, so that one object cannot stop the cache.
+func (c *cache) addIndex(name string, values func(sdk.AnyObject) []string) {
+	c.store.addIndex(name, func(obj sdk.AnyObject) []string {
+		defer func() {
+			if cause := recover(); cause != nil {
+				c.log.Error("informer index function panicked", "index", name, "namespace", obj.GetNamespace(), "name", obj.GetName(),
+					"panic", cause, "stack", string(debug.Stack()))
+			}
+		}()
+		return values(obj)
+	})
+}
+
 func (c *cache) hasSynced() bool {
 	select {
 	case <-c.synced:

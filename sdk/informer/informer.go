@@ -97,9 +97,10 @@ func read[T sdk.AnyObject](s *store, q query) []T {
 }
 
 // AddIndex indexes objects by the strings that values returns. Adding an existing name has no effect, so
-// controllers that share an informer can each add the same index. Call it before Run.
+// controllers that share an informer can each add the same index. An object on which values panics is
+// missing from the index. Call it before Run.
 func (i *Informer[T]) AddIndex(name string, values func(T) []string) {
-	i.cache.store.addIndex(name, func(obj sdk.AnyObject) []string { return values(obj.(T)) })
+	i.cache.addIndex(name, func(obj sdk.AnyObject) []string { return values(obj.(T)) })
 }
 
 // Trim sets a function that can clear unneeded fields of each object before it is cached. Trimmed objects

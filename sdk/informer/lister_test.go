@@ -46,3 +46,22 @@ func TestLister(t *testing.T) {
 		}
 	})
 }
+
+func TestPanicOfAnIndexFunctionAffectsOnlyItsObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sdktest.New(t).Client(t)
+		i := run(t, c, informer.Options{})
+		i.AddIndex("app", func(m *corev1.ConfigMap) []string {
+			if m.Name == "bad" {
+				panic("a bug")
+			}
+			return []string{m.Labels["app"]}
+		})
+		create(t, c, "bad", "web")
+		create(t, c, "good", "web")
+		synctest.Wait()
+		if indexed := i.ByIndex("app", "web"); i.Len() != 2 || len(indexed) != 1 {
+			t.Errorf("%d objects are cached and %d indexed, want 2 and 1", i.Len(), len(indexed))
+		}
+	})
+}

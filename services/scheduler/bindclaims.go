@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/scheduler/core"
 	"github.com/musterhq/muster/services/scheduler/core/devices"
@@ -78,7 +79,8 @@ func (s *Scheduler) bindWithClaims(ctx context.Context, it *queue.Item, res *cor
 }
 
 // commit sends the transaction, and records the stored ResourceClaims in versions.
-func (s *Scheduler) commit(ctx context.Context, pod *corev1.Pod, res *core.Result, versions claimVersions) error {
+func (s *Scheduler) commit(ctx context.Context, pod *corev1.Pod, res *core.Result, versions claimVersions) (err error) {
+	defer panics.Recover(s.log, "binding a pod and its claims", &err)
 	var tx sdk.Transaction
 	addVolumes(&tx, res.Volumes)
 	written, err := addResourceClaims(&tx, pod, res, versions)

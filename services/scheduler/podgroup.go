@@ -9,6 +9,7 @@ import (
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/services/scheduler/cache"
 	"github.com/musterhq/muster/services/scheduler/core"
 	"github.com/musterhq/muster/services/scheduler/queue"
@@ -104,7 +105,17 @@ func (s *Scheduler) independent(name string) bool {
 }
 
 // placeGroup places a group's pending pods according to its scheduling policy.
-func (s *Scheduler) placeGroup(name string, pods []*core.Pod) []core.Result {
+// After a panic, the group is treated as unschedulable, so that other pods are still placed.
+func (s *Scheduler) placeGroup(name string, pods []*core.Pod) (results []core.Result) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err := panics.Report(s.log, "placing PodGroup "+name, cause)
+			for _, p := range pods {
+				s.cache.Forget(p.Object.UID)
+			}
+			results = slices.Repeat([]core.Result{{Total: s.nodes.Len(), Blocked: err.Error()}}, len(pods))
+		}
+	}()
 	waiting := make([]*corev1.Pod, len(pods))
 	for i, p := range pods {
 		waiting[i] = p.Object
