@@ -61,6 +61,8 @@ type cluster struct {
 	clientCAs pki.Bundle
 	// authentication, if not nil, is the content of the server's AuthenticationFile.
 	authentication []byte
+	// shared lets the scheduler and the controllers keep one copy of each pod.
+	shared sdk.Shared
 	// fail ends the cluster's context with the error of a component.
 	fail context.CancelCauseFunc
 }
@@ -137,13 +139,14 @@ func (c *cluster) access(id pki.Identity) (kubeconfig.Access, error) {
 	}, err
 }
 
-func (c *cluster) dial(id pki.Identity, userAgent string) (*sdk.Client, error) {
+func (c *cluster) dial(id pki.Identity, userAgent string, shared *sdk.Shared) (*sdk.Client, error) {
 	access, err := c.access(id)
 	if err != nil {
 		return nil, err
 	}
 	config := access.Client()
 	config.UserAgent = userAgent
+	config.Shared = shared
 	return sdk.Dial(config)
 }
 
@@ -151,7 +154,7 @@ func (c *cluster) dial(id pki.Identity, userAgent string) (*sdk.Client, error) {
 func (*cluster) Alone() bool { return true }
 
 func (c *cluster) startControllers(ctx context.Context) error {
-	client, err := c.dial(pki.Identity{User: pki.UserControllerManager}, "muster-controller-manager")
+	client, err := c.dial(pki.Identity{User: pki.UserControllerManager}, "muster-controller-manager", &c.shared)
 	if err != nil {
 		return err
 	}
@@ -184,7 +187,7 @@ func (c *cluster) startScheduler(ctx context.Context) error {
 	if !c.Scheduler {
 		return nil
 	}
-	client, err := c.dial(pki.Identity{User: pki.UserScheduler}, "muster-scheduler")
+	client, err := c.dial(pki.Identity{User: pki.UserScheduler}, "muster-scheduler", &c.shared)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func (c *cluster) startNodes(ctx context.Context) error {
 	if c.Nodes == 0 {
 		return nil
 	}
-	client, err := c.dial(pki.AdminIdentity(), kubelet)
+	client, err := c.dial(pki.AdminIdentity(), kubelet, nil)
 	if err != nil {
 		return err
 	}
