@@ -136,3 +136,10 @@ func (q *queue) waiting() int {
 	defer q.mu.Unlock()
 	return q.order.Len()
 }
+
+// idle reports whether the queue runs, and no key is queued or in progress.
+func (q *queue) idle() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.process != nil && len(q.keys) == 0
+}

@@ -16,6 +16,8 @@ type Stats struct {
 	Inputs, Outputs []string
 	// Queued is the number of keys in the work queue.
 	Queued int
+	// Idle is true if the controller has started, and no key is queued or in progress.
+	Idle bool
 	// Reconciled and Failed count successful and failed reconciliations since startup.
 	Reconciled, Failed int64
 	// LastError is empty if the last reconciliation of every key succeeded.
@@ -91,6 +93,7 @@ func (l *loop) snapshot() Stats {
 	}
 	if l.queue != nil {
 		s.Queued = l.queue.waiting()
+		s.Idle = l.queue.idle()
 	}
 	for _, f := range l.failing {
 		if f.at.After(s.LastErrorTime) {

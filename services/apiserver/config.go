@@ -130,6 +130,8 @@ type Config struct {
 	SnapshotInterval time.Duration
 	// InMemory keeps the log in memory, for tests.
 	InMemory bool
+	// Hold is the zero value unless the server has crashed repeatedly.
+	Hold Hold
 	// TestCluster is the zero value in a real cluster.
 	TestCluster TestCluster
 	// ActedOn lists the resources that controllers and nodes act on. Creating an object of another resource

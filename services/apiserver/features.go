@@ -133,7 +133,8 @@ func (s *Server) registerFeatures() {
 func (s *Server) featureLoops() []loop {
 	f := &s.features
 	loops := []loop{s.serveDashboard, f.images.Run, f.images.CatchUp, f.backups.Run, f.restores.Run, f.metricsHistory.Run, f.meter.Run}
-	loops = append(loops, s.agents.Run, f.views.Run, f.alerts.Run, f.recovery.Run, f.projects.Run)
+	loops = append(loops, s.agents.Run, f.recovery.Run, f.projects.Run)
+	loops = append(loops, s.config.Hold.after(f.views.Run), s.config.Hold.after(f.alerts.Run))
 	if f.customMetrics != nil {
 		loops = append(loops, f.customMetrics.Run)
 	}

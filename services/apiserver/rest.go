@@ -22,6 +22,7 @@ func (s *Server) wireREST() error {
 		Version: version.Version, Commit: version.Commit, Date: version.Date,
 		Documents: documents, Audit: s.audit, Aggregation: s.aggregator, Requests: counted, Logger: s.config.Logger,
 	}
+	config.Warning = s.config.Hold.Warning
 	s.features.extendREST(&config)
 	handler, err := rest.New(config)
 	if err != nil {

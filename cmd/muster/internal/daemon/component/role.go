@@ -141,12 +141,27 @@ func (r Role) Run(ctx context.Context, i Instance) error {
 	return nil
 }
 
-func (r Role) run(ctx context.Context, i Instance) (err error) {
+// CleanUp finishes pending deletions as the controller manager, without starting the other controllers.
+func CleanUp(ctx context.Context, i Instance) error {
 	i.metrics = metrics.New()
-	client, err := sdk.Dial(sdk.Config{
+	client, err := ControllerManager().dial(i)
+	if err != nil {
+		return err
+	}
+	err = controllermanager.CleanUp(ctx, client, i.Logger)
+	return errors.Join(err, client.Close())
+}
+
+func (r Role) dial(i Instance) (*sdk.Client, error) {
+	return sdk.Dial(sdk.Config{
 		Servers: i.Servers, TLS: i.Own.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-" + r.Name, Answered: metrics.Calls(i.metrics),
 		Shared: i.Shared, Logger: i.Logger, FirstConnectTimeout: -1,
 	})
+}
+
+func (r Role) run(ctx context.Context, i Instance) (err error) {
+	i.metrics = metrics.New()
+	client, err := r.dial(i)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
+	"github.com/musterhq/muster/cmd/muster/internal/daemon/crashloop"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/projectworker"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
@@ -98,6 +99,7 @@ func Run(ctx context.Context, config Config) error {
 	}
 	s := &controlPlane{config: config, membership: m, pairs: map[string]*pki.KeyPair{}, logger: config.Logger.With("component", "server")}
 	s.servers.Store(&m.APIAddresses)
+	s.crashes, s.rolesStarted = crashloop.New(config.DataDir), make(chan struct{})
 	if err := s.load(); err != nil {
 		return err
 	}
@@ -138,6 +140,8 @@ type controlPlane struct {
 	servers        atomic.Pointer[[]string] // gRPC addresses of all servers known
 	notReadyReason atomic.Pointer[string]   // why this server is not ready yet
 	gatherers      support.Gatherers
+	crashes        *crashloop.Guard
+	rolesStarted   chan struct{}        // closed when no hold delays the roles
 	metrics        *prometheus.Registry // of the apiserver and the relay
 	logger         *slog.Logger
 }
@@ -200,6 +204,7 @@ func (s *controlPlane) load() error {
 		ProjectWorker:      projectworker.Run,
 		Backups:            s.config.backups(),
 		History:            s.config.History,
+		Hold:               s.apiHold(),
 		ActedOn:            actedOn(),
 		NoLocalStorage:     slices.Contains(s.config.Disable, controllermanager.LocalStorage),
 		CustomMetrics:      !slices.Contains(s.config.Disable, controllermanager.CustomMetrics),
@@ -255,6 +260,7 @@ func (s *controlPlane) identityError(err error) error {
 
 func (s *controlPlane) run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { s.crashes.Run(ctx, s.rolesStarted, s.logger); return nil })
 	group.Go(func() error { return s.apiserver.Run(ctx) })
 	group.Go(func() error {
 		if err := s.awaitMembership(ctx); err != nil {
@@ -270,6 +276,10 @@ func (s *controlPlane) run(ctx context.Context) error {
 		s.logger.Info("server is ready", "name", s.membership.Name, "kubernetes", provision.Address(s.config.AdvertiseAddress, provision.RESTPort))
 		if s.config.Ready != nil {
 			s.config.Ready()
+		}
+		s.awaitHold(ctx)
+		if ctx.Err() != nil {
+			return nil
 		}
 		return s.runRoles(ctx)
 	})

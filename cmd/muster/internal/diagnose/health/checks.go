@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
+	"github.com/musterhq/muster/cmd/muster/internal/daemon/crashloop"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
@@ -38,6 +39,10 @@ func (m member) runChecks(ctx context.Context, host string) Report {
 	}
 	serves := m.serves(ctx, provision.ServerPair, provision.Address(cmp.Or(host, loopback), provision.GRPCPort), pki.IsServer)
 	checks := []Check{serves, m.checkDisk()}
+	if crashes := crashloop.Recorded(m.Dir); crashes.HoldLeft() > 0 {
+		// A failure, so that the upgrader rolls back a version that only runs because its controllers do not.
+		checks = append(checks, Check{"controllers", Failed, crashes.Advice(m.Name) + "; last crash: " + crashes.Cause})
+	}
 	if backups, ok := QueryBackups(ctx, m.Member, host); ok {
 		checks = append(checks, backups.Check)
 	}

@@ -65,6 +65,8 @@ type Config struct {
 	Extra map[string]http.Handler
 	// Limited is like Extra, but its requests are subject to API Priority and Fairness, and are not long-running.
 	Limited map[string]http.Handler
+	// Warning returns a warning for every authenticated response, or "". It may be nil.
+	Warning func() string
 	// Audit records requests; nil records none.
 	Audit *audit.Log
 	// Documents are served at their paths to authorized callers.
@@ -99,6 +101,7 @@ type Handler struct {
 	anonymous   func(path string) bool
 	while       func(context.Context, access.User) (context.Context, func())
 
+	warning           func() string
 	extension         Extension
 	extensionVersions []schema.GroupVersion
 }
@@ -121,7 +124,7 @@ func New(cfg Config) (*Handler, error) {
 	h := &Handler{
 		objects: cfg.Objects, authn: cfg.Authenticator, anonymous: cfg.Anonymous, while: cfg.While, gate: cfg.Gate,
 		agents: cfg.Agents, backends: podproxy.New(cfg.Objects, cfg.Agents), stall: cmp.Or(cfg.StallLimit, stallLimit), info: info,
-		extra: cfg.Extra, limited: cfg.Limited, documents: cfg.Documents, aggregation: cfg.Aggregation, extension: cfg.Extension,
+		extra: cfg.Extra, limited: cfg.Limited, documents: cfg.Documents, aggregation: cfg.Aggregation, extension: cfg.Extension, warning: cfg.Warning,
 		auditLog: cfg.Audit, requests: cfg.Requests, logger: cfg.Logger.With("component", "rest"),
 	}
 	if h.extension != nil {
@@ -197,6 +200,7 @@ func (h *Handler) serve(w *responseWriter, r *http.Request) error {
 		return nil
 	}
 	warnExpiring(w, r)
+	h.warnOfServer(w, user)
 	ctx, done := h.while(r.Context(), user)
 	defer done()
 	if r.Header.Get("Upgrade") != "" {
