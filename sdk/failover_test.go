@@ -8,11 +8,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -30,7 +30,10 @@ type stallable struct {
 
 type stalledConn struct {
 	net.Conn
-	until  *atomic.Int64
+	until *atomic.Int64
+	// lag makes the connections recover in their order of creation. If they recovered at the same instant, a trial
+	// connection could be the first to respond, and the client would rightly move to its server.
+	lag    time.Duration
 	life   context.Context
 	end    context.CancelFunc
 	writes atomic.Int64
@@ -43,7 +46,7 @@ func (s *stallable) dial(ctx context.Context, address string) (net.Conn, error) 
 	}
 	s.lock.Lock()
 	defer s.lock.Unlock()
-	c := &stalledConn{Conn: conn, until: new(atomic.Int64)}
+	c := &stalledConn{Conn: conn, until: new(atomic.Int64), lag: time.Duration(len(s.conns)) * time.Microsecond}
 	if c.life, c.end = context.WithCancel(context.Background()); s.stalls(len(s.conns)) {
 		c.until = &s.until
 	}
@@ -60,7 +63,7 @@ func (s *stallable) first() (*stalledConn, int) {
 
 func (c *stalledConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	stall, cancel := context.WithDeadline(c.life, time.Unix(0, c.until.Load()))
+	stall, cancel := context.WithDeadline(c.life, time.Unix(0, c.until.Load()).Add(c.lag))
 	defer cancel()
 	<-stall.Done()
 	return n, err
@@ -91,7 +94,7 @@ func TestClientLeavesOnlyForABetterServer(t *testing.T) {
 		"a server behind a load balancer stalls": {[]string{"s1"}, first, 10 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				s := &stallable{listing: &listing{listeners: map[string]*bufconn.Listener{}, members: test.servers}, stalls: test.stalls}
 				for _, address := range test.servers {
 					defer s.start(address)()
@@ -135,7 +138,7 @@ func TestClientBacksOffOnlyFromAnOverloadedServer(t *testing.T) {
 		"closed":    {func(c net.Conn) { _ = c.Close() }, 90, 180},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				var dials atomic.Int64
 				c, err := sdk.Dial(sdk.Config{Servers: []string{"s1"}, TLS: &tls.Config{}, Dialer: func(context.Context, string) (net.Conn, error) {
 					dials.Add(1)
@@ -157,7 +160,7 @@ func TestClientBacksOffOnlyFromAnOverloadedServer(t *testing.T) {
 }
 
 func TestClientSettlesIfCallsTimeOutOnAllServers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		l := &listing{listeners: map[string]*bufconn.Listener{}}
 		defer l.start("s1")()
 		defer l.start("s2")()
