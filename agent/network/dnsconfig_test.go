@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	agentdns "github.com/musterhq/muster/agent/network/dns"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
@@ -22,7 +23,7 @@ import (
 // The DNS server applies each valid change of the ConfigMap, and ignores an invalid one.
 func TestDNSConfigReload(t *testing.T) {
 	client := sdktest.New(t).Client(t)
-	at := netip.MustParseAddrPort("127.77.1.1:15353")
+	at := loopaddr.Free()
 	server, err := agentdns.New(agentdns.Config{
 		Address: at.Addr(), Port: at.Port(), Upstreams: []netip.AddrPort{}, Logger: slog.New(slog.DiscardHandler),
 		Services:       informer.New[*corev1.Service](client, informer.Options{}),

@@ -23,6 +23,7 @@ import (
 
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -44,13 +45,7 @@ func split(t *testing.T, address string) (host string, port int) {
 // closedPort returns a port without a listener.
 func closedPort(t *testing.T) int {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, port := split(t, l.Addr().String())
-	l.Close()
-	return port
+	return int(loopaddr.Refusing(t).Port())
 }
 
 func TestOnce(t *testing.T) {

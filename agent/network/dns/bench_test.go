@@ -20,6 +20,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	agentdns "github.com/musterhq/muster/agent/network/dns"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
@@ -98,7 +99,7 @@ func benchServer(b *testing.B) string {
 		}
 	}
 	outside := upstreamServer(b)
-	at := loopback()
+	at := loopaddr.New()
 	s, err := agentdns.New(agentdns.Config{Address: at, Port: port, Services: services, EndpointSlices: endpoints,
 		ServiceCIDR: netip.MustParsePrefix("10.96.0.0/12"), ClusterCIDR: netip.MustParsePrefix("10.244.0.0/16"),
 		Upstreams: []netip.AddrPort{outside.addr}, Logger: slog.New(slog.DiscardHandler)})

@@ -2,11 +2,12 @@ package dns_test
 
 import (
 	"net"
-	"net/netip"
 	"sync/atomic"
 	"testing"
 
 	"github.com/miekg/dns"
+
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 )
 
 // hundred is a response that needs about 1,600 bytes.
@@ -62,7 +63,7 @@ func TestFlawedUpstreams(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			u := &upstream{addr: netip.AddrPortFrom(loopback(), port)}
+			u := &upstream{addr: loopaddr.Free()}
 			if flawed.udp != nil {
 				packets, err := net.ListenPacket("udp4", u.addr.String())
 				if err != nil {

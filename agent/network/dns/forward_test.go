@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 )
 
 // upstream is a server outside the cluster: names with "slow" take a while,
@@ -30,7 +32,7 @@ func (u *upstream) names() []string {
 
 func upstreamServer(t testing.TB) *upstream {
 	t.Helper()
-	u := &upstream{addr: netip.AddrPortFrom(loopback(), port)}
+	u := &upstream{addr: loopaddr.Free()}
 	packets, err := net.ListenPacket("udp4", u.addr.String())
 	if err != nil {
 		t.Fatal(err)
@@ -126,7 +128,7 @@ func TestConcurrentQueriesAreMerged(t *testing.T) {
 
 func TestUpstreamsThatFail(t *testing.T) {
 	u := upstreamServer(t)
-	closed := netip.AddrPortFrom(loopback(), port)
+	closed := loopaddr.Free()
 	if got := data(ask(t, "udp", serve(t, closed, u.addr), "www.example.com.", dns.TypeA).Answer); got != "192.0.2.1" {
 		t.Errorf("with one of two upstreams gone: %q", got)
 	}
@@ -141,7 +143,7 @@ func TestUpstreamsThatFail(t *testing.T) {
 // TestSilentUpstream wants that a server which never answers costs one question
 // time, and not all.
 func TestSilentUpstream(t *testing.T) {
-	unresponsive, err := net.ListenPacket("udp4", netip.AddrPortFrom(loopback(), port).String())
+	unresponsive, err := net.ListenPacket("udp4", loopaddr.Free().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +174,7 @@ func TestSilentUpstream(t *testing.T) {
 
 // TestUpstreamWithoutTCP gets what UDP could carry, which many clients make do with.
 func TestUpstreamWithoutTCP(t *testing.T) {
-	u := &upstream{addr: netip.AddrPortFrom(loopback(), port)}
+	u := &upstream{addr: loopaddr.Free()}
 	packets, err := net.ListenPacket("udp4", u.addr.String())
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	agentdns "github.com/musterhq/muster/agent/network/dns"
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -51,7 +52,7 @@ func serveNetworks(t *testing.T) string {
 		neighbour: {ObjectMeta: metav1.ObjectMeta{Namespace: "default"}},
 		unshared:  {ObjectMeta: metav1.ObjectMeta{Namespace: "private", Labels: labels}},
 	}
-	at := loopback()
+	at := loopaddr.New()
 	server, err := agentdns.New(agentdns.Config{
 		Address: at, Port: port, Services: services, EndpointSlices: endpoints,
 		Pod:       func(client netip.Addr) *corev1.Pod { return pods[client.String()] },

@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	agentdns "github.com/musterhq/muster/agent/network/dns"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -142,7 +143,7 @@ func (c *changing) Get(string, string) (*corev1.Service, bool) {
 func TestChangesInvalidateTheCache(t *testing.T) {
 	services, endpoints := cluster()
 	c := &changing{view: services}
-	at := loopback()
+	at := loopaddr.New()
 	s, err := agentdns.New(agentdns.Config{Address: at, Port: port, Services: c, EndpointSlices: endpoints,
 		Upstreams: []netip.AddrPort{}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {

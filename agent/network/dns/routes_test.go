@@ -13,13 +13,14 @@ import (
 
 	agentdns "github.com/musterhq/muster/agent/network/dns"
 	"github.com/musterhq/muster/internal/model/corefile"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 )
 
 // configured is a server that answers as the config map says, with what it says changed first.
 func configured(t *testing.T, upstream netip.AddrPort, data map[string]string, log io.Writer) (*agentdns.Server, string) {
 	t.Helper()
 	services, endpoints := cluster()
-	at := netip.AddrPortFrom(loopback(), port)
+	at := loopaddr.Free()
 	s, err := agentdns.New(agentdns.Config{Address: at.Addr(), Port: port, Services: services, EndpointSlices: endpoints,
 		ClusterCIDR: netip.MustParsePrefix("10.244.0.0/16"), Upstreams: []netip.AddrPort{upstream}, Logger: slog.New(slog.NewTextHandler(log, nil))})
 	if err != nil {

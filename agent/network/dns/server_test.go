@@ -8,12 +8,12 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/miekg/dns"
 	agentdns "github.com/musterhq/muster/agent/network/dns"
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"go.uber.org/goleak"
 	corev1 "k8s.io/api/core/v1"
@@ -131,13 +131,6 @@ func cluster() (*view[*corev1.Service], *view[*discoveryv1.EndpointSlice]) {
 	return services, endpoints
 }
 
-var nextAddress atomic.Uint32
-
-// loopback gives an address of this machine that no other test uses.
-func loopback() netip.Addr {
-	return netip.AddrFrom4([4]byte{127, 77, 0, byte(nextAddress.Add(1))})
-}
-
 // run runs f until the test ends.
 func run(t testing.TB, f func(context.Context) error) {
 	t.Helper()
@@ -152,12 +145,12 @@ func run(t testing.TB, f func(context.Context) error) {
 	})
 }
 
-const port = 15353
+const port = loopaddr.Port
 
 // serve starts a server with these upstreams and returns its address.
 func serve(t *testing.T, upstreams ...netip.AddrPort) string {
 	t.Helper()
-	return serveAt(t, loopback(), upstreams...)
+	return serveAt(t, loopaddr.New(), upstreams...)
 }
 
 func serveAt(t *testing.T, at netip.Addr, upstreams ...netip.AddrPort) string {
@@ -317,7 +310,7 @@ func TestReverseLookupBeginsWithTheHostname(t *testing.T) {
 // Before Services are known, clients must retry instead of concluding that a name does not exist.
 func TestNamesBeforeServicesAreKnown(t *testing.T) {
 	services, endpoints := cluster()
-	at := netip.AddrPortFrom(loopback(), port)
+	at := loopaddr.Free()
 	s, err := agentdns.New(agentdns.Config{Address: at.Addr(), Port: port, Services: services, EndpointSlices: endpoints,
 		Known: func() bool { return false }, Upstreams: []netip.AddrPort{upstreamServer(t).addr}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -344,7 +337,7 @@ func TestOutsideMachineKeepsItsName(t *testing.T) {
 // TestUnresolvableCNAMEs wants an error that clients try again after, not that
 // the name has no address.
 func TestUnresolvableCNAMEs(t *testing.T) {
-	server := serve(t, netip.AddrPortFrom(loopback(), port)) // The upstream is away.
+	server := serve(t, loopaddr.Free()) // The upstream is away.
 	for _, name := range []string{"outside", "loop"} {
 		if reply := ask(t, "udp", server, name+".default.svc.cluster.local.", dns.TypeA); reply.Rcode != dns.RcodeServerFailure {
 			t.Errorf("%s: %s %s", name, dns.RcodeToString[reply.Rcode], data(reply.Answer))

@@ -7,10 +7,11 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/network/proxy"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 )
 
 func TestProgramsKeepTheirPortsForAWhile(t *testing.T) {
-	listener, err := net.Listen("tcp4", "127.0.0.1:0")
+	listener, err := net.Listen("tcp4", loopaddr.Free().String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/membership/gossip"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
 func run(t *testing.T, config gossip.Config) {
-	config.Key, config.Advertise, config.Logger = make([]byte, 32), netip.MustParseAddr("127.0.0.1"), slog.New(slog.DiscardHandler)
+	config.Key, config.Logger = make([]byte, 32), slog.New(slog.DiscardHandler)
+	config.Advertise = netip.MustParseAddrPort(config.Listen).Addr()
 	pool, err := gossip.New(config)
 	if err != nil {
 		t.Fatal(err)
@@ -27,8 +29,8 @@ func TestNodeWithoutSeedsFindsAServer(t *testing.T) {
 	for _, name := range []string{"the server knows the node's address", "the node broadcasts"} {
 		t.Run(name, func(t *testing.T) {
 			found := make(chan netip.Addr, 100)
-			server := gossip.Config{Role: gossip.Server, Name: "s1", Listen: freeAddress(t)}
-			node := gossip.Config{Role: gossip.Node, Name: "n1", Listen: freeAddress(t)}
+			server := gossip.Config{Role: gossip.Server, Name: "s1", Listen: loopaddr.Free().String()}
+			node := gossip.Config{Role: gossip.Node, Name: "n1", Listen: loopaddr.Free().String()}
 			node.Search.Found = func(a netip.Addr) { found <- a }
 			if name == "the node broadcasts" {
 				node.Search.Broadcast = server.Listen

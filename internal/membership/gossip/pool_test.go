@@ -4,29 +4,18 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
-	"net"
 	"net/netip"
-	"strconv"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/musterhq/muster/internal/membership/gossip"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer lis.Close()
-	return "127.0.0.1:" + strconv.Itoa(lis.Addr().(*net.TCPAddr).Port)
-}
 
 type member struct {
 	pool *gossip.Pool
@@ -37,7 +26,7 @@ type member struct {
 func start(t *testing.T, role gossip.Role, name, listen string, key []byte, seeds ...string) *member {
 	t.Helper()
 	pool, err := gossip.New(gossip.Config{
-		Role: role, Name: name, Listen: listen, Advertise: netip.MustParseAddr("127.0.0.1"),
+		Role: role, Name: name, Listen: listen, Advertise: netip.MustParseAddrPort(listen).Addr(),
 		AgentAddress: name + ":10250", Key: key,
 		Seeds:  func(context.Context) []string { return seeds },
 		Logger: slog.New(slog.DiscardHandler),
@@ -81,9 +70,9 @@ func (m *member) await(t *testing.T, name string, want gossip.State) {
 
 func TestPool(t *testing.T) {
 	key := bytes.Repeat([]byte{7}, 32)
-	seed := freeAddress(t)
+	seed := loopaddr.Free().String()
 	// The node comes first and keeps asking for its seed.
-	node := start(t, gossip.Node, "n1", freeAddress(t), key, seed)
+	node := start(t, gossip.Node, "n1", loopaddr.Free().String(), key, seed)
 	server := start(t, gossip.Server, "s1", seed, key)
 	server.await(t, "n1", gossip.Alive)
 	node.await(t, "s1", gossip.Alive)
@@ -92,10 +81,10 @@ func TestPool(t *testing.T) {
 }
 
 func TestPoolRefusesAnotherKey(t *testing.T) {
-	seed := freeAddress(t)
+	seed := loopaddr.Free().String()
 	server := start(t, gossip.Server, "s1", seed, bytes.Repeat([]byte{1}, 32))
-	start(t, gossip.Node, "stranger", freeAddress(t), bytes.Repeat([]byte{2}, 32), seed)
-	start(t, gossip.Node, "friend", freeAddress(t), bytes.Repeat([]byte{1}, 32), seed)
+	start(t, gossip.Node, "stranger", loopaddr.Free().String(), bytes.Repeat([]byte{2}, 32), seed)
+	start(t, gossip.Node, "friend", loopaddr.Free().String(), bytes.Repeat([]byte{1}, 32), seed)
 	server.await(t, "friend", gossip.Alive)
 	members, _ := server.pool.Members()
 	for _, m := range members {
@@ -106,7 +95,7 @@ func TestPoolRefusesAnotherKey(t *testing.T) {
 }
 
 func TestNewRefusesNoKey(t *testing.T) {
-	_, err := gossip.New(gossip.Config{Role: gossip.Node, Name: "n", Listen: freeAddress(t), Logger: slog.New(slog.DiscardHandler)})
+	_, err := gossip.New(gossip.Config{Role: gossip.Node, Name: "n", Listen: loopaddr.Free().String(), Logger: slog.New(slog.DiscardHandler)})
 	if err == nil {
 		t.Error("a pool without encryption is made")
 	}

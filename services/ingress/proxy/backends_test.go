@@ -9,11 +9,11 @@ import (
 	"net/netip"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/services/ingress/proxy"
 	"github.com/musterhq/muster/services/ingress/proxy/proxytest"
@@ -21,20 +21,6 @@ import (
 
 func endpoints(rig *proxytest.Rig, name string, all ...netip.AddrPort) {
 	rig.SetEndpoints("ns", name, map[string][]netip.AddrPort{"": all}, nil)
-}
-
-// refusing returns a port that is ours, and takes no connections.
-func refusing(t *testing.T) netip.AddrPort {
-	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-	if err == nil {
-		t.Cleanup(func() { syscall.Close(fd) })
-		err = syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	bound, _ := syscall.Getsockname(fd)
-	return netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), uint16(bound.(*syscall.SockaddrInet4).Port))
 }
 
 func tally(t *testing.T, client *http.Client, n int, fields ...string) map[string]int {
@@ -125,7 +111,7 @@ func TestAnEndpointThatFailsGetsNoMoreThanItsShare(t *testing.T) {
 
 func TestUndeliveredRequestIsRetried(t *testing.T) {
 	rig, client := newRig(t)
-	dead, alive := refusing(t), rig.Serve(echo("a"))
+	dead, alive := loopaddr.Refusing(t), rig.Serve(echo("a"))
 	for _, http2 := range []bool{false, true} {
 		rig.Set("p", plain(to("/", "a", func(r *ingressconfig.Route) { r.Backends[0].HTTP2 = http2 })))
 		endpoints(rig, "a", dead)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/services/ingress/proxy/proxytest"
 	"github.com/musterhq/muster/services/ingress/upstream"
@@ -117,7 +118,7 @@ func TestRetriesChangeSidesAndHideNoFailure(t *testing.T) {
 
 func TestTruncatedResponseCountsAsAFailure(t *testing.T) {
 	rig, client := newRig(t)
-	sides(rig, refusing(t), rig.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	sides(rig, loopaddr.Refusing(t), rig.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "10")
 	})))(100)
 	rig.Set("p", plain(to("/", "a")))

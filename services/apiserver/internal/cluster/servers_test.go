@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -89,7 +90,7 @@ func TestKeepFreshRenewsAtTheServer(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		ended <- join.KeepRenewed(ctx, slog.New(slog.DiscardHandler), pair,
-			join.Servers{Addresses: func() []string { return []string{freeAddress(t), f.address} }, KeyPair: pair})
+			join.Servers{Addresses: func() []string { return []string{loopaddr.Free().String(), f.address} }, KeyPair: pair})
 	}()
 	poll.True(t, "the certificate is renewed", func() bool { return time.Until(pair.Leaf().NotAfter) > pki.CertificateLife/2 })
 	cancel()

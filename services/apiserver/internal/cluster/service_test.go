@@ -22,6 +22,7 @@ import (
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/internal/transport/serve"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -125,16 +126,6 @@ type fixture struct {
 	gossip  string
 }
 
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer lis.Close()
-	return lis.Addr().String()
-}
-
 // start serves a ClusterService as the apiserver does: TLS, guard and all.
 func start(t *testing.T, change ...func(*cluster.Config)) *fixture {
 	t.Helper()
@@ -148,13 +139,13 @@ func start(t *testing.T, change ...func(*cluster.Config)) *fixture {
 	}
 	f := &fixture{
 		ca: ca, replica: &oneMember{store: state.New(), voters: map[string]string{}},
-		address: lis.Addr().String(), key: bytes.Repeat([]byte{9}, 32), gossip: freeAddress(t),
+		address: lis.Addr().String(), key: bytes.Repeat([]byte{9}, 32), gossip: loopaddr.Free().String(),
 	}
 	config := cluster.Config{
 		Name: "s1", ClusterID: "cluster-1", Authority: ca, SigningKeys: func() []byte { return []byte("sa") },
 		Addresses: cluster.Addresses{Raft: "127.0.0.1:6444", API: f.address, REST: "127.0.0.1:6443", Gossip: f.gossip},
 		Replica:   f.replica, Members: f.replica.members, GossipKey: f.key,
-		GossipListen: f.gossip, GossipAdvertise: netip.MustParseAddr("127.0.0.1"), Bearers: &f.bearers,
+		GossipListen: f.gossip, GossipAdvertise: netip.MustParseAddrPort(f.gossip).Addr(), Bearers: &f.bearers,
 		Logger: slog.New(slog.DiscardHandler),
 	}
 	for _, c := range change {
@@ -357,8 +348,9 @@ func TestWatchLiveness(t *testing.T) {
 	if first, err := stream.Recv(); err != nil || len(first.GetNodes()) != 0 {
 		t.Fatalf("first %v, %v", first, err)
 	}
+	listen := loopaddr.Free()
 	pool, err := gossip.New(gossip.Config{
-		Role: gossip.Node, Name: "n1", Listen: freeAddress(t), Advertise: netip.MustParseAddr("127.0.0.1"), Key: f.key,
+		Role: gossip.Node, Name: "n1", Listen: listen.String(), Advertise: listen.Addr(), Key: f.key,
 		AgentAddress: "127.0.0.9:10250", Seeds: func(context.Context) []string { return []string{f.gossip} }, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -22,8 +23,7 @@ func TestThreeMembersOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
-	// No other test listens at this address, so none takes the port of the member that is away.
-	addresses := slices.Repeat([]string{"127.0.44.1:0"}, 3)
+	addresses := []string{loopaddr.Free().String(), loopaddr.Free().String(), loopaddr.Free().String()}
 	start := func(i int) *member {
 		id := fmt.Sprintf("m%d", i+1)
 		config := onDisk(t, dirs[i])
@@ -31,7 +31,6 @@ func TestThreeMembersOverTLS(t *testing.T) {
 		if config.Listener, err = net.Listen("tcp", addresses[i]); err != nil {
 			t.Fatal(err)
 		}
-		addresses[i] = config.Listener.Addr().String()
 		config.ID, config.Bootstrap = id, i == 0
 		config.ServerTLS = peerTLS(t, authority, pki.Identity{User: "muster:server:" + id, Groups: []string{"muster:servers"}})
 		config.ClientTLS = config.ServerTLS

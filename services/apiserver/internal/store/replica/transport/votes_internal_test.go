@@ -10,10 +10,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/musterhq/muster/internal/testing/loopaddr"
 )
 
 func TestTheEndOfAConnectionIsKnown(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", loopaddr.Free().String())
 	if err != nil {
 		t.Fatal(err)
 	}
