@@ -105,6 +105,9 @@ test-clients: images ## Run the Python and JavaScript clients and kopf on Muster
 test-promql: setup-go ## Run Prometheus' PromQL test suite against the metrics history store
 	GOWORK=off go -C integration/conformance/promql test -count 1 . $(ARGS)
 
+test-repeat: setup-go ## Find flaky tests: run the quick tests COUNT=10 times with new seeds; PACKAGES=./sdk/..., RUN=REGEXP, BUSY=2 busy loops
+	@scripts/test-repeat $(if $(filter command line,$(origin PACKAGES)),$(PACKAGES))
+
 fuzz: setup-go ## Fuzz every decoder and parser for DURATION=30s each; ONLY=Patch selects targets (make test-unit runs the seeds)
 	@scripts/fuzz $(or $(DURATION),30s) "$(ONLY)"
 
