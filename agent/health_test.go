@@ -4,19 +4,19 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
 
 // What hangs is told as that, and beside it what works.
 func TestChecksDoNotWaitForEachOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		got := checkAll(t.Context(), []check{
 			{"silent", func(ctx context.Context) (string, error) { <-ctx.Done(); return "", ctx.Err() }},
 			{"full", func(context.Context) (string, error) { return "", warning{errors.New("nearly full")} }},

@@ -9,14 +9,15 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func TestHistoryOutlivesTheAgentUntilItIsDisabled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		a := &Agent{cfg: config(t)}
 		a.cfg.Logger = slog.New(slog.DiscardHandler)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

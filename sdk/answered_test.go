@@ -6,18 +6,18 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
 
 // Every call is told of once.
 func TestAnswered(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		var mu sync.Mutex
 		told := map[string]int{}
 		c := sdktest.New(t).Client(t, func(c *sdk.Config) {

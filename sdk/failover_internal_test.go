@@ -8,14 +8,15 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func TestOnlyRedialsToAFullListenQueueAreLimited(t *testing.T) {
 	const searches = 20
 	for failure, limited := range map[error]bool{os.ErrDeadlineExceeded: true, syscall.ECONNREFUSED: false, syscall.EHOSTUNREACH: false} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			var dials atomic.Int64
 			l := newLinks([]string{"a:1"}, func(context.Context, string) (net.Conn, error) {
 				dials.Add(1)

@@ -11,13 +11,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/process/tick"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
 
 // A lost SYN must not delay the failover of a connection that is too busy for probes.
 func TestSlowDialIsNotASlowLink(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t, "s1", "s2")
 		start := time.Now()
 		c := cluster.Client(t, func(cfg *sdk.Config) {
@@ -69,7 +70,7 @@ func (c tickConn) Write(p []byte) (int, error) {
 
 // Lease renewals begin at the same ticks as probes.
 func TestCallThatHasJustBegunCausesNoProbe(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		var probes atomic.Int32
 		c := cluster.Client(t, func(cfg *sdk.Config) {

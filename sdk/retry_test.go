@@ -3,7 +3,6 @@ package sdk_test
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -11,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
@@ -65,7 +65,7 @@ func TestWhatIsRetried(t *testing.T) {
 		{"a read that is forbidden", "List", list, apierrors.NewForbidden(corev1.Resource("configmaps"), "", nil), false, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				cluster := sdktest.New(t)
 				c := cluster.Client(t)
 				failing(cluster, test.method, 2, test.err)
@@ -84,7 +84,7 @@ func TestWhatIsRetried(t *testing.T) {
 
 // A server that asks for more time than there is left is not waited for.
 func TestRetryAfterTheDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		c := cluster.Client(t, func(cfg *sdk.Config) { cfg.CallTimeout = 3 * time.Second })
 		failing(cluster, "Create", 2, apierrors.NewTooManyRequests("busy", 60))

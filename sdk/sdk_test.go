@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -17,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
@@ -63,7 +63,7 @@ func TestDecodeRefusesAnotherType(t *testing.T) {
 }
 
 func TestVerbs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ctx, c := t.Context(), sdktest.New(t).Client(t)
 		made, err := sdk.Create(ctx, c, configMap("a", "k", "1"))
 		if err != nil || made.UID == "" || made.ResourceVersion == "" {
@@ -114,7 +114,7 @@ func TestVerbs(t *testing.T) {
 }
 
 func TestUpdateStatusLeavesSpec(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ctx, c := t.Context(), sdktest.New(t).Client(t)
 		pod, err := sdk.Create(ctx, c, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p"}})
 		if err != nil {
@@ -129,7 +129,7 @@ func TestUpdateStatusLeavesSpec(t *testing.T) {
 }
 
 func TestTransactIsAllOrNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ctx, c := t.Context(), sdktest.New(t).Client(t)
 		if _, err := sdk.Create(ctx, c, configMap("taken")); err != nil {
 			t.Fatal(err)
@@ -198,7 +198,7 @@ func TestReadsOutliveAServer(t *testing.T) {
 		{"without its fellows", 11 * time.Second, (*sdktest.Cluster).Stall},
 	} {
 		t.Run(how.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				cluster := sdktest.New(t, "s1", "s2", "s3")
 				ctx, c := t.Context(), cluster.Client(t)
 				if _, err := sdk.Create(ctx, c, configMap("a")); err != nil {
@@ -223,7 +223,7 @@ func TestReadsOutliveAServer(t *testing.T) {
 }
 
 func TestCallEndsWithItsContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		c := cluster.Client(t, func(cfg *sdk.Config) { cfg.CallTimeout = 3 * time.Second })
 		cluster.Stop("s1")
@@ -238,7 +238,7 @@ func TestCallEndsWithItsContext(t *testing.T) {
 // TestServerThatStopsGivesCallsUp has a server end a call by itself; the read
 // goes on, and nobody takes it for the end of the caller's own context.
 func TestServerThatStopsGivesCallsUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		c, calls := cluster.Client(t), 0
 		cluster.Fail(func(method string, _ any) error {
@@ -265,7 +265,7 @@ func TestServerThatStopsGivesCallsUp(t *testing.T) {
 }
 
 func TestWatchResumesOnAnotherServer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t, "s1", "s2")
 		ctx, c := t.Context(), cluster.Client(t)
 		w := sdk.Watch[*corev1.ConfigMap](ctx, c, sdk.WatchOptions{SendInitialEvents: true})
@@ -293,7 +293,7 @@ func TestWatchResumesOnAnotherServer(t *testing.T) {
 }
 
 func TestWatchExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		ctx, c := t.Context(), cluster.Client(t)
 		made, err := sdk.Create(ctx, c, configMap("a"))
@@ -314,7 +314,7 @@ func TestWatchExpires(t *testing.T) {
 
 // What no message can hold is refused before it is sent, and the connection stays.
 func TestRequestThatIsTooLarge(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		large := configMap("large")
 		large.BinaryData = map[string][]byte{"data": make([]byte, 64<<20)}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -100,7 +101,7 @@ func TestServersAreLearned(t *testing.T) {
 		"not where all are":  {[]string{"s1", "s2"}, []string{"s1", ""}, nil, "s2"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				l := &listing{listeners: map[string]*bufconn.Listener{}}
 				stop := l.start("s1")
 				c := l.client(t, test.known...)
@@ -138,7 +139,7 @@ func listMembers(t *testing.T, c *sdk.Client) {
 
 // All servers that a client knew may go within seconds, one after the other.
 func TestServersAreLearnedOnTheWay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		l := &listing{listeners: map[string]*bufconn.Listener{}}
 		stops := map[string]func(){"s1": l.start("s1"), "s2": l.start("s2")}
 		c := l.client(t, "s1", "s2")
@@ -162,7 +163,7 @@ func TestServersAreLearnedOnTheWay(t *testing.T) {
 
 // The first server lists only itself until the others have joined, and may fail before the client asks again.
 func TestClientFallsBackToItsConfiguredServers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		l := &listing{listeners: map[string]*bufconn.Listener{}}
 		l.set(nil, "a:1")
 		stopFirst := l.start("a:1")
@@ -182,7 +183,7 @@ func TestClientFallsBackToItsConfiguredServers(t *testing.T) {
 }
 
 func TestLargeClusterSlowsDownDiscovery(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		l := &listing{listeners: map[string]*bufconn.Listener{}, refresh: 60}
 		defer l.start("s1")()
 		c := l.client(t, "s1")

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -38,7 +38,7 @@ func dialForTest(t *testing.T, cfg sdk.Config) *sdk.Client {
 }
 
 func TestEveryCallReportsAnUnreachableCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := dialForTest(t, sdk.Config{Servers: []string{"b:1", "a:1"}, Dialer: refuseConnection}).AsController("test")
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
 		calls := map[string]func(context.Context) error{
@@ -79,7 +79,7 @@ func TestEveryCallReportsAnUnreachableCluster(t *testing.T) {
 }
 
 func TestSilentServerIsUnreachable(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		dial := func(context.Context, string) (net.Conn, error) {
 			conn, _ := net.Pipe()
 			return conn, nil
@@ -113,7 +113,7 @@ func TestClientWaitsForALateCluster(t *testing.T) {
 		"in an informer":  {5 * time.Minute, 0, syncInformer},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				cluster := sdktest.New(t)
 				start := time.Now()
 				c := cluster.Client(t, func(cfg *sdk.Config) {
@@ -134,7 +134,7 @@ func TestClientWaitsForALateCluster(t *testing.T) {
 }
 
 func TestConnectedClientWaitsForARestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		stopped := time.Now().Add(time.Second)
 		restarted := stopped.Add(25 * time.Second)

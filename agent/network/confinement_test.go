@@ -3,19 +3,19 @@ package network
 import (
 	"log/slog"
 	"testing"
-	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
 
 func TestConfinement(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		for _, name := range []string{"unlabelled", "privileged", "baseline", "restricted"} {
 			namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/internal/version"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
@@ -49,7 +50,7 @@ func TestPeerOf(t *testing.T) {
 }
 
 func TestUnclaimedPodCIDR(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		m := &Manager{cfg: &Config{NodeName: "n1", Logger: slog.New(slog.DiscardHandler), Nodes: informer.New[*corev1.Node](client, informer.Options{})}}
 		ctx, cancel := context.WithCancel(t.Context())

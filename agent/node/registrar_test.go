@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -20,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/internal/version"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -42,7 +42,7 @@ type rig struct {
 
 func inBubble(t *testing.T, test func(r *rig)) {
 	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		client := cluster.Client(t)
 		r := &rig{T: t, cluster: cluster, client: client, addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}

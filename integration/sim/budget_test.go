@@ -21,6 +21,7 @@ import (
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -71,7 +72,7 @@ func budgetPod() *corev1.Pod {
 }
 
 func TestBudgetOfRESTRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sim.NewAPI(t)
 		config := c.Servers[0].REST("10.3.0.1", pki.AdminIdentity())
 		// The number of compressed blocks and of HTTP/2 frames would vary between runs.
@@ -111,7 +112,7 @@ func TestBudgetOfRESTRequests(t *testing.T) {
 }
 
 func TestBudgetOfGRPCRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c, ctx := sim.NewAPI(t), t.Context()
 		discard := func(_ any, err error) {
 			if err != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -21,7 +20,7 @@ import (
 // simulate runs a scenario over a cluster of its own, in virtual time.
 func simulate(t *testing.T, servers, nodes int, scenario func(t *testing.T, c *sim.Cluster)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		start := time.Now()
 		scenario(t, sim.New(t, servers, nodes))
 		t.Logf("%v of virtual time", time.Since(start))

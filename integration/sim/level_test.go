@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/integration/sim"
@@ -15,7 +14,7 @@ import (
 // time after the last one the cluster begins to use what the new version stores, and all
 // servers hold the same.
 func TestRollingUpgradeRaisesTheLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sim.NewReleased(t, 3)
 		list := func() *clusterv1.ListMembersResponse {
 			t.Helper()

@@ -22,7 +22,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -37,6 +36,7 @@ import (
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/sdk"
@@ -125,7 +125,7 @@ type sites struct {
 }
 
 func withSites(t *testing.T, namespaces []string, scenario func(*testing.T, *sites)) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		s := &sites{t: t, types: map[string]string{}, connections: map[string]*grpc.ClientConn{}, faults: map[string]string{}}
 		const day = 24 * time.Hour
 		s.certificates = strings.NewReplacer("VALID", tlsData(60*day), "EXPIRING", tlsData(day), "EXPIRED", tlsData(-day))

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -26,7 +25,7 @@ func slowLink(t *testing.T) memnet.Link {
 
 // A cluster that starts on slow links is stable, and still replaces a lost leader and a lost node.
 func TestSlowLinks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sim.NewDistant(t, 3, 3, slowLink(t))
 		address := serveOnSlowLinks(t, c)
 		checkStable(t, c, address, 45*time.Second)
@@ -49,7 +48,7 @@ func TestSlowLinks(t *testing.T) {
 }
 
 func TestSlowLinksForAnHour(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sim.NewDistant(t, 3, 3, slowLink(t))
 		checkStable(t, c, serveOnSlowLinks(t, c), time.Hour)
 	})
@@ -70,7 +69,7 @@ func TestLinksBecomeSlow(t *testing.T) {
 
 // Servers that restart know no round-trip times.
 func TestServersRestartOnSlowLinks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sim.NewDistant(t, 3, 3, slowLink(t))
 		address := serveOnSlowLinks(t, c)
 		for _, s := range c.Servers {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	utilnet "k8s.io/apimachinery/pkg/util/net"
@@ -19,6 +18,7 @@ import (
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/services/apiserver"
 )
 
@@ -56,7 +56,7 @@ func queryMetrics(s *sim.Server, query string) string {
 }
 
 func TestIdleServersOpenNoConnectionsToNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sim.NewPrepared(t, 3, 2, func(c *sim.Cluster) {
 			for _, s := range c.Servers {
 				s.Configure = func(config *apiserver.Config) { config.MetricsHistoryMiB = 64 }

@@ -3,7 +3,6 @@ package sim_test
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/membership/upgrading"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver"
@@ -18,7 +18,7 @@ import (
 
 // The servers may be upgraded long before the nodes are. The time to go back counts from the end.
 func TestUnfinishedUpgradeHoldsTheLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sim.NewReleased(t, 1)
 		board, err := sdk.Create(t.Context(), c.Client, &corev1.ConfigMap{
 			ObjectMeta: metav1.ObjectMeta{Namespace: upgrading.Namespace, Name: upgrading.Name},

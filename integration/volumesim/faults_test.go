@@ -7,12 +7,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/grpclog"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 // scenario begins in a settled world, with the primary on n1 and the standby on n2.
@@ -149,7 +149,7 @@ type outcome struct {
 }
 
 func simulate(t *testing.T, s scenario, seed uint64, bug string, faults map[int]fault) (o outcome) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		w, stop := newWorld(t, seed, s.failover, bug)
 		w.settle(s)
 		time.Sleep(w.between(0, 4*time.Second))

@@ -4,8 +4,9 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 // TestQueueMergesRequests records the seconds at which a key is processed, which takes two seconds.
@@ -23,7 +24,7 @@ func TestQueueMergesRequests(t *testing.T) {
 		"in progress at the end": {func(q *queue) { q.addAfter(key, 58*time.Second) }, []int{0, 59}},
 		"due after the end":      {func(q *queue) { q.addAfter(key, time.Hour) }, []int{0}},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			q, start := newQueue(RunnerConfig{Workers: 4}), time.Now()

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk/controller"
 )
 
@@ -21,7 +22,7 @@ func TestSlowNamespacesLeaveWorkersForOthers(t *testing.T) {
 		{32, 32, 32, 63, 0}, {32, 32, 33, 64, time.Minute}, // as for VolumeSnapshots
 	} {
 		spare, keys := want.spare, 40*want.namespaces
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			var started calls
 			var add func(controller.Request)
 			quick := make(chan struct{})

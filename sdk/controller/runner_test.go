@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -99,7 +100,7 @@ func create(t *testing.T, c *sdk.Client, names ...string) {
 }
 
 func TestReconcilesFromASharedCache(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		create(t, c, "a")
 		var first, second calls
@@ -136,7 +137,7 @@ func TestReconcilesFromASharedCache(t *testing.T) {
 }
 
 func TestFailuresAreTriedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		create(t, c, "fails", "panics", "returns")
 		var n calls
@@ -179,7 +180,7 @@ func TestFailuresAreTriedAgain(t *testing.T) {
 // One type that is not served, as in a rolling upgrade, holds up only the controllers
 // that read it.
 func TestOthersRunWithoutATypeThatIsNotServed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		cluster.Unserve(sdk.TypeNameOf[*corev1.Secret]())
 		c := cluster.Client(t)
@@ -210,7 +211,7 @@ func TestOthersRunWithoutATypeThatIsNotServed(t *testing.T) {
 
 // The goroutine that maps changes to requests is shared by all controllers.
 func TestMappingThatPanicsStopsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		create(t, c, "a", "panics", "z")
 		var n calls
@@ -234,7 +235,7 @@ func TestMappingThatPanicsStopsNothing(t *testing.T) {
 }
 
 func TestRunsAgainAfterItLostTheLead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		create(t, c, "a")
 		var n calls

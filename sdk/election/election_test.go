@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -16,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/election"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -65,7 +65,7 @@ func lease(t *testing.T, c *sdk.Client) coordinationv1.LeaseSpec {
 }
 
 func TestReleaseHandsOverAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster, inside := sdktest.New(t), &atomic.Int32{}
 		a := stand(t, cluster, "a", "s1", inside)
 		b := stand(t, cluster, "b", "s1", inside)
@@ -87,7 +87,7 @@ func TestReleaseHandsOverAtOnce(t *testing.T) {
 // TestReleaseAfterRenewalCutShort stops a leader in the middle of a renewal that
 // the server carries out: the lease is newer than the leader knows.
 func TestReleaseAfterRenewalCutShort(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster, inside := sdktest.New(t), &atomic.Int32{}
 		a := stand(t, cluster, "a", "s1", inside)
 		other := cluster.Client(t)
@@ -117,7 +117,7 @@ func TestReleaseAfterRenewalCutShort(t *testing.T) {
 // TestCutOffLeaderStopsBeforeItsSuccessorBegins is the property that matters:
 // stand fails the test if two lead at once.
 func TestCutOffLeaderStopsBeforeItsSuccessorBegins(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster, inside := sdktest.New(t, "s1", "s2"), &atomic.Int32{}
 		a := stand(t, cluster, "a", "s1", inside)
 		b := stand(t, cluster, "b", "s2", inside)
@@ -147,7 +147,7 @@ func TestCutOffLeaderStopsBeforeItsSuccessorBegins(t *testing.T) {
 // Who waits for a leader that has died takes over when the lease runs out, and not at the next
 // look at it.
 func TestLeaseIsTakenWhenItRunsOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		died := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "l"},
 			Spec: coordinationv1.LeaseSpec{HolderIdentity: ptr.To("dead"), LeaseDurationSeconds: ptr.To[int32](5)}}
@@ -166,7 +166,7 @@ func TestLeaseIsTakenWhenItRunsOut(t *testing.T) {
 }
 
 func TestShortOutageIsNoChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster, inside := sdktest.New(t), &atomic.Int32{}
 		a := stand(t, cluster, "a", "s1", inside)
 		for range 3 {
@@ -182,7 +182,7 @@ func TestShortOutageIsNoChange(t *testing.T) {
 }
 
 func TestLeadEndingEndsRun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		c, broken := cluster.Client(t), errors.New("broken")
 		err := election.Run(t.Context(), election.Config{Client: c, Name: "l", Identity: "a"},
@@ -197,7 +197,7 @@ func TestLeadEndingEndsRun(t *testing.T) {
 }
 
 func TestTimingIsChecked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		for _, cfg := range []election.Config{
 			{Client: c, Name: "l"},

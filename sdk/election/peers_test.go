@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk/election"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
@@ -16,7 +16,7 @@ type peers struct{ joined atomic.Bool }
 func (p *peers) Alone() bool { return !p.joined.Load() }
 
 func TestLeaderWithoutPeersHoldsALongerLease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster, inside, others := sdktest.New(t), &atomic.Int32{}, &peers{}
 		client, done := cluster.Client(t), make(chan error)
 		go func() {

@@ -4,17 +4,17 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
 
 func TestLeaderReadsOnlyWhileTheLinkIsSlow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		a := stand(t, cluster, "a", "s1", &atomic.Int32{})
 		var reads, delay atomic.Int64
@@ -40,7 +40,7 @@ func TestLeaderReadsOnlyWhileTheLinkIsSlow(t *testing.T) {
 
 func TestRenewalRespectsAnEditedLease(t *testing.T) {
 	for _, holder := range []string{"a", "b"} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			cluster := sdktest.New(t)
 			a, other := stand(t, cluster, "a", "s1", &atomic.Int32{}), cluster.Client(t)
 			l, err := sdk.Get[*coordinationv1.Lease](t.Context(), other, "kube-system", "l")

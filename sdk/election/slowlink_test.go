@@ -4,15 +4,15 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
 
 // With calls of 1.5 s, a renewal takes longer than the default deadline.
 func TestLeaseFollowsTheDurationOfReads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster, inside := sdktest.New(t, "s1", "s2"), &atomic.Int32{}
 		delay := func(method string, _ any) error {
 			if strings.HasSuffix(method, "/Get") || strings.HasSuffix(method, "/Update") {

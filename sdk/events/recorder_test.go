@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -18,6 +17,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/events"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -54,7 +54,7 @@ var (
 )
 
 func TestRepeatsRaiseTheCount(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		r, stop := recorder(t, c)
 		for range 6 {
@@ -81,7 +81,7 @@ func TestRepeatsRaiseTheCount(t *testing.T) {
 
 // Names sort as events first happened, also within one second and one instant.
 func TestNamesSortByTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		r, stop := recorder(t, c)
 		want := []string{"Scheduled", "Pulling", "Pulled", "Created", "Started", "BackOff"}
@@ -107,7 +107,7 @@ func TestNamesSortByTime(t *testing.T) {
 
 // Two recorders may tell of an object in the same instant.
 func TestTakenNameIsNoLoss(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		for range 3 {
 			r, stop := recorder(t, c)
@@ -122,7 +122,7 @@ func TestTakenNameIsNoLoss(t *testing.T) {
 }
 
 func TestDifferentEventsStayApart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		r, stop := recorder(t, c)
 		r.Event(pod, corev1.EventTypeNormal, "Pulled", "one")
@@ -145,7 +145,7 @@ func TestDifferentEventsStayApart(t *testing.T) {
 }
 
 func TestDeletedEventIsMadeAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		r, stop := recorder(t, c)
 		defer stop()
@@ -164,7 +164,7 @@ func TestDeletedEventIsMadeAgain(t *testing.T) {
 }
 
 func TestTerminatingNamespaceLogsNoWarning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		if _, err := sdk.Create(t.Context(), c, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "web", Finalizers: []string{"example.com/keep"}}}); err != nil {
 			t.Fatal(err)
@@ -184,7 +184,7 @@ func TestTerminatingNamespaceLogsNoWarning(t *testing.T) {
 }
 
 func TestNeverBlocks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		c := cluster.Client(t)
 		cluster.Stop("s1")
@@ -204,7 +204,7 @@ func TestNeverBlocks(t *testing.T) {
 }
 
 func TestLongMessagesEndWithACharacter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		r, stop := recorder(t, c)
 		r.Event(pod, corev1.EventTypeNormal, "Long", "%s", "x"+strings.Repeat("ä", 1000))
@@ -218,7 +218,7 @@ func TestLongMessagesEndWithACharacter(t *testing.T) {
 
 // Objects of the kinds that controllers tell of do not say their kind when they were read.
 func TestKindsAreKnown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		r, stop := recorder(t, c)
 		meta := metav1.ObjectMeta{Namespace: "web", Name: "a"}
@@ -248,7 +248,7 @@ func (annotatedError) EventAnnotations() map[string]string {
 }
 
 func TestWrappedArgumentAnnotatesTheEvent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		r, stop := recorder(t, c)
 		r.Event(pod, corev1.EventTypeWarning, "FailedMount", "volume %s: %v", "data", fmt.Errorf("write: %w", annotatedError{}))

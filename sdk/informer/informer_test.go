@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -92,7 +93,7 @@ func follow[T sdk.AnyObject](t *testing.T, in *informer.Informer[T]) {
 }
 
 func TestFollowsChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		create(t, c, "a", "x")
 		in, j := run(t, c, informer.Options{Namespace: "default"}), &journal{}
@@ -131,7 +132,7 @@ func TestFollowsChanges(t *testing.T) {
 }
 
 func TestSelectorsHideWhatLeavesTheView(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		in, j := run(t, c, informer.Options{LabelSelector: "app=x"}), &journal{}
 		in.OnChange(j.note)
@@ -149,7 +150,7 @@ func TestSelectorsHideWhatLeavesTheView(t *testing.T) {
 // TestTellsWhatHappenedWhileAway cuts the only server off, forgets the past, and
 // checks that the relist is told as differences.
 func TestTellsWhatHappenedWhileAway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t, "s1", "s2")
 		watching := cluster.Client(t, func(cfg *sdk.Config) { cfg.Servers = []string{"s1"} })
 		c := cluster.Client(t, func(cfg *sdk.Config) { cfg.Servers = []string{"s2"} })
@@ -180,7 +181,7 @@ func TestTellsWhatHappenedWhileAway(t *testing.T) {
 }
 
 func TestResumesWithoutListingAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t, "s1", "s2")
 		c := cluster.Client(t)
 		in, j := run(t, c, informer.Options{}), &journal{}
@@ -198,7 +199,7 @@ func TestResumesWithoutListingAgain(t *testing.T) {
 }
 
 func TestRunEndsWhenTheAnswerStaysNo(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		failures := 0
 		cluster.Fail(func(method string, _ any) error {
@@ -215,7 +216,7 @@ func TestRunEndsWhenTheAnswerStaysNo(t *testing.T) {
 }
 
 func TestFindsModifiedObjects(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		create(t, c, "a", "x")
 		in := informer.New[*corev1.ConfigMap](c, informer.Options{TrackMutations: true})
@@ -238,7 +239,7 @@ func TestFindsModifiedObjects(t *testing.T) {
 // In a rolling upgrade a client of the new version may reach a server of the old one,
 // which does not know all types yet.
 func TestWaitsForATypeThatIsNotServed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		c := cluster.Client(t)
 		create(t, c, "a", "x")
@@ -260,7 +261,7 @@ func TestWaitsForATypeThatIsNotServed(t *testing.T) {
 }
 
 func TestRemovedTypeIsNotAWarning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t, "a")
 		var log strings.Builder
 		run(t, cluster.Client(t), informer.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})

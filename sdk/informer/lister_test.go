@@ -2,18 +2,18 @@ package informer_test
 
 import (
 	"testing"
-	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
 
 func TestLister(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		create(t, c, "a", "web")
 		create(t, c, "b", "db")

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/testing/poll"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -17,7 +18,7 @@ import (
 // TestShared has two clients of one process cache a pod, which each version of it is once, and a
 // third one that shares nothing.
 func TestShared(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster, shared := sdktest.New(t), new(sdk.Shared)
 		together := func(c *sdk.Config) { c.Shared = shared }
 		trimmed := informer.New[*corev1.Pod](cluster.Client(t, together), informer.Options{})
@@ -98,7 +99,7 @@ func TestWithoutClient(t *testing.T) {
 // TestSharedIgnoresDeletedEvents covers a pod that leaves a selector. That event has the new resourceVersion, and may
 // have the old content.
 func TestSharedIgnoresDeletedEvents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t, func(c *sdk.Config) { c.Shared = new(sdk.Shared) })
 		pod, err := sdk.Create(t.Context(), client, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p", Labels: map[string]string{"app": "a"}}})
 		if err != nil {

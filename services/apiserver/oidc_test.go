@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/testing/poll"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
@@ -144,7 +144,7 @@ func TestKubectlIsWarnedOfItsCertificate(t *testing.T) {
 	for age, want := range map[int]string{200: "", 300: "your client certificate expires in 6"} {
 		var pair *pki.KeyPair
 		then := time.Now().Add(-time.Duration(age) * 24 * time.Hour)
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			time.Sleep(time.Until(then))
 			var err error
 			if pair, err = s.authority.IssuePair(pki.AdminIdentity(), nil, pki.CertificateLife); err != nil {

@@ -7,11 +7,11 @@ import (
 	"os"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 	"github.com/musterhq/muster/services/controllermanager"
@@ -35,7 +35,7 @@ type world struct {
 
 // inWorld runs a test in a bubble; everything is stopped at its end.
 func inWorld(t *testing.T, test func(w *world)) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cluster := sdktest.New(t)
 		w := &world{t: t, ctx: ctx, cluster: cluster, client: cluster.Client(t), agents: map[string]*agent{}}

@@ -24,6 +24,7 @@ import (
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 	"github.com/musterhq/muster/services/ingress"
@@ -78,7 +79,7 @@ func (r *rig) SetDefaultCertificate(c *ingressconfig.Certificate) error {
 }
 
 func inRig(t *testing.T, test func(r *rig)) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		r := &rig{T: t, cluster: sdktest.New(t), registry: prometheus.NewRegistry()}
 		r.client = r.cluster.Client(t)
 		test(r)

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	certificatesv1 "k8s.io/api/certificates/v1"
@@ -19,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/pod/podcertificate"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 // cluster has the requests, and a signer that the test controls.
@@ -71,7 +71,7 @@ func chain(n int) string {
 
 // inBubble runs a test in virtual time, with a pod that wants a certificate.
 func inBubble(t *testing.T, test func(t *testing.T, c *cluster, get func() string)) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := &cluster{}
 		keeper := podcertificate.New(c, c.event, slog.New(slog.DiscardHandler))
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
@@ -149,7 +149,7 @@ func TestDeletedRequestIsCreatedAgain(t *testing.T) {
 
 // A human signer responds late, so all certificates of the pod are requested without waiting.
 func TestPodDoesNotWaitForEachCertificate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := &cluster{}
 		keeper, began := podcertificate.New(c, c.event, slog.New(slog.DiscardHandler)), time.Now()
 		for i := range 10 {

@@ -27,6 +27,7 @@ import (
 	"github.com/musterhq/muster/agent/plugin"
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/agent/volume/kubeletdir"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -49,7 +50,7 @@ type rig struct {
 
 func inRig(t *testing.T, test func(*testing.T, *rig)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		r := &rig{t: t, dir: t.TempDir(), server: sdktest.New(t, "server")}
 		r.client = r.server.Client(t)
 		r.create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}})

@@ -20,6 +20,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/provisioner"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
@@ -40,7 +41,7 @@ type rig struct {
 
 func inBubble(t *testing.T, test func(r *rig)) {
 	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		r := &rig{T: t, client: sdktest.New(t).Client(t), local: directory.Driver{Dir: dir}}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)

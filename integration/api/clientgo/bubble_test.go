@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"testing/synctest"
 
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/kubernetes"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -38,13 +38,13 @@ func TestMain(m *testing.M) {
 // leases and resyncs of minutes pass at once.
 func inVirtualTime(t *testing.T, scenario func(t *testing.T, c *cluster)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { scenario(t, &cluster{sim.NewAPI(t), t}) })
+	randtest.Bubble(t, func(t *testing.T) { scenario(t, &cluster{sim.NewAPI(t), t}) })
 }
 
 // withControllers runs one with a whole server.
 func withControllers(t *testing.T, scenario func(t *testing.T, c *cluster)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { scenario(t, &cluster{sim.New(t, 1, 0), t}) })
+	randtest.Bubble(t, func(t *testing.T) { scenario(t, &cluster{sim.New(t, 1, 0), t}) })
 }
 
 // config is that of an administrator's client on a host.

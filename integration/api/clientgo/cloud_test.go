@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -18,13 +17,14 @@ import (
 	"k8s.io/component-base/metrics/prometheus/controllers"
 
 	"github.com/musterhq/muster/integration/sim"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 )
 
 // TestCloudTakesANodeIntoService runs the controller of Kubernetes that every cloud's
 // controller manager has for its nodes.
 func TestCloudTakesANodeIntoService(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := &cluster{sim.New(t, 1, 1), t}
 		client, machine := c.clients(clientHost), c.Nodes[0]
 		nodes := client.CoreV1().Nodes()

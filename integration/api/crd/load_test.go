@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 // What the load is made of.
@@ -329,7 +329,7 @@ func (s *site) redefine(ctx context.Context) (done int) {
 // the time and the leader is lost. Whatever was acknowledged is there, and each watch shows every
 // change once, in its own version.
 func TestDefinitionChangesUnderLoad(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		s := newSite(t, sim.New(t, 3, 0))
 		def := definition(&props{Type: "object", Properties: map[string]props{"spec": {Type: "object", Properties: map[string]props{"n": {Type: "integer"}}}}})
 		second := def.Spec.Versions[0].DeepCopy()

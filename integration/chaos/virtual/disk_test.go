@@ -4,13 +4,13 @@ import (
 	"context"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/chaos/virtual"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -19,7 +19,7 @@ import (
 // others go on without it, and it follows them once its disk goes on.
 func TestHungDiskHoldsUpNobody(t *testing.T) {
 	dir := dataDir(t)
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := start(t, dir, 3, slog.New(slog.DiscardHandler))
 		if c == nil {
 			return

@@ -5,10 +5,10 @@ import (
 	"io"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/integration/chaos"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 // connected are both ends of a connection from host a to host b.
@@ -44,7 +44,7 @@ func took(t *testing.T, from, to net.Conn, text string) time.Duration {
 func identity(host string) string { return host }
 
 func TestBrokenDirections(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		l := newLinks(identity)
 		near, far := connected(t, l)
 		if d := took(t, near, far, "whole"); d < soonest || d > latest {
@@ -72,7 +72,7 @@ func TestBrokenDirections(t *testing.T) {
 }
 
 func TestDialWaitsForBothDirections(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		l := newLinks(identity)
 		l.shape(map[chaos.Pair]chaos.Quality{{From: "b", To: "a"}: {Lost: true}})
 		time.AfterFunc(time.Minute, func() { l.shape(nil) })

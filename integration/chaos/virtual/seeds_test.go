@@ -7,7 +7,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	wal "github.com/hashicorp/raft-wal"
@@ -45,7 +44,7 @@ func trySeed(t *testing.T, seed uint64, length time.Duration) {
 	begun := time.Now()
 	var result *chaos.Result
 	dir := dataDir(t)
-	synctest.Test(t, func(t *testing.T) { result = virtualRun(t, dir, seed, length) })
+	randtest.Bubble(t, func(t *testing.T) { result = virtualRun(t, dir, seed, length) })
 	if result == nil {
 		return
 	}

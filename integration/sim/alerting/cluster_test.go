@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/agent"
 	"github.com/musterhq/muster/integration/sim"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
@@ -48,7 +48,7 @@ type cluster struct {
 }
 
 func simulate(t *testing.T, scenario func(*cluster)) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := &cluster{
 			t: t, types: map[string]string{}, namespaces: map[string]bool{},
 			proxies: map[string]*proxy{}, endpoints: map[string]map[string]int{},

@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +16,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/services/apiserver"
 )
 
@@ -35,7 +35,7 @@ type simulation struct {
 
 // simulate plays scripts on a new simulated cluster.
 func simulate(t *testing.T, faults []string, scripts ...script) (results []outcome) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		p := &simulation{trials: map[string]*rollout.Counts{}}
 		p.Cluster = sim.NewPrepared(t, scripts[0].servers(), nodes, p.prepare)
 		p.pager = addPager(t, p.Cluster)

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +16,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/clitest"
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/services/apiserver"
@@ -44,7 +44,7 @@ type cluster struct {
 // simulate plays scripts with the same faults on a new cluster.
 func simulate(t *testing.T, scripts ...script) (results []outcome) {
 	t.Setenv("PATH", "") // Compose must not find the machine's Docker.
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := &cluster{t: t, ctx: t.Context(), worlds: map[string]*world{}}
 		var worlds []*world
 		for i, s := range scripts {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +18,7 @@ import (
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/sdk"
@@ -66,7 +66,7 @@ func (r shopRuntime) CreateAndStart(ctx context.Context, uid string, config runt
 
 // withShop runs a test on a database that has the data "first".
 func withShop(t *testing.T, trashDays int, test func(*shop)) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		s := &shop{cluster: &cluster{t: t, ctx: t.Context()}}
 		s.Cluster = sim.NewPrepared(t, 1, nodes, func(simulated *sim.Cluster) {
 			s.prepare(simulated)

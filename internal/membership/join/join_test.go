@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -92,7 +92,7 @@ func (s *signer) Renew(_ context.Context, r *clusterv1.RenewRequest) (*clusterv1
 }
 
 func TestKeepFresh(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ca, err := pki.NewCA("test")
 		if err != nil {
 			t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 )
@@ -43,7 +44,7 @@ func succeeded[T any](value T, err error) T {
 }
 
 func TestKeepKeys(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		dir, old, next := t.TempDir(), succeeded(pki.NewCA("c")), succeeded(pki.NewCA("c"))
 		m := join.Membership{Name: "n1", ClusterID: "c", GossipKey: bytes.Repeat([]byte{1}, 32)}
 		pair, gossipKey := succeeded(old.IssuePair(pki.NodeIdentity("n1"), nil, time.Hour)), bytes.Repeat([]byte{2}, 32)

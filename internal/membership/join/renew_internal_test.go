@@ -4,11 +4,11 @@ import (
 	"context"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -46,7 +46,7 @@ func TestRenewalKeepsTheCertificateIfTheNewOneIsInvalid(t *testing.T) {
 }
 
 func TestCertificateThatIsAlwaysDueIsRenewedOnceAMinute(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		s, pair := newSigner(t, 2*time.Minute)
 		ctx, cancel := context.WithDeadline(t.Context(), pair.RenewAt().Add(150*time.Second))
 		defer cancel()

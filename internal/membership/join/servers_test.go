@@ -9,13 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -49,7 +49,7 @@ func TestKeepServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{"10.0.0.1:6442", "10.0.0.2:6442"}
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
 		var reported [][]string
@@ -102,7 +102,7 @@ func TestServersRestartOneAtATime(t *testing.T) {
 	m := join.Membership{Name: "n1", ClusterID: "c", GossipKey: make([]byte, 32), APIAddresses: []string{"10.0.0.3:6442", "10.0.0.1:6442", "10.0.0.2:6442"}}
 	for own, want := range map[string]time.Duration{"10.0.0.1": 0, "10.0.0.2": 40 * time.Second, "10.0.0.3": 80 * time.Second, "10.0.0.9": 0} {
 		dir := t.TempDir()
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			begin := time.Now()
 			err := join.KeepServers(t.Context(), slog.New(slog.DiscardHandler), dir, own, m, &servers{networking: plan.Message()}, func(join.Membership) {})
 			if took := time.Since(begin); err == nil || took != want {
@@ -120,7 +120,7 @@ func TestKeepServersOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := join.Membership{Name: "n1", ClusterID: "c", GossipKey: make([]byte, 32)}
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
 		reported := 0
@@ -146,7 +146,7 @@ func (young) ListMembers(context.Context, *clusterv1.ListMembersRequest, ...grpc
 }
 
 func TestKeepServersWhileOneIsSilent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		m := join.Membership{Name: "n1", ClusterID: "c", APIAddresses: []string{"10.0.0.1:6442", "10.0.0.2:6442"}}

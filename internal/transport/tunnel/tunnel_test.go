@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/internal/transport/serve"
 )
 
@@ -45,7 +46,7 @@ type world struct {
 }
 
 func inWorld(t *testing.T, test func(*world)) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ca, err := pki.NewCA("test")
 		if err != nil {
 			t.Fatal(err)

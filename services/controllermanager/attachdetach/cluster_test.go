@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -44,7 +45,7 @@ func newCluster(t testing.TB, nodes ...string) *cluster {
 }
 
 func inCluster(t *testing.T, test func(*cluster)) {
-	synctest.Test(t, func(t *testing.T) { test(newCluster(t, "a", "b")) })
+	randtest.Bubble(t, func(t *testing.T) { test(newCluster(t, "a", "b")) })
 }
 
 func (c *cluster) must(_ any, err error) {

@@ -9,6 +9,7 @@ import (
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -22,7 +23,7 @@ func (noEvents) Event(sdk.Object, string, string, string, ...any) {}
 // An autoscaler that is deleted while it looks is forgotten. Else the next one for these pods would
 // be one too many.
 func TestAutoscalerDeletedDuringReconcileIsForgotten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		client := cluster.Client(t)
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})

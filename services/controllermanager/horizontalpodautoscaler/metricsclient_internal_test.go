@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
@@ -19,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/internal/model/custommetric"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 // responses maps request URIs below /apis/ to bodies. The API external.metrics.k8s.io is built in.
@@ -82,7 +82,7 @@ func (f firstIsDown) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestConcurrentFailuresSelectAnotherServer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := metricsClient{servers: func() []string { return []string{"a", "b", "c"} }, transport: firstIsDown{responses{"m?": "{}"}}}
 		at := url.URL{Scheme: "https", Path: "/apis/m"}
 		var reads sync.WaitGroup

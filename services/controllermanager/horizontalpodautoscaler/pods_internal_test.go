@@ -18,6 +18,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -25,7 +26,7 @@ import (
 
 // Pods that only have the labels of a target's are not counted, if it is known whose they are.
 func TestPodsOfATarget(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})
 		pods := newTargetPods(caches)
@@ -86,7 +87,7 @@ func TestWithdrawnPodsAreNotCounted(t *testing.T) {
 		{100, corev1.ConditionTrue, "green"},
 		{0, corev1.ConditionFalse, "blue green"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			client := sdktest.New(t).Client(t)
 			caches := controller.NewCaches(controller.CachesConfig{Client: client})
 			pods := newTargetPods(caches)

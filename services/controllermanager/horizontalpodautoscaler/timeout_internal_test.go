@@ -4,13 +4,13 @@ import (
 	"net/http"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	"sigs.k8s.io/yaml"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -44,7 +44,7 @@ func TestReadingAllMetricsHasATimeLimit(t *testing.T) {
 	}
 	hpa.Spec.Metrics = slices.Repeat(hpa.Spec.Metrics, 10)
 	for delay, want := range map[time.Duration]time.Duration{2900 * time.Millisecond: 29 * time.Second, 3100 * time.Millisecond: readTimeout} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			cluster := sdktest.New(t)
 			cluster.Fail(func(_ string, req any) error {
 				if get, ok := req.(*apiv1.GetRequest); ok {

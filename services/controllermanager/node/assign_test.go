@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -31,7 +32,7 @@ func (r *told) Event(_ sdk.Object, _, reason, _ string, _ ...any) {
 
 // TestOnlyCIDRExhaustionIsReported has a cluster network with room for one node.
 func TestOnlyCIDRExhaustionIsReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		client := cluster.Client(t)
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})
@@ -110,7 +111,7 @@ func TestOnlyCIDRExhaustionIsReported(t *testing.T) {
 // Nodes get a network of each family, also those that had one of the first when the cluster
 // got the second.
 func TestDualStackPodCIDRs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})
 		second := func(first netip.Prefix) netip.Prefix {
@@ -144,7 +145,7 @@ func TestDualStackPodCIDRs(t *testing.T) {
 }
 
 func TestOneListServesABatchWhileTheCacheLags(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		client, names, lists := cluster.Client(t), []string{"a", "b", "c"}, 0
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})

@@ -7,13 +7,13 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -22,7 +22,7 @@ import (
 
 // abroad runs a test with a node that has no agent of Muster's, and a monitor.
 func abroad(t *testing.T, n *corev1.Node, test func(t *testing.T, client *sdk.Client, condition func(corev1.NodeConditionType) string)) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup

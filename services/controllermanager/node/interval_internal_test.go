@@ -2,8 +2,9 @@ package node
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 // TestMoreNodesAreProbedLessOften has none wait for so long that its agent closes the connection.
@@ -21,7 +22,7 @@ func TestMoreNodesAreProbedLessOften(t *testing.T) {
 		{Report{Outcome: NoResponse}, 100_000, time.Second, time.Second},
 		{Report{Outcome: Responded}, 100_000, 250 * time.Millisecond, 250 * time.Millisecond},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			for range 1000 {
 				time.Sleep(time.Millisecond)
 				if got := nextProbe(tc.report, tc.nodes); got < tc.least || got > tc.most {

@@ -8,13 +8,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/internal/version"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	"github.com/musterhq/muster/sdk"
@@ -54,7 +54,7 @@ func (a *agent) dial(ctx context.Context, _ string) (net.Conn, error) {
 // monitored runs a test with node n1, an agent at its address that says to be of
 // the given name, and a monitor.
 func monitored(t *testing.T, name string, test func(a *agent, m *node.Monitor, ready func() corev1.NodeCondition)) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
@@ -162,7 +162,7 @@ func TestResponseFromAnotherNodeIsIgnored(t *testing.T) {
 }
 
 func TestFirstProbesWhilePodsAreNotCached(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		cluster.Unserve(sdk.TypeNameOf[*corev1.Pod]())
 		client := cluster.Client(t)

@@ -14,13 +14,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/internal/transport/tunnel"
 )
 
 // TestConcurrentHandshakes connects with 300 nodes at the same time, while a handshake takes 5 ms of the
 // only processor: all succeed, because none begins when there is no time for it.
 func TestConcurrentHandshakes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ca, err := pki.NewCA("test")
 		if err != nil {
 			t.Fatal(err)
@@ -63,7 +64,7 @@ func TestConcurrentHandshakes(t *testing.T) {
 }
 
 func TestReconnectionsWaitButFailedMachinesDoNot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		prober := NewProber(&tls.Config{}, func(_ context.Context, address string) (net.Conn, error) {
 			if address == "failed" {
 				return nil, net.ErrClosed
@@ -99,7 +100,7 @@ func TestLargeClusterWaitsLongerUnlessGossipReports(t *testing.T) {
 		nodes          int
 		reported, want time.Duration
 	}{{400, time.Hour, probeTimeout}, {2000, time.Hour, 2 * time.Second}, {2000, time.Second, time.Second}, {2000, 0, probeTimeout}} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			l := NewProber(nil, func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }).agentConn("n")
 			silent, _ := net.Pipe()
 			l.nodes, l.address = test.nodes, "n:10250"
@@ -119,7 +120,7 @@ func TestGossipEndsTheFirstProbe(t *testing.T) {
 	for reported, want := range map[time.Duration]time.Duration{
 		0: 2 * probeTimeout, time.Second: time.Second, time.Hour: probeTimeout + patientTimeout,
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			prober := NewProber(nil, func(ctx context.Context, _ string) (net.Conn, error) {
 				<-ctx.Done()
 				return nil, ctx.Err()
@@ -134,7 +135,7 @@ func TestGossipEndsTheFirstProbe(t *testing.T) {
 }
 
 func TestTunnelledNodeDoesNotFailWhileNoServerIsWatched(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		m := (&Monitor{log: slog.Default()}).WithTunnels(&tunnel.Dialer{})
 		var outage tunnelOutage
 		for range 3 {
@@ -147,7 +148,7 @@ func TestTunnelledNodeDoesNotFailWhileNoServerIsWatched(t *testing.T) {
 }
 
 func TestSlowResponseAfterAHandshakeIsNotAFailedMachine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ca, err := pki.NewCA("test")
 		if err != nil {
 			t.Fatal(err)

@@ -3,14 +3,15 @@ package node
 import (
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func TestStallSuspendsEvictionsAndExcusesProbes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		stalls, failed := &Stalls{}, inZone("a", corev1.ConditionUnknown)
 		m, c := (&Monitor{}).WithStalls(stalls), (&Controller{}).WithStalls(stalls)
 		c.zoneHealth.onChange(nil, inZone("a", corev1.ConditionTrue))
@@ -35,7 +36,7 @@ func TestStallSuspendsEvictionsAndExcusesProbes(t *testing.T) {
 }
 
 func TestOverloadedServerStillDetectsFailures(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		m, node := (&Monitor{}).WithStalls(&Stalls{}), &target{}
 		for i := range maxExcused + 1 {
 			m.stalls.sample(maxQueueDelay)

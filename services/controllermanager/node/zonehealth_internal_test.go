@@ -2,10 +2,11 @@ package node
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func inZone(zone string, status corev1.ConditionStatus) *corev1.Node {
@@ -48,7 +49,7 @@ func TestPodsStayWhenManyNodesAreLost(t *testing.T) {
 // Nodes that come back one after another, as after the restart of a switch, all have the
 // time to.
 func TestLastNodesHaveTimeToComeBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		var l zoneHealth
 		lost, well := inZone("", corev1.ConditionUnknown), inZone("", corev1.ConditionTrue)
 		for range 4 {

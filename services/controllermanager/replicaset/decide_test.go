@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/podsleep"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 	"github.com/musterhq/muster/services/controllermanager/replicaset"
@@ -175,7 +175,7 @@ func TestFailureCondition(t *testing.T) {
 
 // Which operation of a transaction was refused means nothing to a user.
 func TestFailureConditionHasTheRejectionMessage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		gone := sdk.DeleteOp[*corev1.Pod]("default", "gone", sdk.DeleteOptions{})
 		_, err := sdktest.New(t).Client(t).Transact(t.Context(), gone, gone)
 		if c := replicaset.FailureCondition(nil, "FailedDelete", err, now); len(c) != 1 || c[0].Message != `pods "gone" not found` {

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -24,7 +25,7 @@ func (noEvents) Event(sdk.Object, string, string, string, ...any) {}
 // TestSetDeletedDuringReconcileIsForgotten deletes a set just before the first
 // of its pods is made; the second comes in a batch of its own.
 func TestSetDeletedDuringReconcileIsForgotten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		client := cluster.Client(t)
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})

@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/agent/network/policy/enforcer"
 	"github.com/musterhq/muster/agent/network/policy/nftables"
 	"github.com/musterhq/muster/internal/model/networkpolicy"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/events"
@@ -120,7 +121,7 @@ var letsIn = &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace
 }}
 
 func TestPolicies(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		k := &kernel{}
 		e, client := start(t, sdktest.New(t), k)
 		synctest.Wait()
@@ -154,7 +155,7 @@ func TestPolicies(t *testing.T) {
 
 // While the kernel does not take the rules, no pod begins.
 func TestAdmitWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		k := &kernel{}
 		e, client := start(t, sdktest.New(t), k)
 		create(t, client, letsIn.DeepCopy())
@@ -173,7 +174,7 @@ func TestAdmitWaits(t *testing.T) {
 
 // A pod begins also where a round takes longer than a start waits.
 func TestSlowRounds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		k := &kernel{takes: 15 * time.Second}
 		e, client := start(t, sdktest.New(t), k)
 		create(t, client, letsIn.DeepCopy())
@@ -191,7 +192,7 @@ func TestSlowRounds(t *testing.T) {
 
 // A pod that the cluster has forgotten is guarded as long as it has its address.
 func TestForcedDeletion(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		k := &kernel{}
 		_, client := start(t, sdktest.New(t), k)
 		create(t, client, letsIn.DeepCopy())
@@ -208,7 +209,7 @@ func TestForcedDeletion(t *testing.T) {
 }
 
 func TestAdmitWaitsForALaggingWatch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster, k := sdktest.New(t, "server"), &kernel{}
 		e, client := start(t, cluster, k)
 		web := create(t, client, pod("default", "web", "n1"))
@@ -236,7 +237,7 @@ func TestAdmitWaitsForALaggingWatch(t *testing.T) {
 
 // While the pods that a changed policy speaks of are not known, those count that were known.
 func TestLatePeers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster, k := sdktest.New(t), &kernel{}
 		_, client := start(t, cluster, k)
 		deny := create(t, client, letsIn.DeepCopy())
@@ -268,7 +269,7 @@ func TestLatePeers(t *testing.T) {
 
 // Who may not ask for policies any more keeps to those that are known.
 func TestRefusedLater(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster, k := sdktest.New(t), &kernel{}
 		e, client := start(t, cluster, k)
 		create(t, client, letsIn.DeepCopy())
@@ -294,7 +295,7 @@ func refusePolicies(_ string, req any) error {
 
 // Servers of an older version do not let nodes see policies. Pods run there as before.
 func TestOlderServers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		cluster.Fail(refusePolicies)
 		e, client := start(t, cluster, &kernel{})
@@ -309,7 +310,7 @@ func TestOlderServers(t *testing.T) {
 
 // Who looks at a pod is told what its policies refused, once.
 func TestDenialsAreReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		k := &kernel{refused: []nftables.Refusal{{From: remote, To: netip.AddrPortFrom(own, 80), Protocol: corev1.ProtocolTCP}}}
 		_, client := start(t, sdktest.New(t), k)
 		create(t, client, letsIn.DeepCopy())

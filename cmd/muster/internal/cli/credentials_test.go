@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -14,6 +13,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 // ends runs a command, and checks its exit code and that its output matches a regular expression.
@@ -92,7 +92,7 @@ func TestCertificateListAndRenewAfterExpiry(t *testing.T) {
 	// issued replaces the server's certificate and its kubeconfig with ones that were issued some time ago.
 	issued := func(ago time.Duration) {
 		then := time.Now().Add(-ago)
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			time.Sleep(time.Until(then))
 			pair, err := join.LoadPair(dir, "server")
 			if err == nil {

@@ -4,17 +4,17 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
 func TestStatusWatchReconnectsForAMinute(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		var notices strings.Builder
 		start, calls := time.Now(), 0
 		err := (&statusFlags{watch: true}).follow(t.Context(), &notices, func(_ context.Context, received func()) error {

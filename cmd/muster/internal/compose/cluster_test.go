@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -29,6 +28,7 @@ import (
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
@@ -58,7 +58,7 @@ type cluster struct {
 func simulate(t *testing.T, test func(*cluster)) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir)
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := &cluster{T: t, fake: sdktest.New(t), dir: dir, born: map[types.UID]time.Time{}}
 		c.api = c.fake.Client(t)
 		ctx, cancel := context.WithCancel(t.Context())

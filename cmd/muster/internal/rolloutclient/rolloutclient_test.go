@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/rolloutclient"
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
@@ -81,7 +81,7 @@ func TestVerdictBelongsToItsTemplate(t *testing.T) {
 		rolloutclient.Pending: func(d *appsv1.Deployment) { d.Spec.Template.Spec.Hostname = "new" },
 		rolloutclient.Paused:  func(d *appsv1.Deployment) { d.Spec.Template.Spec.Hostname, d.Spec.Paused = "new", true },
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			w := newWorld(t, rollout.State{Phase: rollout.RolledBack})
 			w.change(change)
 			if s := must(w.Status(t.Context())); s.Phase != want || (s.Err() != nil) != (want == rollout.RolledBack) {
@@ -92,7 +92,7 @@ func TestVerdictBelongsToItsTemplate(t *testing.T) {
 }
 
 func TestSurplusPodsDelaySuccess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		w := newWorld(t, rollout.State{Phase: rollout.Succeeded})
 		w.change(func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32) })
 		if s := must(w.Status(t.Context())); s.Phase != rolloutclient.Updating {
@@ -102,7 +102,7 @@ func TestSurplusPodsDelaySuccess(t *testing.T) {
 }
 
 func TestStatusOfStatefulSet(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := rolloutclient.Client{API: sdktest.New(t).Client(t), Target: must(rolloutclient.ParseTarget([]string{"sts", "db"}))}
 		c.Target.Namespace = "default"
 		set := must(sdk.Create(t.Context(), c.API, &appsv1.StatefulSet{
@@ -125,7 +125,7 @@ func TestStatusOfStatefulSet(t *testing.T) {
 }
 
 func TestAbortFollowsTheStep(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		w := newWorld(t, rollout.State{Phase: rollout.Observing, Attempt: 1})
 		result := make(chan error, 1)
 		go func() { _, err := w.Act(t.Context(), rollout.Abort); result <- err }()
@@ -155,7 +155,7 @@ func TestNothingToActOn(t *testing.T) {
 		{rollout.Abort, rollout.Succeeded, "kubectl rollout undo"},
 		{rollout.Retry, rollout.Observing, "nothing to retry"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			w := newWorld(t, rollout.State{Strategy: rollout.BlueGreen, Phase: c.phase})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -17,7 +17,7 @@ import (
 // A server whose clock was wrong when it announced its level holds the others up no longer
 // than any other one, once the clock is right.
 func TestLevelRisesAfterAWrongClock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ca, err := pki.NewCA("test")
 		if err != nil {
 			t.Fatal(err)

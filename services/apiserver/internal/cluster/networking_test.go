@@ -6,11 +6,11 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -52,7 +52,7 @@ func serving(t *testing.T, r *oneMember, plan clusternetwork.Plan, founder bool)
 
 // What the founder chose is in the state, and servers that were set up otherwise end.
 func TestNetworkingIsTheClusters(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		r, plan := &oneMember{store: state.New(), voters: map[string]string{}}, chosen(t)
 		if err := serving(t, r, plan, true); err != nil {
 			t.Fatal(err)
@@ -72,7 +72,7 @@ func TestNetworkingIsTheClusters(t *testing.T) {
 // A server that is started with a second range adds the family to its cluster. The others go
 // on, and are told.
 func TestConversionToDualStack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		r := &oneMember{store: state.New(), voters: map[string]string{}}
 		first := chosen(t)
 		if err := serving(t, r, first, true); err != nil {
@@ -100,7 +100,7 @@ func TestConversionToDualStack(t *testing.T) {
 
 // Versions that know no choice read and write the same state as before.
 func TestDefaultNetworkingIsNotWritten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		r := &oneMember{store: state.New(), voters: map[string]string{}}
 		if err := serving(t, r, clusternetwork.Default(), true); err != nil {
 			t.Fatal(err)

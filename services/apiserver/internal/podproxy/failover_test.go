@@ -5,7 +5,6 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -14,6 +13,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
@@ -83,7 +83,7 @@ func TestWebhookWithoutItsAgent(t *testing.T) {
 		{name: "the relay is an older agent", n1: downFor(time.Hour), n2: older, want: "the agent is down", within: 9 * time.Second},
 		{name: "the pod is down", n1: failing(codes.Unavailable, "connection refused"), want: "connection refused"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			s, _ := objectstest.New(t)
 			for _, name := range []string{"n1", "n2"} {
 				put(t, s, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{

@@ -2,11 +2,11 @@ package history_test
 
 import (
 	"testing"
-	"testing/synctest"
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -16,7 +16,7 @@ import (
 // A set that was just made anew finds the revision of the one before, which its cache does not
 // show as free yet. Only another's revision makes it take another name.
 func TestRevisionNameAlreadyExists(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		keeper := history.NewManager(client, controller.NewCaches(controller.CachesConfig{Client: client}))
 		for image, tc := range map[string]struct {

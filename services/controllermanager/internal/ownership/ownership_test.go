@@ -3,7 +3,6 @@ package ownership_test
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -12,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 	"github.com/musterhq/muster/services/controllermanager/internal/ownership"
@@ -123,7 +123,7 @@ func TestOwnersOf(t *testing.T) {
 }
 
 func TestMayAdopt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		created, err := sdk.Create(t.Context(), client, set("a", "web", "web"))
 		if err != nil {

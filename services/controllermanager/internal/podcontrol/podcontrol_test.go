@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -29,7 +30,7 @@ type events []string
 func (e *events) Event(_ sdk.Object, _, reason, _ string, _ ...any) { *e = append(*e, reason) }
 
 func TestPodsAreCreatedAndDeleted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		client := cluster.Client(t)
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})
@@ -114,7 +115,7 @@ func (f *findings) Event(_ sdk.Object, _, _, _ string, args ...any) {
 }
 
 func TestEventOfARejectedPodHasTheServersFinding(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		want := finding.Finding{Code: finding.PodsRejected, Args: finding.Args{Fault: finding.PodSecurity}}
 		rejected := apierrors.NewForbidden(corev1.Resource("pods"), "", errors.New("a new wording"))
 		(&finding.Rejection{Findings: []finding.Finding{want}}).AddTo(&rejected.ErrStatus)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/apply/readiness"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
@@ -35,7 +36,7 @@ func TestWaitForIngress(t *testing.T) {
 		"mistyped":   {class: "mustre", want: "Not waiting for " + title + ": there is no IngressClass mustre"},
 		"turned off": {class: "muster", off: true, want: "Not waiting for " + title + ": Muster's ingress is disabled"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			client := sdktest.New(t).Client(t)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			defer cancel()

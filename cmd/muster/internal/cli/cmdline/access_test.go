@@ -11,11 +11,12 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func TestReportWaiting(t *testing.T) {
 	for _, server := range []string{"", "10.0.0.1:6442"} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			var out bytes.Buffer
 			var flags AccessFlags
 			c := &cobra.Command{}

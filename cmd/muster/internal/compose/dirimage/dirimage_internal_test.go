@@ -10,12 +10,12 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/image"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
@@ -83,7 +83,7 @@ func (r *removals) Remove(_ context.Context, repository, _ string, _ []string) e
 }
 
 func TestCollect(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		registry := &removals{}
 		s := &Store{API: sdktest.New(t).Client(t), Namespace: "shop", Project: "shop"}
 		s.Connect = func() (Registry, error) { return registry, nil }

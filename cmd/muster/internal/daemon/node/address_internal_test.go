@@ -6,8 +6,9 @@ import (
 	"log/slog"
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func TestNodeIPs(t *testing.T) {
@@ -47,7 +48,7 @@ func TestFollowAddress(t *testing.T) {
 		"--node-ip names the address":      {eth0: []netip.Addr{second}, route: second, fixed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				eth0, route := []netip.Addr{first}, first
 				changes := make(chan struct{}, 1)
 				m := machine{

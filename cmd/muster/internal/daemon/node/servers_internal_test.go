@@ -2,12 +2,13 @@ package node
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func TestImpostorsAreRememberedThroughAReboot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		copies := impostors{}
 		if copies.add("192.0.2.2"); copies.has("192.0.2.2") {
 			t.Error("a server that briefly has both addresses is an impostor")

@@ -6,15 +6,15 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 // A scheduler or controller manager that fails does not end the apiserver.
 func TestRoleThatFailsIsStartedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		runs := 0

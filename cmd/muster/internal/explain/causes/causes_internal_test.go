@@ -2,15 +2,15 @@ package causes
 
 import (
 	"testing"
-	"testing/synctest"
 
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/routecheck"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
 
 func TestServerWithoutProblemsAddsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		var list List
 		list.AddCause(routecheck.Route{Kind: "Ingress", Name: "site"}.MissingService("web"))
 		list.AddReported(t.Context(), sdktest.New(t).Client(t), "Ingress", "shop", "site") // It has no ViewService.

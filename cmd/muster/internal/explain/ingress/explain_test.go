@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/explain/ingress"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
@@ -40,7 +40,7 @@ func TestIngress(t *testing.T) {
 		well = "spec: {ingressClassName: muster, tls: [{hosts: [shop.example], secretName: tls}], defaultBackend: {service: {name: web, port: {name: http}}}}, " +
 			"status: {loadBalancer: {ingress: [{ip: 10.0.0.1}]}}"
 	)
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		chain, key, err := cert.GenerateSelfSignedCertKey("shop.example", nil, nil)
 		if err != nil {
@@ -125,7 +125,7 @@ func TestReadyEndpointsThatAreUnreachable(t *testing.T) {
 		"open to us":       {policy: fmt.Sprintf(from, "team: edge")},
 		"open to all":      {policy: fmt.Sprintf(from, "")},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			client := sdktest.New(t).Client(t)
 			create(t, client, &networkingv1.IngressClass{}, "metadata: {name: muster}, spec: {controller: muster.io/ingress}")
 			create(t, client, &corev1.Namespace{}, "metadata: {name: muster-ingress, labels: {team: edge}}")

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 
 	"github.com/musterhq/muster/sdk"
@@ -68,7 +68,7 @@ func TestRouteConditions(t *testing.T) {
 		rejected = "HTTPRoute r is misconfigured. "
 		shadowed = "{type: Accepted, status: 'True', message: although}"
 	)
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		if _, err := sdk.Create(t.Context(), client, parse[corev1.Service](t, "metadata: {namespace: a, name: portless}")); err != nil {
 			t.Fatal(err)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +19,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
@@ -50,7 +50,7 @@ type world struct {
 
 // simulate runs a test in virtual time, with a running source.
 func simulate(t *testing.T, first files, test func(*testing.T, *world)) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		w := &world{t: t, cluster: sdktest.New(t, "a"), commits: []files{first}, live: files{}, applies: map[string]int{}, readTime: time.Second}
 		w.client = w.cluster.Client(t)
 		data := map[string]string{settings.Key: "url: u"}

@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 const day = 24 * time.Hour
@@ -58,7 +59,7 @@ func keep(t *testing.T, m datadir.Member, pair *pki.KeyPair, meanwhile func()) s
 }
 
 func TestRunningServerReloadsRenewedCertificates(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		m := newServer(t)
 		inUse, err := join.LoadPair(m.Dir, provision.ServerPair)
 		must(t, err)
@@ -74,7 +75,7 @@ func TestRunningServerReloadsRenewedCertificates(t *testing.T) {
 }
 
 func TestAServerRenewsItsKubeconfigAndWarns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		m := newServer(t)
 		pair, err := join.LoadPair(m.Dir, provision.ServerPair)
 		must(t, err)
@@ -96,7 +97,7 @@ func TestAServerRenewsItsKubeconfigAndWarns(t *testing.T) {
 }
 
 func TestADamagedKubeconfigHidesNoWarning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		m := newServer(t)
 		pair, err := join.LoadPair(m.Dir, provision.ServerPair)
 		must(t, err)
@@ -109,7 +110,7 @@ func TestADamagedKubeconfigHidesNoWarning(t *testing.T) {
 }
 
 func TestACAWithASuccessorIsNotToBeReplacedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		m := newServer(t)
 		old, err := pki.LoadCA(join.PKIDir(m.Dir))
 		must(t, err)
@@ -129,7 +130,7 @@ func TestACAWithASuccessorIsNotToBeReplacedAgain(t *testing.T) {
 }
 
 func TestAnExpiredNodeIsToldWhatToDo(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		server := newServer(t)
 		ca, err := pki.LoadCA(join.PKIDir(server.Dir))
 		must(t, err)

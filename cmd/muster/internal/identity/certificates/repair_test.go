@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
@@ -14,6 +13,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func worstOf(t *testing.T, m datadir.Member) certificates.Certificate {
@@ -85,7 +85,7 @@ func TestCertificatesFromTheFuture(t *testing.T) {
 	dir := t.TempDir()
 	// Every bubble starts at the same time.
 	at := func(offset time.Duration, do func(*testing.T)) {
-		synctest.Test(t, func(t *testing.T) { time.Sleep(offset); do(t) })
+		randtest.Bubble(t, func(t *testing.T) { time.Sleep(offset); do(t) })
 	}
 	at(100*day, func(t *testing.T) { m = newServerIn(t, dir) })
 	at(160*day, func(t *testing.T) {

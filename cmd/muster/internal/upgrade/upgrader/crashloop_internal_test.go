@@ -4,8 +4,9 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 // crashLoop is a service that systemd restarts every five seconds, and whose process is seen once.
@@ -26,7 +27,7 @@ func (c crashLoop) process(context.Context, string, string) (int, bool, error) {
 
 func TestCrashLoopFailsBeforeTheTimeout(t *testing.T) {
 	for _, executed := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			m, begin := newModel(t, "crashes"), time.Now()
 			u := m.upgrader()
 			u.machine, u.record.Services = crashLoop{m, executed, begin}, []string{"muster.service"}

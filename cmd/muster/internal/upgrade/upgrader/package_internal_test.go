@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/layout"
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgradestatus"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -97,7 +97,7 @@ func TestTrialEndsWhenAPackageTakesItsPlace(t *testing.T) {
 		"older": func(l layout.Layout) error { return l.Use("older") },
 		"hangs": func(l layout.Layout) error { return os.Remove(l.Binary("old")) },
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			m := newModel(t, "hangs")
 			m.boot(t, 5)
 			must(t, meddle(m.layout))
@@ -110,7 +110,7 @@ func TestTrialEndsWhenAPackageTakesItsPlace(t *testing.T) {
 }
 
 func TestUnfinishedInstallationIsLeftAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		m, begun := newModel(t, "good"), time.Now()
 		must(t, os.Link(m.layout.Binary("old"), m.layout.Binary("old")+".kept"))
 		r := m.boot(t, 0)

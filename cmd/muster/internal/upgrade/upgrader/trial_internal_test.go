@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/layout"
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/order"
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgradestatus"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 // model is a machine with one service. A version behaves as its name says.
@@ -110,7 +110,7 @@ func TestTrialEndsWithAHealthyVersion(t *testing.T) {
 	for to, want := range map[string]string{"good": "", "crashes": "keeps exiting", "hangs": "not healthy after 1m0s: no answer", "flaps": "keeps restarting"} {
 		// The power fails never, around the first restart, while it is watched, and around the way back.
 		for _, calls := range []int{0, 1, 2, 3, 10, 24, 25, 26, 64, 65, 66} {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				m := newModel(t, to)
 				m.boot(t, calls)
 				r := m.boot(t, 0)
@@ -131,7 +131,7 @@ func TestTrialEndsWithAHealthyVersion(t *testing.T) {
 }
 
 func TestVersionThatTakesItsMachineDownIsGivenUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		m := newModel(t, "good")
 		for range maxStarts {
 			m.boot(t, 5)

@@ -6,11 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/layout"
 	"github.com/musterhq/muster/cmd/muster/internal/upgrade/standby"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func TestStandbyLastsUntilTheWatchNeedsTheUpgrader(t *testing.T) {
@@ -20,7 +20,7 @@ func TestStandbyLastsUntilTheWatchNeedsTheUpgrader(t *testing.T) {
 		"failure": func() (string, error) { return "", errors.New("no quorum") },
 		"hang":    func() (string, error) { time.Sleep(time.Hour); return "", nil },
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			member, upgrader := net.Pipe()
 			begin := time.Now()
 			go func() {

@@ -7,11 +7,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
@@ -37,7 +37,7 @@ func TestRevisionErrors(t *testing.T) {
 		{"sendInitialEvents=maybe", 422, metav1.StatusReasonInvalid, "FieldValueForbidden", 0},
 	} {
 		t.Run(test.query, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				handler := forgetful(t)
 				begun, answer := time.Now(), httptest.NewRecorder()
 				handler.ServeHTTP(answer, httptest.NewRequest("GET", "/api/v1/configmaps?"+test.query, nil))

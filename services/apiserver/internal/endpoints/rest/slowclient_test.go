@@ -142,7 +142,7 @@ func heap() uint64 {
 // Twenty clients request 30 MB each and read nothing. The server buffers about one object for
 // each, serves other clients, takes the seats back after a second, and disconnects at the limit.
 func TestClientsThatNeverRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		d := newImpatient(t, false, 30)
 		before := heap()
 		for range 20 {
@@ -172,7 +172,7 @@ func TestClientsThatNeverRead(t *testing.T) {
 
 // With HTTP/2, only the stream that is not read ends.
 func TestStreamThatIsNeverRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		d := newImpatient(t, true, 10)
 		stuck := d.get(t, configMaps)
 		d.noSeatsAfter(t, time.Second)
@@ -189,7 +189,7 @@ func TestStreamThatIsNeverRead(t *testing.T) {
 // A slow client gets the whole response, even if that takes longer than the limit.
 func TestSlowReader(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			response := newImpatient(t, http2, 10).get(t, configMaps)
 			var total, n int64
 			var err error
@@ -207,7 +207,7 @@ func TestSlowReader(t *testing.T) {
 // A watch that is not read is disconnected, and an idle watch is not.
 func TestWatchThatIsNeverRead(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		randtest.Bubble(t, func(t *testing.T) {
 			d := newImpatient(t, http2, 0)
 			stuck, idle := d.get(t, configMaps+"?watch=1"), d.get(t, configMaps+"?watch=1&fieldSelector=metadata.name%3Dlast")
 			for i := range 10 {
@@ -227,7 +227,7 @@ func TestWatchThatIsNeverRead(t *testing.T) {
 
 // A client that stops sending its request body gets a timeout at the limit.
 func TestBodyThatDoesNotCome(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		d := newImpatient(t, false, 0)
 		conn, begin := d.dial(), time.Now()
 		defer conn.Close()
@@ -247,7 +247,7 @@ func TestBodyThatDoesNotCome(t *testing.T) {
 
 // A watch costs some tens of kilobytes and holds no seat, and every watch gets the event.
 func TestManyWatches(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		d := newImpatient(t, true, 0)
 		watches, before := make([]io.Reader, randtest.Iterations(1000, 10_000)), heap()
 		for i := range watches {

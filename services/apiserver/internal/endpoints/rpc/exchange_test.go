@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -18,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
 	"github.com/musterhq/muster/internal/testing/poll"
@@ -225,7 +225,7 @@ func TestExchangedCallsThatLostARaceAreMadeAgain(t *testing.T) {
 
 // Who calls is settled when a stream begins, so none lasts.
 func TestStreamsOfCallsEnd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		e := exchange(t, dial(t))
 		begun := time.Now()
 		response, err := e.stream.Recv()

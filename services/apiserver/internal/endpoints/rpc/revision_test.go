@@ -3,7 +3,6 @@ package rpc_test
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -11,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -35,7 +35,7 @@ func TestWatchRevisions(t *testing.T) {
 		{"x", false, codes.InvalidArgument, "", 0},
 	} {
 		t.Run(fmt.Sprintf("%s/%v", test.version, test.initial), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				replica := objectstest.NewReplica()
 				replica.Forget()
 				client := dialOver(t, replica)

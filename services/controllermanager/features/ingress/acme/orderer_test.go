@@ -6,8 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/sdktest"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/issuer"
@@ -15,7 +15,7 @@ import (
 )
 
 func TestABurstOfOrdersDoesNotPassTheBound(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		o := &orderer{observer: &observer{Config: Config{Client: sdktest.New(t).Client(t)}}, counting: make(chan struct{}, 1)}
 		var orders sync.WaitGroup
 		var begun atomic.Int32

@@ -2,12 +2,12 @@ package acme
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func TestOlderServersParseTheSameCause(t *testing.T) {
@@ -24,7 +24,7 @@ func TestOlderServersParseTheSameCause(t *testing.T) {
 }
 
 func TestOnlyWaitingNoticesAreDelayedForNewObjects(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		object := querying("a")[0]
 		object.CreationTimestamp.Time = time.Now()
 		waiting, rejected := notice{reason: reasonWaiting}, notice{reason: reasonRefused}

@@ -3,13 +3,13 @@ package acme
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/issuer"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/request"
@@ -51,7 +51,7 @@ func TestRequestersFollowGateways(t *testing.T) {
 }
 
 func TestANewLeaderWaitsForTheGatewaysButNotForEver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		s := NewRequesters(controller.NewCaches(controller.CachesConfig{}), nil)
 		for name, end := range map[string]func(){
 			"they are known": func() { s.SetGateways(nil, nil) },

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/sdktest"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/dns01"
@@ -16,7 +16,7 @@ import (
 )
 
 func TestRemovalIsRetriedForADay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		var log bytes.Buffer
 		o := &orderer{observer: &observer{Config: Config{Client: sdktest.New(t).Client(t), Logger: slog.New(slog.NewTextHandler(&log, nil))}}}
 		began := time.Now().Add(-23*time.Hour - 40*time.Minute)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -71,7 +72,7 @@ func hosts(t *testing.T, client *sdk.Client) string {
 }
 
 func TestStore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		client := cluster.Client(t)
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})
@@ -110,7 +111,7 @@ func TestStore(t *testing.T) {
 }
 
 func TestFrontends(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})
 		frontends, asked := configstore.NewFrontends(caches), make(chan controller.Request, 9)
@@ -146,7 +147,7 @@ func TestFrontends(t *testing.T) {
 }
 
 func TestSecretsCostNothingUntilAskedFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		cluster := sdktest.New(t)
 		client := cluster.Client(t)
 		secrets := configstore.NewSecrets(client, nil)
@@ -191,7 +192,7 @@ func (s shelved) Reconcile(ctx context.Context, _ controller.Request) (controlle
 }
 
 func TestShardSet(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client, key := sdktest.New(t).Client(t), controller.Request{Name: "all"}
 		caches := controller.NewCaches(controller.CachesConfig{Client: client})
 		store := configstore.NewStore(client, caches, "ours")

@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/internal/compat/cause"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/warning"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/events"
@@ -78,7 +79,7 @@ func bad(messages ...string) (out []warnings.Finding) {
 }
 
 func TestWarningIsRepeatedAndResolved(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		l := lead(t, sdktest.New(t).Client(t))
 		slow := []warnings.Finding{{Object: there, Reason: "Slow", Delay: 3 * time.Minute}}
 		note := []warnings.Finding{{Object: there, Reason: "Note", Note: true}}
@@ -104,7 +105,7 @@ func TestWarningIsRepeatedAndResolved(t *testing.T) {
 }
 
 func TestWarningKeepsItsCauseWhateverTheMessage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		ing := &networkingv1.Ingress{ObjectMeta: there.ObjectMeta}
 		want := map[string]finding.Finding{"InvalidPath": warning.RouteRejected(""), "InvalidAnnotation": {}}
@@ -131,7 +132,7 @@ func TestWarningKeepsItsCauseWhateverTheMessage(t *testing.T) {
 }
 
 func TestManyWarningsAreSpreadOverSeconds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		l := lead(t, sdktest.New(t).Client(t))
 		l.within(time.Minute)
 		var many []warnings.Finding
@@ -146,7 +147,7 @@ func TestManyWarningsAreSpreadOverSeconds(t *testing.T) {
 }
 
 func TestAnObjectGetsOnlySoManyWarningsOfAReason(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		l := lead(t, sdktest.New(t).Client(t))
 		var many []warnings.Finding
 		for i := range 500 {
@@ -162,7 +163,7 @@ func TestAnObjectGetsOnlySoManyWarningsOfAReason(t *testing.T) {
 }
 
 func TestEventOfAnotherNamespaceIsNotInherited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		if _, err := sdk.Create(t.Context(), client, &corev1.Event{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "b", Name: "e"}, Type: corev1.EventTypeWarning, Reason: "Bad", Message: "of b", ReportingController: warnings.Component,
@@ -177,7 +178,7 @@ func TestEventOfAnotherNamespaceIsNotInherited(t *testing.T) {
 }
 
 func TestNextLeaderResolvesStaleWarnings(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		client, long := sdktest.New(t).Client(t), strings.Repeat("€", 1000)
 		first := lead(t, client)
 		first.Report(controller.Request{}, bad("stays", "goes", long, long[3:]+"goes too"))
