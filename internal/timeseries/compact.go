@@ -132,13 +132,10 @@ func (m *merger) copyTo(ctx context.Context, w *segmentWriter) error {
 		if s == nil {
 			return err
 		}
-		samples := m.samples[:0]
-		for _, c := range s.chunks {
-			if samples, err = c.decode(samples); err != nil {
-				return err
-			}
+		samples, err := m.decode(s)
+		if err != nil {
+			return err
 		}
-		m.samples = samples
 		if w.level == levelDownsampled {
 			samples = downsample(samples, isCounter(s.labels))
 		}
@@ -147,6 +144,23 @@ func (m *merger) copyTo(ctx context.Context, w *segmentWriter) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// decode returns samples that are valid until the next call. Like tolerate, it skips damaged data.
+func (m *merger) decode(s *series) ([]sample, error) {
+	m.samples = m.samples[:0]
+	for _, c := range s.chunks {
+		samples, err := c.decode(m.samples)
+		switch {
+		case errors.Is(err, errDamaged):
+			m.store.config.Logger.Warn("metrics history chunk is damaged; its samples are lost", "series", s.labels, "error", err)
+		case err != nil:
+			return nil, err
+		default:
+			m.samples = samples
+		}
+	}
+	return m.samples, nil
 }
 
 // next returns the next series with its chunks from all inputs, or nil at the end.

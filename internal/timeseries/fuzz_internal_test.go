@@ -69,6 +69,7 @@ func FuzzSegment(f *testing.F) {
 		f.Add(uint16(offset), []byte{1}, offset%2 == 0)
 	}
 	f.Add(uint16(0), []byte{}, false)
+	f.Add(uint16(56), []byte("0"), false) // a chunk that cannot be decoded
 	f.Fuzz(func(t *testing.T, offset uint16, mask []byte, downsampled bool) {
 		damaged := fuzztest.Damage(genuine, offset, mask...)
 		fixed := fixFrames(damaged)
@@ -98,4 +99,11 @@ func FuzzSegment(f *testing.F) {
 		must(t, s.compact(t.Context(), cutoffs{merge: math.MaxInt64, downsample: math.MaxInt64, expire: math.MinInt64}))
 		readable(t, s)
 	})
+}
+
+func TestOffsetThatOverflowsIsDamage(t *testing.T) {
+	r := &segmentReader{segment: &segment{size: 100}}
+	if d := r.frame(math.MaxInt64); !errors.Is(d.err, errDamaged) {
+		t.Error(d.err)
+	}
 }

@@ -77,7 +77,7 @@ func (g *segment) open() (*segmentReader, error) {
 
 // read returns bytes that are valid until the next read.
 func (r *segmentReader) read(offset, n int64) ([]byte, error) {
-	if offset < 0 || offset+n > r.size {
+	if offset < 0 || offset > r.size-n {
 		return nil, errDamaged
 	}
 	if offset < r.start || offset+n > r.start+int64(len(r.buffer)) {
