@@ -57,7 +57,7 @@ func FuzzLog(f *testing.F) {
 		must(t, err)
 		must(t, os.WriteFile(path, fuzztest.Damage(file, offset, mask)[:len(file)-int(cut)%len(file)], 0o600))
 		l = segment.Open(config)
-		tidy(t, l, unlimited)
+		tidy(t, l, segment.Policy{Limit: math.MaxInt64, Cutoff: math.MinInt64 + 24*hour}) // Times may be negative.
 		checkRanges(t, l, written)
 		must(t, l.Close())
 	})
