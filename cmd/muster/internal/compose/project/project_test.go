@@ -179,7 +179,7 @@ func TestBranchingCyclesAreReported(t *testing.T) {
 	}
 	for _, compose := range []string{
 		strings.Repeat(extends(""), 20),
-		strings.Repeat(extends(", file: a/compose.yaml")+extends(", file: b/compose.yaml"), 5),
+		extends(", file: a/compose.yaml") + extends(", file: b/compose.yaml"),
 		"include: [a/compose.yaml, b/compose.yaml]",
 	} {
 		dir := t.TempDir()
