@@ -75,8 +75,9 @@ func (v view) Stored(resource string) iter.Seq[admission.Found] { return v.List(
 
 // outcome is what admission made of an object.
 type outcome struct {
-	err      string
-	warnings []string
+	err         string
+	warnings    []string
+	annotations map[string]string
 }
 
 // request is a creation in the namespace "ns", or an update where old is not nil.
@@ -91,10 +92,11 @@ func admitWith(t *testing.T, o admission.Options, v view, obj, old registry.Obje
 	if !ok {
 		t.Fatalf("%T is not served", obj)
 	}
-	var out outcome
+	out := outcome{annotations: map[string]string{}}
 	r := &admission.Request{
 		Operation: admission.Create, Kind: k, Namespace: obj.GetNamespace(), Name: obj.GetName(), Object: obj, View: v, CallCache: &admission.CallCache{},
-		Warn: func(text string) { out.warnings = append(out.warnings, text) },
+		Warn:     func(text string) { out.warnings = append(out.warnings, text) },
+		Annotate: func(key, value string) { out.annotations[key] = value },
 	}
 	if old != nil {
 		r.Operation, r.Old = admission.Update, old

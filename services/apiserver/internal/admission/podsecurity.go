@@ -80,6 +80,10 @@ func (s podSecurity) checkPod(r *Request, pod *corev1.Pod) error {
 	if err != nil || policy.FullyPrivileged() {
 		return err
 	}
+	r.Annotate(psaapi.AuditAnnotationPrefix+psaapi.EnforcedPolicyAnnotationKey, policy.Enforce.String())
+	if err := s.audit(r, policy.Audit, &pod.ObjectMeta, &pod.Spec); err != nil {
+		return err
+	}
 	result, err := s.evaluate(policy.Enforce, &pod.ObjectMeta, &pod.Spec)
 	if err != nil {
 		return err
@@ -98,16 +102,32 @@ func (s podSecurity) checkTemplate(r *Request, template *corev1.PodTemplateSpec)
 		return nil
 	}
 	policy, err := policyOf(r)
-	if err != nil || policy.Warn.Level == psaapi.LevelPrivileged {
+	if err != nil || policy.FullyPrivileged() {
+		return err
+	}
+	if err := s.audit(r, policy.Audit, &template.ObjectMeta, &template.Spec); err != nil {
 		return err
 	}
 	return s.warn(r, policy.Warn, &template.ObjectMeta, &template.Spec)
 }
 
 func (s podSecurity) warn(r *Request, level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *corev1.PodSpec) error {
+	return s.report(r.Warn, level, meta, spec)
+}
+
+func (s podSecurity) audit(r *Request, level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *corev1.PodSpec) error {
+	annotate := func(text string) { r.Annotate(psaapi.AuditAnnotationPrefix+psaapi.AuditViolationsAnnotationKey, text) }
+	return s.report(annotate, level, meta, spec)
+}
+
+// report describes the violations of a level that is not enforced.
+func (s podSecurity) report(to func(string), level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *corev1.PodSpec) error {
+	if level.Level == psaapi.LevelPrivileged {
+		return nil
+	}
 	result, err := s.evaluate(level, meta, spec)
 	if err == nil && !result.Allowed {
-		r.Warn(fmt.Sprintf("would violate PodSecurity %q: %s", level.String(), result.ForbiddenDetail()))
+		to(fmt.Sprintf("would violate PodSecurity %q: %s", level.String(), result.ForbiddenDetail()))
 	}
 	return err
 }

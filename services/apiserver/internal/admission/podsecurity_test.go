@@ -1,6 +1,7 @@
 package admission_test
 
 import (
+	"maps"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -49,6 +50,23 @@ func TestPodSecurityOfTemplates(t *testing.T) {
 	deployment.Spec.Template.Spec = pod(t, plainSpec).Spec
 	expect(t, admit(t, stored(t, namespace("pod-security.kubernetes.io/enforce: restricted")), deployment, nil), outcome{
 		warnings: []string{`would violate PodSecurity "restricted:latest": ` + notRestricted}})
+}
+
+func TestPodSecurityAnnotatesTheAuditLog(t *testing.T) {
+	const prefix = "pod-security.kubernetes.io/"
+	v := stored(t, account, namespace(prefix+"audit: restricted"))
+	want := map[string]string{prefix + "audit-violations": `would violate PodSecurity "restricted:latest": ` + notRestricted}
+	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "d"}}
+	deployment.Spec.Template.Spec = pod(t, plainSpec).Spec
+	if got := admit(t, v, deployment, nil); !maps.Equal(got.annotations, want) {
+		t.Errorf("a Deployment: got %q, want %q", got.annotations, want)
+	}
+	want[prefix+"enforce-policy"] = "privileged:latest"
+	got := admit(t, v, pod(t, plainSpec), nil)
+	expect(t, got, outcome{})
+	if !maps.Equal(got.annotations, want) {
+		t.Errorf("a pod: got %q, want %q", got.annotations, want)
+	}
 }
 
 func TestPodSecurityOfUpdates(t *testing.T) {
