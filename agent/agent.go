@@ -45,8 +45,8 @@ import (
 	"github.com/musterhq/muster/sdk/informer"
 )
 
-// killCommandsRetry is the delay before killStaleCommands retries.
-const killCommandsRetry = 5 * time.Second
+// recoverCommandsRetry is the delay before recoverCommands retries.
+const recoverCommandsRetry = 5 * time.Second
 
 // Agent is one node's agent.
 type Agent struct {
@@ -187,7 +187,7 @@ func (a *Agent) Run(ctx context.Context) (err error) {
 	a.network.Start(ctx, group)
 	group.Go(func() error { return a.start(ctx, group) })
 	group.Go(func() error { return a.scraper.Run(ctx) })
-	group.Go(func() error { return a.killStaleCommands(ctx) })
+	group.Go(func() error { return a.recoverCommands(ctx) })
 	group.Go(func() error { return a.stats.Run(ctx) })
 	group.Go(func() error { return a.snapshots.Run(ctx) })
 	group.Go(func() error { return a.trash.Run(ctx) })
@@ -246,16 +246,16 @@ func (a *Agent) start(ctx context.Context, group *errgroup.Group) error {
 	return a.runPods(ctx, a.addresses.Observe(fencedNetwork{net, a.replicas}), registrar)
 }
 
-// killStaleCommands kills the exec commands that a previous agent left running. It retries while the runtime
+// recoverCommands takes over the exec commands that a previous agent left running. It retries while the runtime
 // is unavailable.
-func (a *Agent) killStaleCommands(ctx context.Context) error {
+func (a *Agent) recoverCommands(ctx context.Context) error {
 	for {
-		err := a.cfg.Runtime.KillStaleCommands(ctx)
+		err := a.cfg.Runtime.RecoverCommands(ctx)
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
 		}
 		a.cfg.Logger.Warn("cleanup of stale exec commands failed", "error", err)
-		if !wait.Sleep(ctx, killCommandsRetry) {
+		if !wait.Sleep(ctx, recoverCommandsRetry) {
 			return ctx.Err()
 		}
 	}

@@ -18,7 +18,8 @@ import (
 // Sessions connect clients with pods. They are called from any goroutine, and their errors are gRPC
 // statuses.
 type Sessions interface {
-	// Command prepares a command in a container; ctx cancels it. An empty command attaches to the container.
+	// Command prepares a command in a container; the end of ctx disconnects from it. An empty command attaches to
+	// the container.
 	Command(ctx context.Context, start *agentv1.ExecStart) (stream.Command, error)
 	// Connect connects to a port of a pod. ctx bounds the connection attempt.
 	Connect(ctx context.Context, namespace, pod string, port uint16) (net.Conn, error)

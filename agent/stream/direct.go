@@ -7,11 +7,12 @@ import (
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/stream"
 )
 
-// Command prepares a command for a client of the kubelet API. ctx cancels the command. An error is a gRPC
-// status.
+// Command prepares a command for a client of the kubelet API. Cancelling ctx disconnects from the command. An
+// error is a gRPC status.
 func (s *Server) Command(ctx context.Context, start *agentv1.ExecStart) (stream.Command, error) {
 	pod, err := s.pod(start.GetNamespace(), start.GetPod(), start.GetPodUid())
 	if err != nil {
@@ -54,6 +55,10 @@ type direct struct {
 // Run implements stream.Command.
 func (d *direct) Run(s stream.Streams) (exitCode int, err error) {
 	defer d.cancel()
+	go func() {
+		wait.For(d.ctx, s.Detach, wait.Forever)
+		d.cancel()
+	}()
 	streams := runtime.Streams{Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr, TTY: d.tty}
 	if s.Resize != nil {
 		sizes := make(chan runtime.Size)

@@ -2,7 +2,6 @@ package stream
 
 import (
 	"context"
-	"errors"
 	"io"
 	"sync"
 
@@ -18,7 +17,7 @@ import (
 // execStream is the apiserver's side of a command.
 type execStream = grpc.BidiStreamingServer[agentv1.ExecRequest, agentv1.ExecResponse]
 
-// Exec runs a command until it ends or the call does.
+// Exec starts a command, and returns when the command exits, or when the caller detaches or disconnects.
 func (s *Server) Exec(stream execStream) error {
 	first, err := stream.Recv()
 	if err != nil {
@@ -28,7 +27,8 @@ func (s *Server) Exec(stream execStream) error {
 	if start == nil {
 		return status.Error(codes.InvalidArgument, "the first request must specify a command or container")
 	}
-	ctx := stream.Context()
+	ctx, detach := context.WithCancel(stream.Context())
+	defer detach()
 	pod, err := s.pod(start.GetNamespace(), start.GetPod(), start.GetPodUid())
 	if err != nil {
 		return err
@@ -40,7 +40,12 @@ func (s *Server) Exec(stream execStream) error {
 	if err := stream.Send(&agentv1.ExecResponse{Part: &agentv1.ExecResponse_Started{Started: &agentv1.ExecStarted{}}}); err != nil {
 		return err
 	}
-	call := newExecCall(stream, start)
+	if start.GetAwaitReady() {
+		if _, err := stream.Recv(); err != nil {
+			return err
+		}
+	}
+	call := newExecCall(stream, start, detach)
 	defer call.close()
 	if len(start.GetCommand()) == 0 {
 		if err := s.runtime.Attach(ctx, string(pod.UID), c.ID, call.streams); err != nil {
@@ -65,7 +70,7 @@ type execCall struct {
 	input   *io.PipeWriter
 }
 
-func newExecCall(stream execStream, start *agentv1.ExecStart) *execCall {
+func newExecCall(stream execStream, start *agentv1.ExecStart, detach func()) *execCall {
 	c := &execCall{stream: stream, resize: make(chan runtime.Size, 1)}
 	c.stdin, c.input = io.Pipe()
 	c.streams = runtime.Streams{TTY: start.GetTty(), Resize: c.resize}
@@ -85,23 +90,20 @@ func newExecCall(stream execStream, start *agentv1.ExecStart) *execCall {
 		})
 	}
 	// The goroutine ends with the call: gRPC fails Recv when its handler returns.
-	go c.receive(stream.Context())
+	go c.receive(stream.Context(), detach)
 	return c
 }
 
-// close unblocks pending reads and writes of stdin.
-func (c *execCall) close() { _ = c.stdin.Close() }
+// close ends the input, which also unblocks a pending write.
+func (c *execCall) close() { _ = c.input.Close() }
 
 // receive passes on input and terminal sizes. A command that does not read its input
 // blocks it, and flow control then blocks the client: nothing is buffered.
-func (c *execCall) receive(ctx context.Context) {
+func (c *execCall) receive(ctx context.Context, detach func()) {
 	for {
 		request, err := c.stream.Recv()
 		if err != nil {
-			if errors.Is(err, io.EOF) {
-				err = nil
-			}
-			_ = c.input.CloseWithError(err)
+			_ = c.input.Close()
 			return
 		}
 		switch part := request.GetPart().(type) {
@@ -109,6 +111,9 @@ func (c *execCall) receive(ctx context.Context) {
 			_, _ = c.input.Write(part.Stdin) // It fails once the command no longer reads.
 		case *agentv1.ExecRequest_StdinEnd:
 			_ = c.input.Close()
+		case *agentv1.ExecRequest_Detach:
+			_ = c.input.Close()
+			detach()
 		case *agentv1.ExecRequest_Resize:
 			size := runtime.Size{Width: uint16(part.Resize.GetWidth()), Height: uint16(part.Resize.GetHeight())}
 			select {

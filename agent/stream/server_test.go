@@ -147,6 +147,50 @@ func TestExec(t *testing.T) {
 	}
 }
 
+func TestDetachEndsTheCall(t *testing.T) {
+	client, _ := node(t)
+	for _, command := range [][]string{{"sleep", "86400"}, {"cat"}} {
+		call, err := client.Exec(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		start := &agentv1.ExecStart{Namespace: "default", Pod: "web", Container: "main", Command: command, Stdin: command[0] == "cat", AwaitReady: true}
+		for _, r := range []*agentv1.ExecRequest{
+			{Part: &agentv1.ExecRequest_Start{Start: start}}, {Part: &agentv1.ExecRequest_Ready{}},
+			{Part: &agentv1.ExecRequest_Stdin{Stdin: []byte("in")}}, {Part: &agentv1.ExecRequest_Detach{}},
+		} {
+			if err := call.Send(r); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for err == nil {
+			_, err = call.Recv()
+		}
+		hasExited := start.GetStdin() && errors.Is(err, io.EOF)
+		if !hasExited && status.Code(err) != codes.Canceled {
+			t.Errorf("%v: %v", command, err)
+		}
+	}
+}
+
+func TestCommandAwaitsReady(t *testing.T) {
+	client, _ := node(t)
+	call, err := client.Exec(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	start := &agentv1.ExecStart{Namespace: "default", Pod: "web", Container: "main", Command: []string{"exit", "0"}, AwaitReady: true}
+	if err := errors.Join(call.Send(&agentv1.ExecRequest{Part: &agentv1.ExecRequest_Start{Start: start}}), call.CloseSend()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := call.Recv(); err != nil {
+		t.Fatal(err)
+	}
+	if response, err := call.Recv(); err == nil {
+		t.Errorf("the command has run: %v", response)
+	}
+}
+
 func TestDial(t *testing.T) {
 	client, r := node(t)
 	r.Listen("u1", 80, func(conn net.Conn) {

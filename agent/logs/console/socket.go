@@ -77,3 +77,17 @@ func open(dir string, setUp func(fd int, address syscall.Sockaddr) error) (*os.F
 	}
 	return os.NewFile(uintptr(fd), path.Join(dir, socket)), nil
 }
+
+// CloseWrite ends a client's messages. The log writer closes the connection when it has processed them all.
+func CloseWrite(conn *os.File) error {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var failure error
+	err = raw.Control(func(fd uintptr) { failure = syscall.Shutdown(int(fd), syscall.SHUT_WR) })
+	if err != nil {
+		return err
+	}
+	return failure
+}

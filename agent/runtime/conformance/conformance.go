@@ -53,7 +53,7 @@ func run(t *testing.T, start func(t *testing.T) Harness, wrap func(*testing.T, f
 		"a command's input ends":                    streamInput,
 		"a slow reader gets all":                    streamSlowReader,
 		"a terminal is resized":                     streamTerminal,
-		"a command dies with who asked":             streamGone,
+		"a caller can leave its command":            streamGone,
 		"input ends with who attached":              attachOnce,
 		"a terminal is attached to again":           attachAgain,
 		"output is attached to":                     attachOutput,

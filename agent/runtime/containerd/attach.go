@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/containerd/containerd/api/types/runc/options"
 	"github.com/containerd/containerd/v2/client"
@@ -81,29 +82,37 @@ func (r *Runtime) attach(ctx context.Context, podUID, containerID string, s runt
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	exited, err := task.Wait(ctx)
-	if err != nil {
-		return errors.Join(err, conn.Close())
-	}
-	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	defer stop()
-	if err := r.release(ctx, task, conn, s); err != nil {
-		return errors.Join(err, conn.Close())
-	}
+	var fed chan struct{} // closed at the end of the input; nil without input
+	defer func() { r.background.start(func(ctx context.Context) { leaveConsole(ctx, conn, fed) }) }()
 	var group sync.WaitGroup
 	defer group.Wait()
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	group.Go(func() {
+		<-ctx.Done()
+		_ = conn.SetReadDeadline(time.Now()) // This unblocks the readers, and leaves the input flowing.
+	})
+	exited, err := task.Wait(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.release(ctx, task, conn, s); err != nil {
+		return err
+	}
 	group.Go(func() { resizeTask(ctx, task, s.Resize) })
 	ended := make(chan struct{})
 	output := &tailReader{chunks: make(chan []byte)}
 	group.Go(func() { r.reapAfter(ctx, podUID, exited, ended) })
 	group.Go(func() { output.fill(ctx, conn, ended) })
 	detached := make(chan struct{})
+	// These goroutines end when their reader does, which the caller unblocks.
+	if s.Stdin != nil && labels[labelStdin] == "" {
+		go func() { _, _ = io.Copy(io.Discard, s.Stdin) }()
+	}
 	if s.Stdin != nil && labels[labelStdin] != "" {
-		// It ends when its reader does, which the caller unblocks.
+		fed = make(chan struct{})
 		go func() {
+			defer close(fed)
 			if feedConsole(conn, s.Stdin, labels[labelStdin] == stdinOnce && !process.Terminal) {
 				close(detached)
 			}
@@ -116,6 +125,25 @@ func (r *Runtime) attach(ctx context.Context, podUID, containerID string, s runt
 		return err
 	case <-detached:
 		return nil
+	}
+}
+
+// leaveConsole closes conn once the log writer has taken all input. It discards the output until then, because the log
+// writer drops a client to which it cannot write, with the client's unread input.
+func leaveConsole(ctx context.Context, conn *os.File, fed <-chan struct{}) {
+	defer func() { _ = conn.Close() }()
+	if fed == nil {
+		return
+	}
+	_ = conn.SetReadDeadline(time.Time{})
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() { // It ends when conn is closed.
+		defer cancel()
+		_, _ = io.Copy(io.Discard, conn)
+	}()
+	if wait.For(ctx, fed, wait.Forever) && console.CloseWrite(conn) == nil {
+		<-ctx.Done()
 	}
 }
 

@@ -7,74 +7,106 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
+	"sync"
 	"syscall"
 	"time"
 
-	"github.com/containerd/containerd/api/services/tasks/v1"
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/pkg/cio"
 	"github.com/containerd/containerd/v2/pkg/oci"
 	"github.com/containerd/errdefs"
-	"github.com/containerd/errdefs/pkg/errgrpc"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/linux/safedir"
-	"github.com/musterhq/muster/internal/process/wait"
+)
+
+// The prefix of a command's ID tells the next agent whether to kill the command or to adopt it.
+const (
+	execPrefix   = "exec-"
+	streamPrefix = "stream-"
 )
 
 // executor runs commands in containers.
 type executor struct {
 	connection
-	run string // distinguishes this process's commands from those of earlier agents
+	run        string // distinguishes this process's commands from those of earlier agents
+	background *background
+	// adopted has the directories of the commands that were taken over from earlier agents, as keys.
+	adopted sync.Map
 }
 
 // Exec implements runtime.Containers.
 func (x *executor) Exec(ctx context.Context, _, containerID string, command []string, limit time.Duration) ([]byte, int, error) {
 	out := &head{left: runtime.MaxOutput}
-	code, err := x.command(ctx, containerID, command, runtime.Streams{Stdout: out, Stderr: out}, limit)
+	c := newRunning(runtime.Streams{Stdout: out, Stderr: out})
+	code, err := x.command(ctx, containerID, execPrefix, command, c, func(ctx context.Context) (int, error) {
+		return c.finish(ctx, limit)
+	})
 	return out.bytes(), code, err
 }
 
 // Stream implements runtime.Sessions.
-func (x *executor) Stream(ctx context.Context, _, containerID string, command []string, s runtime.Streams) (int, error) {
-	return x.command(ctx, containerID, command, s, 0)
+func (x *executor) Stream(caller context.Context, _, containerID string, command []string, s runtime.Streams) (int, error) {
+	type result struct {
+		code int
+		err  error
+	}
+	done := make(chan result, 1)
+	c := newRunning(s)
+	x.background.start(func(ctx context.Context) {
+		code, err := x.command(ctx, containerID, streamPrefix, command, c, func(ctx context.Context) (int, error) {
+			return c.follow(ctx, caller.Done())
+		})
+		done <- result{code, err}
+	})
+	select {
+	case r := <-done:
+		return r.code, r.err
+	case <-caller.Done():
+		c.detached.Store(true)
+		return 0, caller.Err()
+	}
 }
 
-// command runs a command with a time limit; 0 for none. The command's directory holds its pipes, and lets the
-// next agent find and kill it after a crash.
-func (x *executor) command(ctx context.Context, containerID string, args []string, s runtime.Streams, limit time.Duration) (code int, err error) {
+// command starts a command, and then calls await. The command's directory holds its pipes, and lets the next agent
+// find the command.
+func (x *executor) command(ctx context.Context, containerID, prefix string, args []string, c *running, await func(context.Context) (int, error)) (code int, err error) {
 	ctx = x.context(ctx)
 	task, process, err := x.taskOf(ctx, containerID)
 	if err != nil {
 		return 0, execError(containerID, err)
 	}
-	process.Args, process.Terminal = args, s.TTY
-	if s.TTY {
+	process.Args, process.Terminal = args, c.streams.TTY
+	if c.streams.TTY {
 		// This overrides the container's TERM, as containerd's CRI plugin does.
 		if err := oci.WithEnv([]string{"TERM=xterm"})(ctx, nil, nil, &oci.Spec{Process: process}); err != nil {
 			return 0, execError(containerID, err)
 		}
 	}
-	id := "exec-" + rand.Text()
+	id := prefix + rand.Text()
 	dir := filepath.Join(x.commandsDir(), x.run, containerID+"_"+id)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return 0, err
 	}
 	defer func() {
+		if x.background.stopped() { // The command may still be running.
+			return
+		}
 		if removeErr := safedir.Remove(dir); err == nil {
 			err = removeErr
 		}
 	}()
-	c := &running{streams: s, limit: limit, begun: make(chan struct{})}
 	defer c.begin(nil)
 	p, err := task.Exec(ctx, id, process, cio.NewCreator(c.opts(dir)...))
 	if err != nil {
 		return 0, execError(containerID, err)
 	}
-	code, err = c.finish(ctx, p)
+	err = c.start(ctx, p)
+	if err == nil {
+		code, err = await(ctx)
+	}
 	if err != nil && ctx.Err() == nil && !errors.Is(err, runtime.ErrTimeout) {
 		err = fmt.Errorf("failed to start exec %q: %w", id, err) // containerd's message, which kubectl shows
 		if !errdefs.IsUnavailable(err) {
@@ -114,72 +146,6 @@ func execError(id string, err error) error {
 
 // commandsDir holds a directory for each agent process that may have running commands.
 func (x *executor) commandsDir() string { return filepath.Join(x.cfg.StateDir, "commands") }
-
-// KillStaleCommands implements runtime.Sessions.
-func (x *executor) KillStaleCommands(ctx context.Context) error {
-	ctx = x.context(ctx)
-	entries, err := os.ReadDir(x.commandsDir())
-	if os.IsNotExist(err) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if e.Name() == x.run {
-			continue
-		}
-		if err := x.endRun(ctx, filepath.Join(x.commandsDir(), e.Name())); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// endRun kills the commands of one agent process.
-func (x *executor) endRun(ctx context.Context, dir string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		container, id, _ := strings.Cut(e.Name(), "_")
-		if err := x.endCommand(ctx, container, id); err != nil {
-			return fmt.Errorf("kill command %s: %w", e.Name(), err)
-		}
-	}
-	return safedir.Remove(dir)
-}
-
-func (x *executor) endCommand(ctx context.Context, container, id string) error {
-	task, _, err := x.taskOf(ctx, container)
-	if err != nil {
-		return ignoreNotFound(err)
-	}
-	p, err := task.LoadProcess(ctx, id, nil)
-	if err != nil {
-		return ignoreNotFound(err)
-	}
-	known, err := x.client.TaskService().Get(ctx, &tasks.GetRequest{ContainerID: container, ExecID: id})
-	if err != nil {
-		return ignoreNotFound(errgrpc.ToNative(err))
-	}
-	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
-	defer cancel()
-	exited, err := p.Wait(ctx)
-	if err != nil {
-		return ignoreNotFound(err)
-	}
-	killGroup(known.GetProcess().GetPid())
-	if err := p.Kill(ctx, syscall.SIGKILL); err != nil && !errdefs.IsNotFound(err) {
-		return err
-	}
-	if !wait.For(ctx, exited, wait.Forever) {
-		return ctx.Err()
-	}
-	_, err = p.Delete(ctx)
-	return ignoreNotFound(err)
-}
 
 func ignoreNotFound(err error) error {
 	if errdefs.IsNotFound(err) {

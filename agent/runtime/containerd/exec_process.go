@@ -2,17 +2,19 @@ package containerd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/pkg/cio"
 	"github.com/containerd/errdefs"
+	"github.com/containerd/errdefs/pkg/errgrpc"
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -24,15 +26,24 @@ const (
 	cleanupTimeout = 10 * time.Second
 )
 
+// waitRetry is the delay before a command is awaited again, while containerd is unavailable.
+const waitRetry = time.Second
+
 // running is a command and its streams.
 type running struct {
 	streams runtime.Streams
-	limit   time.Duration // 0 for no limit
 	once    sync.Once
 	begun   chan struct{}  // closed when the process runs, or never will
 	process client.Process // nil if it never will
 	out     []*output
+	// exited delivers the exit status or an error, until stopWatching is called.
+	exited       <-chan client.ExitStatus
+	stopWatching context.CancelFunc
+	// detached is true once the caller has left, and the output is discarded.
+	detached atomic.Bool
 }
+
+func newRunning(s runtime.Streams) *running { return &running{streams: s, begun: make(chan struct{})} }
 
 func (c *running) begin(p client.Process) {
 	c.once.Do(func() {
@@ -48,7 +59,7 @@ func (c *running) opts(dir string) []cio.Opt {
 		if w == nil {
 			w = io.Discard
 		}
-		o := &output{w: w}
+		o := &output{w: w, muted: &c.detached}
 		c.out = append(c.out, o)
 		return o
 	}
@@ -63,66 +74,126 @@ func (c *running) opts(dir string) []cio.Opt {
 	return append(opts, cio.WithStreams(in, writer(c.streams.Stdout), writer(c.streams.Stderr)))
 }
 
-// finish starts the process, waits for it to exit, and deletes it. It kills the process when ctx ends or the
-// limit is reached.
-func (c *running) finish(ctx context.Context, p client.Process) (code int, err error) {
-	// Also wait for the exit of a killed process.
-	waiting, stop := context.WithCancel(context.WithoutCancel(ctx))
-	defer stop()
-	exited, err := p.Wait(waiting)
+// start starts the process, or deletes it if that fails.
+func (c *running) start(ctx context.Context, p client.Process) error {
+	err := c.watch(ctx, p) // The status of a command that stops its container is gone with the task.
 	if err == nil {
 		err = p.Start(ctx)
 	}
 	if err != nil {
 		p.IO().Cancel()
-		return 0, c.cleanup(ctx, p, err)
+		return c.cleanup(ctx, p, err)
 	}
 	c.begin(p)
-	if c.limit > 0 {
+	return nil
+}
+
+// finish waits for the process to exit, and deletes it. It kills the process when ctx ends or the limit is reached;
+// 0 is no limit.
+func (c *running) finish(ctx context.Context, limit time.Duration) (int, error) {
+	if limit > 0 {
 		var release context.CancelFunc
-		ctx, release = context.WithTimeoutCause(ctx, c.limit, runtime.ErrTimeout)
+		ctx, release = context.WithTimeoutCause(ctx, limit, runtime.ErrTimeout)
 		defer release()
 	}
+	code, err := c.awaitExit(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = cmp.Or(c.kill(ctx, c.process.Pid()), context.Cause(ctx))
+	}
+	c.drain(ctx)
+	return code, c.cleanup(ctx, c.process, err)
+}
+
+// follow waits for the process to exit, and deletes it. It hangs up a terminal when gone is closed. When ctx ends, it
+// leaves the process to the next agent.
+func (c *running) follow(ctx context.Context, gone <-chan struct{}) (int, error) {
 	var group sync.WaitGroup
-	ended, end := context.WithCancel(ctx)
-	group.Go(func() { c.resize(ended) })
-	select {
-	case status := <-exited:
-		end()
-		group.Wait()
-		c.drain(ctx)
-		code, err = int(status.ExitCode()), status.Error()
-	case <-ctx.Done():
-		end()
-		group.Wait()
-		err = c.kill(ctx, exited)
-		if err == nil {
-			err = context.Cause(ctx)
+	alive, end := context.WithCancel(ctx)
+	if c.streams.TTY {
+		group.Go(func() { c.resize(alive) })
+		group.Go(func() { c.hangUp(alive, gone) })
+	}
+	code, err := c.awaitExit(ctx)
+	for errdefs.IsUnavailable(err) && wait.Sleep(ctx, waitRetry) {
+		c.stopWatching()
+		if err = c.watch(ctx, c.process); err == nil {
+			code, err = c.awaitExit(ctx)
 		}
 	}
-	return code, c.cleanup(ctx, p, err)
+	end()
+	group.Wait()
+	if ctx.Err() != nil {
+		c.stopWatching()
+		c.process.IO().Cancel()
+		return 0, ctx.Err()
+	}
+	c.drain(ctx)
+	return code, c.cleanup(ctx, c.process, err)
+}
+
+// watch subscribes to the process's exit. The subscription outlasts ctx, for the exit of a killed process.
+func (c *running) watch(ctx context.Context, p client.Process) (err error) {
+	ctx, c.stopWatching = context.WithCancel(context.WithoutCancel(ctx))
+	c.exited, err = p.Wait(ctx)
+	return err
+}
+
+func (c *running) awaitExit(ctx context.Context) (code int, err error) {
+	select {
+	case status := <-c.exited:
+		return int(status.ExitCode()), errgrpc.ToNative(status.Error())
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+}
+
+// hangUp waits for gone, and then signals the session leader as the kernel does when a terminal closes. The kernel
+// signals the foreground process group when the leader exits. The shim closes the terminal at the end of its input,
+// but not if there is no input or if input is left unread.
+func (c *running) hangUp(ctx context.Context, gone <-chan struct{}) {
+	if !wait.For(ctx, gone, wait.Forever) {
+		return
+	}
+	for {
+		err := c.process.Kill(ctx, syscall.SIGHUP)
+		if !errdefs.IsUnavailable(err) || !wait.Sleep(ctx, waitRetry) {
+			break
+		}
+	}
+	_ = c.process.Kill(ctx, syscall.SIGCONT) // The process may have exited.
+	c.closeInput(ctx)
+}
+
+// closeInput closes the shim's own writer of the input pipe. The input ends once the agent's writer is closed, too.
+func (c *running) closeInput(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
+	defer cancel()
+	_ = c.process.CloseIO(ctx, client.WithStdinCloser) // The process may have just exited.
 }
 
 // cleanup deletes the process. It waits for the output first, because deleting closes the pipes.
 func (c *running) cleanup(ctx context.Context, p client.Process, err error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
+	c.stopWatching()
 	p.IO().Wait()
+	defer p.IO().Cancel() // Delete leaves the pipes open if the container is gone.
 	if _, deleteErr := p.Delete(ctx, client.WithProcessKill); deleteErr != nil && !errdefs.IsNotFound(deleteErr) && err == nil {
 		return fmt.Errorf("clean up: %w", deleteErr)
 	}
 	return err
 }
 
-func (c *running) kill(ctx context.Context, exited <-chan client.ExitStatus) error {
+// kill kills the process and its group, and waits for the exit.
+func (c *running) kill(ctx context.Context, pid uint32) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	killGroup(c.process.Pid())
+	defer c.process.IO().Cancel()
+	killGroup(pid)
 	if err := c.process.Kill(ctx, syscall.SIGKILL); err != nil && !errdefs.IsNotFound(err) {
 		return fmt.Errorf("kill: %w", err)
 	}
-	wait.For(ctx, exited, wait.Forever)
-	c.process.IO().Cancel()
+	_, _ = c.awaitExit(ctx) // Deleting the process reports if it is still running.
 	return nil
 }
 
@@ -183,18 +254,18 @@ func (i *input) Read(b []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := i.streams.Stdin.Read(b)
-	// With a terminal, the end of input is a hangup, which ends the command.
-	if errors.Is(err, io.EOF) && !i.streams.TTY {
-		ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
-		defer cancel()
-		_ = i.process.CloseIO(ctx, client.WithStdinCloser) // The process may have just exited.
+	// Closing a terminal's input would hang it up while the client still reads.
+	if err != nil && !i.streams.TTY {
+		i.closeInput(context.Background())
 	}
 	return n, err
 }
 
-// output forwards a stream and tracks its activity.
+// output forwards a stream and tracks its activity. It never fails, because a pipe without a reader would block the
+// command.
 type output struct {
 	w       io.Writer
+	muted   *atomic.Bool
 	mu      sync.Mutex
 	writing bool
 	count   int
@@ -204,7 +275,10 @@ type output struct {
 func (o *output) Write(b []byte) (int, error) {
 	o.mark(true)
 	defer o.mark(false)
-	return o.w.Write(b)
+	if !o.muted.Load() {
+		_, _ = o.w.Write(b)
+	}
+	return len(b), nil
 }
 
 func (o *output) mark(writing bool) {

@@ -128,15 +128,18 @@ func New(cfg Config) (*Runtime, error) {
 	return &Runtime{
 		connection: conn, leaser: leaser, state: stateDir(cfg.StateDir), owners: newOwners(), locks: newLocks(),
 		imageStore:    imageStore{connection: conn, leaser: leaser, layers: newLocks(), parsed: lru.New(maxParsedImages)},
-		executor:      executor{connection: conn, run: rand.Text()},
+		executor:      executor{connection: conn, run: rand.Text(), background: newBackground()},
 		handlerFinder: handlerFinder{connection: conn},
 
 		standaloneWriter: unpack.New(cfg.StandaloneLogWriter, filepath.Join(cfg.StateDir, "log-writer"), cfg.Logger),
 	}, nil
 }
 
-// Close closes the connection. Containers keep running.
-func (r *Runtime) Close() error { return r.client.Close() }
+// Close closes the connection. Containers and their clients' commands keep running.
+func (r *Runtime) Close() error {
+	r.background.stop()
+	return r.client.Close()
+}
 
 // Version returns containerd's version.
 func (r *Runtime) Version(ctx context.Context) (string, error) {

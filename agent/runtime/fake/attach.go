@@ -74,6 +74,9 @@ func (r *Runtime) Attach(ctx context.Context, uid, id string, s runtime.Streams)
 		delete(c.console.attached, &s)
 	}()
 	detached := make(chan struct{})
+	if s.Stdin != nil && !c.cfg.Stdin {
+		go func() { _, _ = io.Copy(io.Discard, s.Stdin) }()
+	}
 	if s.Stdin != nil && c.cfg.Stdin {
 		go func() {
 			_, err := io.Copy(c.console.feed, s.Stdin)

@@ -3,6 +3,7 @@ package fake
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -28,12 +29,24 @@ func (r *Runtime) Stream(ctx context.Context, uid, id string, command []string, 
 	if !running {
 		return 0, fmt.Errorf("exec in container %s: %w", id, runtime.ErrNotFound)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	life, end := context.WithCancel(context.WithoutCancel(ctx))
+	if s.TTY {
+		defer end()
+	}
+	go func() {
+		wait.For(life, c.exited, wait.Forever)
+		end()
+	}()
 	done := make(chan result, 1)
-	go func() { done <- r.command(ctx, uid, id, command, discarding(s)) }()
+	go func() {
+		defer end()
+		done <- r.command(life, uid, id, command, discarding(s))
+	}()
 	select {
 	case got := <-done:
+		if errors.Is(got.err, context.Canceled) { // The container has exited.
+			return 137, nil
+		}
 		return got.code, got.err
 	case <-ctx.Done():
 		return 0, ctx.Err()
@@ -51,13 +64,18 @@ func discarding(s runtime.Streams) runtime.Streams {
 	if s.Stdin == nil {
 		s.Stdin = strings.NewReader("")
 	}
-	if s.Stdout == nil {
-		s.Stdout = io.Discard
-	}
-	if s.Stderr == nil {
-		s.Stderr = io.Discard
-	}
+	s.Stdout, s.Stderr = lossy{s.Stdout}, lossy{s.Stderr}
 	return s
+}
+
+// lossy discards the output that a nil or failing writer does not take.
+type lossy struct{ to io.Writer }
+
+func (l lossy) Write(b []byte) (int, error) {
+	if l.to != nil {
+		_, _ = l.to.Write(b)
+	}
+	return len(b), nil
 }
 
 func (r *Runtime) command(ctx context.Context, uid, id string, command []string, s runtime.Streams) result {
@@ -124,8 +142,8 @@ func sizes(ctx context.Context, s runtime.Streams) error {
 	return lines.Err()
 }
 
-// KillStaleCommands implements runtime.Sessions.
-func (r *Runtime) KillStaleCommands(context.Context) error { return nil }
+// RecoverCommands implements runtime.Sessions.
+func (r *Runtime) RecoverCommands(context.Context) error { return nil }
 
 // Listen registers serve as the handler of a pod's port.
 func (r *Runtime) Listen(uid string, port uint16, serve func(net.Conn)) {

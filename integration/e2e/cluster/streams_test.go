@@ -207,9 +207,9 @@ func forwards(t *testing.T, binary, namespace string) {
 	}
 }
 
-// TestExecEndsWithItsClientOrAgent kills kubectl and the node's agent while commands run. No process
-// of the commands remains, and the pod keeps running.
-func TestExecEndsWithItsClientOrAgent(t *testing.T) {
+// TestExecOutlivesItsClientAndAgent kills kubectl and the node's agent while commands run. The commands still write
+// their output and finish.
+func TestExecOutlivesItsClientAndAgent(t *testing.T) {
 	const namespace = "exec"
 	binary := harness.OwnKubectl()
 	k := newKubectl(t, binary, namespace, "")
@@ -219,12 +219,9 @@ func TestExecEndsWithItsClientOrAgent(t *testing.T) {
 		k.Do(t, s)
 	}
 	node := strings.TrimSpace(kubectl(t, "-n", namespace, "get", "pod", "web", "-o", "jsonpath={.spec.nodeName}"))
-	sleeps := func() string {
-		out, _ := cluster.Kubectl(t.Context(), binary, "", "-n", namespace, "exec", "web", "-c", "main", "--", "sh", "-c", "ps | grep -c '[s]leep 4[0-9]*2' || true")
-		return strings.TrimSpace(out)
-	}
-	begin := func(seconds string) *exec.Cmd {
-		cmd, out := start(t, binary, "--kubeconfig", cluster.Kubeconfig(), "-n", namespace, "exec", "web", "-c", "main", "--", "sh", "-c", "echo on; sleep "+seconds)
+	begin := func(name string) *exec.Cmd {
+		script := "echo on; until [ -e /w/go ]; do sleep 0.1; done; head -c 1000000 /dev/zero && echo finished >/w/" + name
+		cmd, out := start(t, binary, "--kubeconfig", cluster.Kubeconfig(), "-n", namespace, "exec", "web", "-c", "main", "--", "sh", "-c", script)
 		poll.NoError(t, func() error {
 			if !strings.Contains(out.String(), "on") {
 				return fmt.Errorf("printed %q", out)
@@ -233,19 +230,8 @@ func TestExecEndsWithItsClientOrAgent(t *testing.T) {
 		})
 		return cmd
 	}
-	gone := func(what string) {
-		if err := poll.Until(t.Context(), func() error {
-			if n := sleeps(); n != "0" {
-				return fmt.Errorf("%q commands are left", n)
-			}
-			return nil
-		}); err != nil {
-			t.Errorf("after %s: %v", what, err)
-		}
-	}
-	stop(begin("4002"))
-	gone("kubectl was killed")
-	cmd := begin("4012")
+	stop(begin("client"))
+	cmd := begin("agent")
 	defer stop(cmd)
 	if out, err := cluster.Dev(t.Context(), "kill", node+"/agent"); err != nil {
 		t.Fatalf("kill %s: %v\n%s", node, err, out)
@@ -253,6 +239,6 @@ func TestExecEndsWithItsClientOrAgent(t *testing.T) {
 	if out, err := cluster.Dev(t.Context(), "start", node+"/agent"); err != nil {
 		t.Fatalf("start %s: %v\n%s", node, err, out)
 	}
-	gone("the agent was killed")
+	k.Do(t, harness.Step{Args: "-n NS exec web -c main -- sh -c 'touch /w/go; cat /w/client /w/agent'", Want: `finished\nfinished`, Poll: true})
 	k.Do(t, harness.Step{Args: "-n NS get pod web", Want: `web\s+2/2\s+Running\s+0`, Poll: true})
 }

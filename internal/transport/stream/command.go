@@ -29,13 +29,16 @@ type Streams struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	Resize         <-chan remotecommand.TerminalSize
+	// Detach is closed when the client has disconnected and Stdin has been read to its end.
+	Detach <-chan struct{}
 }
 
 // Command is ready to run in a container.
 type Command interface {
 	// Run blocks until the command has exited and its output is written. The exit code is 0 for an attach.
+	// After s.Detach, Run may return an error instead, as soon as the input is delivered.
 	Run(s Streams) (exitCode int, err error)
-	// Close ends the command. It may be called before Run.
+	// Close disconnects from the command, which keeps running. It may be called before Run.
 	Close()
 }
 
@@ -66,8 +69,9 @@ func quiet(ctx context.Context) context.Context { return klog.NewContext(ctx, kl
 // IsUpgrade reports whether the request asks for a protocol upgrade.
 func IsUpgrade(r *http.Request) bool { return httpstream.IsUpgradeRequest(r) }
 
-// ServeCommand connects a client to a command. The context passed to open ends when the client disconnects,
-// and its error is reported as kubelet would. The connection is closed on return.
+// ServeCommand connects a client to a command, which outlives the client (see session). The context passed to open
+// ends the connection to the command, and open's error is reported as kubelet would. The client's connection is
+// closed on return.
 func ServeCommand(w http.ResponseWriter, r *http.Request, o Options, open func(ctx context.Context) (Command, error)) {
 	if err := o.check(); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -76,19 +80,21 @@ func ServeCommand(w http.ResponseWriter, r *http.Request, o Options, open func(c
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	r = r.WithContext(quiet(ctx))
-	h := &hijacker{ResponseWriter: w, gone: cancel, channels: wsstream.IsWebSocketRequest(r)}
+	s := newSession(o, open)
+	go s.watch(ctx, cancel)
+	h := &hijacker{ResponseWriter: w, gone: s.disconnect, channels: wsstream.IsWebSocketRequest(r), lossy: true}
 	if wsstream.IsWebSocketRequestWithStreamCloseProtocol(r) {
-		serveV5(h, r, o, open)
+		serveV5(h, r, o, s.open)
 		return
 	}
-	command, err := open(ctx)
+	command, err := s.open(ctx)
 	if err != nil {
 		http.Error(w, status.Convert(err).Message(), http.StatusInternalServerError)
 		return
 	}
 	defer command.Close()
 	want := &remotecommand.Options{Stdin: o.Stdin, Stdout: o.Stdout, Stderr: o.Stderr, TTY: o.TTY}
-	run := executor{command, o.Command, h}
+	run := executor{command, o, h}
 	if o.attach() {
 		remotecommand.ServeAttach(h, r, run, "", "", "", want, idleTimeout, creationTimeout, remotecommand.SupportedStreamingProtocols)
 		return
@@ -99,8 +105,8 @@ func ServeCommand(w http.ResponseWriter, r *http.Request, o Options, open func(c
 // executor adapts a Command to the interfaces of the protocols' library.
 type executor struct {
 	Command
-	args   []string
-	client *hijacker
+	options Options
+	client  *hijacker
 }
 
 // ExecInContainer implements remotecommand.Executor.
@@ -120,6 +126,8 @@ func (e executor) run(ctx context.Context, in io.Reader, out, errs io.WriteClose
 	}
 	if out != nil {
 		s.Stdout = out
+	}
+	if out != nil && e.options.TTY {
 		go keepAlive(ctx, e.client.conn, out)
 	}
 	code, err := e.Run(s)
@@ -127,7 +135,7 @@ func (e executor) run(ctx context.Context, in io.Reader, out, errs io.WriteClose
 		return errors.New(status.Convert(err).Message())
 	}
 	if code != 0 {
-		return exec.CodeExitError{Err: errors.New(exitText(e.args, code)), Code: code}
+		return exec.CodeExitError{Err: errors.New(exitText(e.options.Command, code)), Code: code}
 	}
 	return nil
 }

@@ -22,14 +22,16 @@ const (
 	lingerTimeout = 10 * time.Second
 )
 
-// hijacker hands out the client's connection and cancels the request's context
-// when the client disconnects: net/http no longer does so after a hijack.
+// hijacker hands out the client's connection and calls gone when the client disconnects. net/http no longer
+// cancels the request's context after a hijack.
 type hijacker struct {
 	http.ResponseWriter
 	gone context.CancelFunc
 	conn *clientConn // once hijacked
 	// channels is true if the client uses WebSocket with channels.
 	channels bool
+	// lossy hides failed writes. The WebSocket library would stop reading when it cannot respond to a ping.
+	lossy bool
 }
 
 // Hijack implements http.Hijacker, whatever wraps the writer.
@@ -43,7 +45,7 @@ func (h *hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		_ = conn.Close()
 		return nil, nil, err
 	}
-	l := &clientConn{Conn: conn, in: io.MultiReader(bytes.NewReader(bytes.Clone(early)), conn), gone: h.gone, closed: make(chan struct{})}
+	l := &clientConn{Conn: conn, in: io.MultiReader(bytes.NewReader(bytes.Clone(early)), conn), gone: h.gone, lossy: h.lossy, closed: make(chan struct{})}
 	h.conn = l
 	go l.pollHangup()
 	in := bufio.NewReader(l)
@@ -58,6 +60,7 @@ type clientConn struct {
 	net.Conn
 	in     io.Reader
 	gone   context.CancelFunc
+	lossy  bool
 	once   sync.Once
 	closed chan struct{}
 	// reading is true while a Read is waiting for the peer.
@@ -78,6 +81,9 @@ func (l *clientConn) Write(b []byte) (int, error) {
 	n, err := l.Conn.Write(b)
 	if err != nil {
 		l.gone()
+	}
+	if l.lossy {
+		return len(b), nil
 	}
 	return n, err
 }

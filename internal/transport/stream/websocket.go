@@ -44,7 +44,9 @@ func serveV5(w *hijacker, r *http.Request, o Options, open func(ctx context.Cont
 		first = remotecommand.StreamStdErr
 	}
 	_, _ = streams[first].Write(nil)
-	go keepAlive(r.Context(), w.conn, streams[first])
+	if o.TTY {
+		go keepAlive(r.Context(), w.conn, streams[first])
+	}
 	answer := runV5(r.Context(), o, streams, open)
 	if body, err := json.Marshal(answer); err == nil {
 		conn.SetWriteDeadline(statusTimeout)
@@ -53,7 +55,8 @@ func serveV5(w *hijacker, r *http.Request, o Options, open func(ctx context.Cont
 }
 
 // keepAlive sends empty messages while the client's input is not being read. A disconnect would go unnoticed
-// behind unread input, but it makes a write fail.
+// behind unread input, but it makes a write fail. This is for terminals only: a client that has closed its socket
+// responds with a reset, and drops the input that it has not sent yet.
 func keepAlive(ctx context.Context, conn *clientConn, to io.Writer) {
 	tick := time.NewTicker(keepAliveInterval)
 	defer tick.Stop()
@@ -63,7 +66,7 @@ func keepAlive(ctx context.Context, conn *clientConn, to io.Writer) {
 			return
 		case <-tick.C:
 			if !conn.reading.Load() {
-				_, _ = to.Write(nil) // A failure ends the request's context.
+				_, _ = to.Write(nil) // The connection reports a failure.
 			}
 		}
 	}

@@ -1765,6 +1765,8 @@ type ExecRequest struct {
 	//	*ExecRequest_Stdin
 	//	*ExecRequest_StdinEnd
 	//	*ExecRequest_Resize
+	//	*ExecRequest_Ready
+	//	*ExecRequest_Detach
 	Part          isExecRequest_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1843,6 +1845,24 @@ func (x *ExecRequest) GetResize() *TerminalSize {
 	return nil
 }
 
+func (x *ExecRequest) GetReady() *ExecReady {
+	if x != nil {
+		if x, ok := x.Part.(*ExecRequest_Ready); ok {
+			return x.Ready
+		}
+	}
+	return nil
+}
+
+func (x *ExecRequest) GetDetach() *ExecDetach {
+	if x != nil {
+		if x, ok := x.Part.(*ExecRequest_Detach); ok {
+			return x.Detach
+		}
+	}
+	return nil
+}
+
 type isExecRequest_Part interface {
 	isExecRequest_Part()
 }
@@ -1867,6 +1887,17 @@ type ExecRequest_Resize struct {
 	Resize *TerminalSize `protobuf:"bytes,4,opt,name=resize,proto3,oneof"`
 }
 
+type ExecRequest_Ready struct {
+	// ready starts a command that has await_ready. Older agents ignore it.
+	Ready *ExecReady `protobuf:"bytes,5,opt,name=ready,proto3,oneof"`
+}
+
+type ExecRequest_Detach struct {
+	// detach ends the call with CANCELLED once all earlier input is delivered, which cancelling the call
+	// does not ensure. Older agents ignore it, and end the call when the command exits.
+	Detach *ExecDetach `protobuf:"bytes,6,opt,name=detach,proto3,oneof"`
+}
+
 func (*ExecRequest_Start) isExecRequest_Part() {}
 
 func (*ExecRequest_Stdin) isExecRequest_Part() {}
@@ -1874,6 +1905,10 @@ func (*ExecRequest_Stdin) isExecRequest_Part() {}
 func (*ExecRequest_StdinEnd) isExecRequest_Part() {}
 
 func (*ExecRequest_Resize) isExecRequest_Part() {}
+
+func (*ExecRequest_Ready) isExecRequest_Part() {}
+
+func (*ExecRequest_Detach) isExecRequest_Part() {}
 
 // ExecStart specifies the command to run and the streams to attach.
 type ExecStart struct {
@@ -1896,7 +1931,10 @@ type ExecStart struct {
 	// stderr requests standard error.
 	Stderr bool `protobuf:"varint,8,opt,name=stderr,proto3" json:"stderr,omitempty"`
 	// tty runs the command in a terminal. All output is then sent as stdout.
-	Tty           bool `protobuf:"varint,9,opt,name=tty,proto3" json:"tty,omitempty"`
+	Tty bool `protobuf:"varint,9,opt,name=tty,proto3" json:"tty,omitempty"`
+	// await_ready delays the command until the next request, so that the command does not run for a client
+	// that fails to open its streams. Older agents start the command immediately.
+	AwaitReady    bool `protobuf:"varint,10,opt,name=await_ready,json=awaitReady,proto3" json:"await_ready,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1994,6 +2032,87 @@ func (x *ExecStart) GetTty() bool {
 	return false
 }
 
+func (x *ExecStart) GetAwaitReady() bool {
+	if x != nil {
+		return x.AwaitReady
+	}
+	return false
+}
+
+// ExecReady is empty.
+type ExecReady struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExecReady) Reset() {
+	*x = ExecReady{}
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExecReady) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExecReady) ProtoMessage() {}
+
+func (x *ExecReady) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExecReady.ProtoReflect.Descriptor instead.
+func (*ExecReady) Descriptor() ([]byte, []int) {
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{29}
+}
+
+// ExecDetach is empty.
+type ExecDetach struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExecDetach) Reset() {
+	*x = ExecDetach{}
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExecDetach) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExecDetach) ProtoMessage() {}
+
+func (x *ExecDetach) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExecDetach.ProtoReflect.Descriptor instead.
+func (*ExecDetach) Descriptor() ([]byte, []int) {
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{30}
+}
+
 // StdinEnd is empty.
 type StdinEnd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2003,7 +2122,7 @@ type StdinEnd struct {
 
 func (x *StdinEnd) Reset() {
 	*x = StdinEnd{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2015,7 +2134,7 @@ func (x *StdinEnd) String() string {
 func (*StdinEnd) ProtoMessage() {}
 
 func (x *StdinEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2028,7 +2147,7 @@ func (x *StdinEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StdinEnd.ProtoReflect.Descriptor instead.
 func (*StdinEnd) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{29}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{31}
 }
 
 // TerminalSize is the size of a terminal.
@@ -2044,7 +2163,7 @@ type TerminalSize struct {
 
 func (x *TerminalSize) Reset() {
 	*x = TerminalSize{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2175,7 @@ func (x *TerminalSize) String() string {
 func (*TerminalSize) ProtoMessage() {}
 
 func (x *TerminalSize) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2188,7 @@ func (x *TerminalSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminalSize.ProtoReflect.Descriptor instead.
 func (*TerminalSize) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{30}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TerminalSize) GetWidth() uint32 {
@@ -2104,7 +2223,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2235,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2248,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{31}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ExecResponse) GetPart() isExecResponse_Part {
@@ -2216,7 +2335,7 @@ type ExecStarted struct {
 
 func (x *ExecStarted) Reset() {
 	*x = ExecStarted{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2347,7 @@ func (x *ExecStarted) String() string {
 func (*ExecStarted) ProtoMessage() {}
 
 func (x *ExecStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2360,7 @@ func (x *ExecStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecStarted.ProtoReflect.Descriptor instead.
 func (*ExecStarted) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{32}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{34}
 }
 
 // DialRequest is a client message on a Dial stream.
@@ -2261,7 +2380,7 @@ type DialRequest struct {
 
 func (x *DialRequest) Reset() {
 	*x = DialRequest{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[33]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2273,7 +2392,7 @@ func (x *DialRequest) String() string {
 func (*DialRequest) ProtoMessage() {}
 
 func (x *DialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[33]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2286,7 +2405,7 @@ func (x *DialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialRequest.ProtoReflect.Descriptor instead.
 func (*DialRequest) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{33}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DialRequest) GetPart() isDialRequest_Part {
@@ -2371,7 +2490,7 @@ type DialStart struct {
 
 func (x *DialStart) Reset() {
 	*x = DialStart{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[34]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2383,7 +2502,7 @@ func (x *DialStart) String() string {
 func (*DialStart) ProtoMessage() {}
 
 func (x *DialStart) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[34]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2396,7 +2515,7 @@ func (x *DialStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialStart.ProtoReflect.Descriptor instead.
 func (*DialStart) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{34}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DialStart) GetNamespace() string {
@@ -2450,7 +2569,7 @@ type DataEnd struct {
 
 func (x *DataEnd) Reset() {
 	*x = DataEnd{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[35]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2462,7 +2581,7 @@ func (x *DataEnd) String() string {
 func (*DataEnd) ProtoMessage() {}
 
 func (x *DataEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[35]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2475,7 +2594,7 @@ func (x *DataEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataEnd.ProtoReflect.Descriptor instead.
 func (*DataEnd) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{35}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{37}
 }
 
 // DialResponse is a server message on a Dial stream.
@@ -2494,7 +2613,7 @@ type DialResponse struct {
 
 func (x *DialResponse) Reset() {
 	*x = DialResponse{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[36]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2625,7 @@ func (x *DialResponse) String() string {
 func (*DialResponse) ProtoMessage() {}
 
 func (x *DialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[36]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2638,7 @@ func (x *DialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialResponse.ProtoReflect.Descriptor instead.
 func (*DialResponse) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{36}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DialResponse) GetPart() isDialResponse_Part {
@@ -2574,7 +2693,7 @@ type Connected struct {
 
 func (x *Connected) Reset() {
 	*x = Connected{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[37]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2705,7 @@ func (x *Connected) String() string {
 func (*Connected) ProtoMessage() {}
 
 func (x *Connected) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[37]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2718,7 @@ func (x *Connected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Connected.ProtoReflect.Descriptor instead.
 func (*Connected) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{37}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{39}
 }
 
 var File_muster_agent_v1_agent_proto protoreflect.FileDescriptor
@@ -2723,13 +2842,15 @@ const file_muster_agent_v1_agent_proto_rawDesc = "" +
 	"\v_tail_linesB\x0e\n" +
 	"\f_limit_bytes\"\"\n" +
 	"\fLogsResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\xd4\x01\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\xbf\x02\n" +
 	"\vExecRequest\x122\n" +
 	"\x05start\x18\x01 \x01(\v2\x1a.muster.agent.v1.ExecStartH\x00R\x05start\x12\x16\n" +
 	"\x05stdin\x18\x02 \x01(\fH\x00R\x05stdin\x128\n" +
 	"\tstdin_end\x18\x03 \x01(\v2\x19.muster.agent.v1.StdinEndH\x00R\bstdinEnd\x127\n" +
-	"\x06resize\x18\x04 \x01(\v2\x1d.muster.agent.v1.TerminalSizeH\x00R\x06resizeB\x06\n" +
-	"\x04part\"\xe4\x01\n" +
+	"\x06resize\x18\x04 \x01(\v2\x1d.muster.agent.v1.TerminalSizeH\x00R\x06resize\x122\n" +
+	"\x05ready\x18\x05 \x01(\v2\x1a.muster.agent.v1.ExecReadyH\x00R\x05ready\x125\n" +
+	"\x06detach\x18\x06 \x01(\v2\x1b.muster.agent.v1.ExecDetachH\x00R\x06detachB\x06\n" +
+	"\x04part\"\x85\x02\n" +
 	"\tExecStart\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x17\n" +
@@ -2739,7 +2860,13 @@ const file_muster_agent_v1_agent_proto_rawDesc = "" +
 	"\x05stdin\x18\x06 \x01(\bR\x05stdin\x12\x16\n" +
 	"\x06stdout\x18\a \x01(\bR\x06stdout\x12\x16\n" +
 	"\x06stderr\x18\b \x01(\bR\x06stderr\x12\x10\n" +
-	"\x03tty\x18\t \x01(\bR\x03tty\"\n" +
+	"\x03tty\x18\t \x01(\bR\x03tty\x12\x1f\n" +
+	"\vawait_ready\x18\n" +
+	" \x01(\bR\n" +
+	"awaitReady\"\v\n" +
+	"\tExecReady\"\f\n" +
+	"\n" +
+	"ExecDetach\"\n" +
 	"\n" +
 	"\bStdinEnd\"<\n" +
 	"\fTerminalSize\x12\x14\n" +
@@ -2800,7 +2927,7 @@ func file_muster_agent_v1_agent_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_agent_v1_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_agent_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_muster_agent_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_muster_agent_v1_agent_proto_goTypes = []any{
 	(HealthStatus)(0),              // 0: muster.agent.v1.HealthStatus
 	(*PingRequest)(nil),            // 1: muster.agent.v1.PingRequest
@@ -2832,16 +2959,18 @@ var file_muster_agent_v1_agent_proto_goTypes = []any{
 	(*LogsResponse)(nil),           // 27: muster.agent.v1.LogsResponse
 	(*ExecRequest)(nil),            // 28: muster.agent.v1.ExecRequest
 	(*ExecStart)(nil),              // 29: muster.agent.v1.ExecStart
-	(*StdinEnd)(nil),               // 30: muster.agent.v1.StdinEnd
-	(*TerminalSize)(nil),           // 31: muster.agent.v1.TerminalSize
-	(*ExecResponse)(nil),           // 32: muster.agent.v1.ExecResponse
-	(*ExecStarted)(nil),            // 33: muster.agent.v1.ExecStarted
-	(*DialRequest)(nil),            // 34: muster.agent.v1.DialRequest
-	(*DialStart)(nil),              // 35: muster.agent.v1.DialStart
-	(*DataEnd)(nil),                // 36: muster.agent.v1.DataEnd
-	(*DialResponse)(nil),           // 37: muster.agent.v1.DialResponse
-	(*Connected)(nil),              // 38: muster.agent.v1.Connected
-	(*timestamppb.Timestamp)(nil),  // 39: google.protobuf.Timestamp
+	(*ExecReady)(nil),              // 30: muster.agent.v1.ExecReady
+	(*ExecDetach)(nil),             // 31: muster.agent.v1.ExecDetach
+	(*StdinEnd)(nil),               // 32: muster.agent.v1.StdinEnd
+	(*TerminalSize)(nil),           // 33: muster.agent.v1.TerminalSize
+	(*ExecResponse)(nil),           // 34: muster.agent.v1.ExecResponse
+	(*ExecStarted)(nil),            // 35: muster.agent.v1.ExecStarted
+	(*DialRequest)(nil),            // 36: muster.agent.v1.DialRequest
+	(*DialStart)(nil),              // 37: muster.agent.v1.DialStart
+	(*DataEnd)(nil),                // 38: muster.agent.v1.DataEnd
+	(*DialResponse)(nil),           // 39: muster.agent.v1.DialResponse
+	(*Connected)(nil),              // 40: muster.agent.v1.Connected
+	(*timestamppb.Timestamp)(nil),  // 41: google.protobuf.Timestamp
 }
 var file_muster_agent_v1_agent_proto_depIdxs = []int32{
 	9,  // 0: muster.agent.v1.HealthResponse.checks:type_name -> muster.agent.v1.HealthCheck
@@ -2855,46 +2984,48 @@ var file_muster_agent_v1_agent_proto_depIdxs = []int32{
 	19, // 8: muster.agent.v1.PortResult.refusal:type_name -> muster.agent.v1.Refusal
 	22, // 9: muster.agent.v1.UsageResponse.node:type_name -> muster.agent.v1.Usage
 	23, // 10: muster.agent.v1.UsageResponse.pods:type_name -> muster.agent.v1.PodUsage
-	39, // 11: muster.agent.v1.Usage.time:type_name -> google.protobuf.Timestamp
-	39, // 12: muster.agent.v1.Usage.start:type_name -> google.protobuf.Timestamp
+	41, // 11: muster.agent.v1.Usage.time:type_name -> google.protobuf.Timestamp
+	41, // 12: muster.agent.v1.Usage.start:type_name -> google.protobuf.Timestamp
 	22, // 13: muster.agent.v1.PodUsage.usage:type_name -> muster.agent.v1.Usage
 	25, // 14: muster.agent.v1.PodUsage.containers:type_name -> muster.agent.v1.ContainerUsage
 	24, // 15: muster.agent.v1.PodUsage.volumes:type_name -> muster.agent.v1.VolumeUsage
-	39, // 16: muster.agent.v1.VolumeUsage.time:type_name -> google.protobuf.Timestamp
+	41, // 16: muster.agent.v1.VolumeUsage.time:type_name -> google.protobuf.Timestamp
 	22, // 17: muster.agent.v1.ContainerUsage.usage:type_name -> muster.agent.v1.Usage
-	39, // 18: muster.agent.v1.LogsRequest.since_time:type_name -> google.protobuf.Timestamp
+	41, // 18: muster.agent.v1.LogsRequest.since_time:type_name -> google.protobuf.Timestamp
 	29, // 19: muster.agent.v1.ExecRequest.start:type_name -> muster.agent.v1.ExecStart
-	30, // 20: muster.agent.v1.ExecRequest.stdin_end:type_name -> muster.agent.v1.StdinEnd
-	31, // 21: muster.agent.v1.ExecRequest.resize:type_name -> muster.agent.v1.TerminalSize
-	33, // 22: muster.agent.v1.ExecResponse.started:type_name -> muster.agent.v1.ExecStarted
-	35, // 23: muster.agent.v1.DialRequest.start:type_name -> muster.agent.v1.DialStart
-	36, // 24: muster.agent.v1.DialRequest.data_end:type_name -> muster.agent.v1.DataEnd
-	38, // 25: muster.agent.v1.DialResponse.connected:type_name -> muster.agent.v1.Connected
-	1,  // 26: muster.agent.v1.AgentService.Ping:input_type -> muster.agent.v1.PingRequest
-	3,  // 27: muster.agent.v1.AgentService.Reach:input_type -> muster.agent.v1.ReachRequest
-	5,  // 28: muster.agent.v1.AgentService.ReachMajority:input_type -> muster.agent.v1.ReachMajorityRequest
-	20, // 29: muster.agent.v1.AgentService.Usage:input_type -> muster.agent.v1.UsageRequest
-	7,  // 30: muster.agent.v1.AgentService.Health:input_type -> muster.agent.v1.HealthRequest
-	10, // 31: muster.agent.v1.AgentService.InspectService:input_type -> muster.agent.v1.InspectServiceRequest
-	15, // 32: muster.agent.v1.AgentService.InspectPorts:input_type -> muster.agent.v1.InspectPortsRequest
-	26, // 33: muster.agent.v1.AgentService.Logs:input_type -> muster.agent.v1.LogsRequest
-	28, // 34: muster.agent.v1.AgentService.Exec:input_type -> muster.agent.v1.ExecRequest
-	34, // 35: muster.agent.v1.AgentService.Dial:input_type -> muster.agent.v1.DialRequest
-	2,  // 36: muster.agent.v1.AgentService.Ping:output_type -> muster.agent.v1.PingResponse
-	4,  // 37: muster.agent.v1.AgentService.Reach:output_type -> muster.agent.v1.ReachResponse
-	6,  // 38: muster.agent.v1.AgentService.ReachMajority:output_type -> muster.agent.v1.ReachMajorityResponse
-	21, // 39: muster.agent.v1.AgentService.Usage:output_type -> muster.agent.v1.UsageResponse
-	8,  // 40: muster.agent.v1.AgentService.Health:output_type -> muster.agent.v1.HealthResponse
-	11, // 41: muster.agent.v1.AgentService.InspectService:output_type -> muster.agent.v1.InspectServiceResponse
-	17, // 42: muster.agent.v1.AgentService.InspectPorts:output_type -> muster.agent.v1.InspectPortsResponse
-	27, // 43: muster.agent.v1.AgentService.Logs:output_type -> muster.agent.v1.LogsResponse
-	32, // 44: muster.agent.v1.AgentService.Exec:output_type -> muster.agent.v1.ExecResponse
-	37, // 45: muster.agent.v1.AgentService.Dial:output_type -> muster.agent.v1.DialResponse
-	36, // [36:46] is the sub-list for method output_type
-	26, // [26:36] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	32, // 20: muster.agent.v1.ExecRequest.stdin_end:type_name -> muster.agent.v1.StdinEnd
+	33, // 21: muster.agent.v1.ExecRequest.resize:type_name -> muster.agent.v1.TerminalSize
+	30, // 22: muster.agent.v1.ExecRequest.ready:type_name -> muster.agent.v1.ExecReady
+	31, // 23: muster.agent.v1.ExecRequest.detach:type_name -> muster.agent.v1.ExecDetach
+	35, // 24: muster.agent.v1.ExecResponse.started:type_name -> muster.agent.v1.ExecStarted
+	37, // 25: muster.agent.v1.DialRequest.start:type_name -> muster.agent.v1.DialStart
+	38, // 26: muster.agent.v1.DialRequest.data_end:type_name -> muster.agent.v1.DataEnd
+	40, // 27: muster.agent.v1.DialResponse.connected:type_name -> muster.agent.v1.Connected
+	1,  // 28: muster.agent.v1.AgentService.Ping:input_type -> muster.agent.v1.PingRequest
+	3,  // 29: muster.agent.v1.AgentService.Reach:input_type -> muster.agent.v1.ReachRequest
+	5,  // 30: muster.agent.v1.AgentService.ReachMajority:input_type -> muster.agent.v1.ReachMajorityRequest
+	20, // 31: muster.agent.v1.AgentService.Usage:input_type -> muster.agent.v1.UsageRequest
+	7,  // 32: muster.agent.v1.AgentService.Health:input_type -> muster.agent.v1.HealthRequest
+	10, // 33: muster.agent.v1.AgentService.InspectService:input_type -> muster.agent.v1.InspectServiceRequest
+	15, // 34: muster.agent.v1.AgentService.InspectPorts:input_type -> muster.agent.v1.InspectPortsRequest
+	26, // 35: muster.agent.v1.AgentService.Logs:input_type -> muster.agent.v1.LogsRequest
+	28, // 36: muster.agent.v1.AgentService.Exec:input_type -> muster.agent.v1.ExecRequest
+	36, // 37: muster.agent.v1.AgentService.Dial:input_type -> muster.agent.v1.DialRequest
+	2,  // 38: muster.agent.v1.AgentService.Ping:output_type -> muster.agent.v1.PingResponse
+	4,  // 39: muster.agent.v1.AgentService.Reach:output_type -> muster.agent.v1.ReachResponse
+	6,  // 40: muster.agent.v1.AgentService.ReachMajority:output_type -> muster.agent.v1.ReachMajorityResponse
+	21, // 41: muster.agent.v1.AgentService.Usage:output_type -> muster.agent.v1.UsageResponse
+	8,  // 42: muster.agent.v1.AgentService.Health:output_type -> muster.agent.v1.HealthResponse
+	11, // 43: muster.agent.v1.AgentService.InspectService:output_type -> muster.agent.v1.InspectServiceResponse
+	17, // 44: muster.agent.v1.AgentService.InspectPorts:output_type -> muster.agent.v1.InspectPortsResponse
+	27, // 45: muster.agent.v1.AgentService.Logs:output_type -> muster.agent.v1.LogsResponse
+	34, // 46: muster.agent.v1.AgentService.Exec:output_type -> muster.agent.v1.ExecResponse
+	39, // 47: muster.agent.v1.AgentService.Dial:output_type -> muster.agent.v1.DialResponse
+	38, // [38:48] is the sub-list for method output_type
+	28, // [28:38] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_muster_agent_v1_agent_proto_init() }
@@ -2908,19 +3039,21 @@ func file_muster_agent_v1_agent_proto_init() {
 		(*ExecRequest_Stdin)(nil),
 		(*ExecRequest_StdinEnd)(nil),
 		(*ExecRequest_Resize)(nil),
+		(*ExecRequest_Ready)(nil),
+		(*ExecRequest_Detach)(nil),
 	}
-	file_muster_agent_v1_agent_proto_msgTypes[31].OneofWrappers = []any{
+	file_muster_agent_v1_agent_proto_msgTypes[33].OneofWrappers = []any{
 		(*ExecResponse_Started)(nil),
 		(*ExecResponse_Stdout)(nil),
 		(*ExecResponse_Stderr)(nil),
 		(*ExecResponse_ExitCode)(nil),
 	}
-	file_muster_agent_v1_agent_proto_msgTypes[33].OneofWrappers = []any{
+	file_muster_agent_v1_agent_proto_msgTypes[35].OneofWrappers = []any{
 		(*DialRequest_Start)(nil),
 		(*DialRequest_Data)(nil),
 		(*DialRequest_DataEnd)(nil),
 	}
-	file_muster_agent_v1_agent_proto_msgTypes[36].OneofWrappers = []any{
+	file_muster_agent_v1_agent_proto_msgTypes[38].OneofWrappers = []any{
 		(*DialResponse_Connected)(nil),
 		(*DialResponse_Data)(nil),
 	}
@@ -2930,7 +3063,7 @@ func file_muster_agent_v1_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_agent_v1_agent_proto_rawDesc), len(file_muster_agent_v1_agent_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   38,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -62,8 +62,8 @@ type AgentServiceClient interface {
 	// Logs streams a container's log. It returns NOT_FOUND if the log does not exist yet.
 	Logs(ctx context.Context, in *LogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LogsResponse], error)
 	// Exec runs a command in a container, or attaches to the container's main process, as the first
-	// request specifies. It returns NOT_FOUND if the container is not running. The command is killed
-	// if the call ends first.
+	// request specifies. It returns NOT_FOUND if the container is not running. If the call ends first,
+	// the command keeps running: its input is closed, its output is discarded, and its terminal is hung up.
 	Exec(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExecRequest, ExecResponse], error)
 	// Dial opens a connection to the pod port named in the first request. It returns NOT_FOUND if the
 	// pod is not on this node, and UNAVAILABLE if nothing listens on the port.
@@ -222,8 +222,8 @@ type AgentServiceServer interface {
 	// Logs streams a container's log. It returns NOT_FOUND if the log does not exist yet.
 	Logs(*LogsRequest, grpc.ServerStreamingServer[LogsResponse]) error
 	// Exec runs a command in a container, or attaches to the container's main process, as the first
-	// request specifies. It returns NOT_FOUND if the container is not running. The command is killed
-	// if the call ends first.
+	// request specifies. It returns NOT_FOUND if the container is not running. If the call ends first,
+	// the command keeps running: its input is closed, its output is discarded, and its terminal is hung up.
 	Exec(grpc.BidiStreamingServer[ExecRequest, ExecResponse]) error
 	// Dial opens a connection to the pod port named in the first request. It returns NOT_FOUND if the
 	// pod is not on this node, and UNAVAILABLE if nothing listens on the port.

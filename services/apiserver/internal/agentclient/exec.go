@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"k8s.io/cri-streaming/pkg/streaming/remotecommand"
 
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/stream"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 )
@@ -21,12 +22,14 @@ type command struct {
 	cancel context.CancelFunc
 }
 
-// Exec prepares a command in a container. Cancelling ctx ends the command.
+// Exec prepares a command in a container. It sets start.AwaitReady, so that the command starts with Run. Cancelling
+// ctx disconnects from the command.
 func (c *Client) Exec(ctx context.Context, node, address string, start *agentv1.ExecStart) (stream.Command, error) {
 	conn, err := c.Connect(node, address)
 	if err != nil {
 		return nil, err
 	}
+	start.AwaitReady = true
 	ctx, cancel := context.WithCancel(ctx)
 	out := &command{conn: conn, cancel: cancel}
 	if out.call, err = agentv1.NewAgentServiceClient(conn).Exec(ctx); err == nil {
@@ -42,13 +45,13 @@ func (c *Client) Exec(ctx context.Context, node, address string, start *agentv1.
 	return out, nil
 }
 
-// Close ends the command if it still runs.
+// Close implements stream.Command.
 func (c *command) Close() {
 	c.cancel()
 	_ = c.conn.Close()
 }
 
-// Run runs the command to its end and returns its exit code; 0 when attached.
+// Run implements stream.Command.
 func (c *command) Run(s stream.Streams) (exitCode int, err error) {
 	defer c.Close()
 	var sending sync.Mutex // gRPC allows one sender at a time
@@ -57,6 +60,8 @@ func (c *command) Run(s stream.Streams) (exitCode int, err error) {
 		defer sending.Unlock()
 		return c.call.Send(r)
 	}
+	_ = send(&agentv1.ExecRequest{Part: &agentv1.ExecRequest_Ready{Ready: &agentv1.ExecReady{}}}) // Recv returns a failure's cause.
+	go c.detach(s.Detach, send)
 	if s.Stdin != nil {
 		// This ends with the reader, which the caller closes after the command.
 		go feed(s.Stdin, send)
@@ -108,6 +113,14 @@ func feed(stdin io.Reader, send func(*agentv1.ExecRequest) error) {
 			_ = send(&agentv1.ExecRequest{Part: &agentv1.ExecRequest_StdinEnd{StdinEnd: &agentv1.StdinEnd{}}})
 			return
 		}
+	}
+}
+
+// detach asks the agent to end the call. Cancelling the call instead would drop the input that is in transit, and an
+// older agent would kill the command.
+func (c *command) detach(when <-chan struct{}, send func(*agentv1.ExecRequest) error) {
+	if wait.For(c.call.Context(), when, wait.Forever) {
+		_ = send(&agentv1.ExecRequest{Part: &agentv1.ExecRequest_Detach{Detach: &agentv1.ExecDetach{}}}) // The call may have ended.
 	}
 }
 

@@ -255,16 +255,16 @@ func TestExecErrors(t *testing.T) {
 	}
 }
 
-// TestExecEndsWithItsClient cuts clients off while a command runs, also one that
+// TestTerminalEndsWithItsClient cuts clients off while a command runs, also one that
 // sends more than the command reads.
-func TestExecEndsWithItsClient(t *testing.T) {
+func TestTerminalEndsWithItsClient(t *testing.T) {
 	d := openWithPods(t)
-	for _, path := range []string{"up/exec?stdout=true&command=hang", "up/exec?stdin=true&stdout=true&command=hang"} {
+	for _, path := range []string{"up/exec?tty=true&stdout=true&command=hang", "up/exec?tty=true&stdin=true&stdout=true&command=hang"} {
 		for _, name := range []string{"SPDY", "WebSocket"} {
 			far := *d
 			cable := plug(t, d.Listener.Addr().String())
 			far.Server = &httptest.Server{URL: "http://" + cable.Addr().String()}
-			options := remotecommand.StreamOptions{Stdout: onWrite(cable.cut)}
+			options := remotecommand.StreamOptions{Stdout: onWrite(cable.cut), Tty: true}
 			if strings.Contains(path, "stdin") {
 				options.Stdin = endless{}
 			}
