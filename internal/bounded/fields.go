@@ -12,7 +12,20 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-var quantityType = reflect.TypeFor[resource.Quantity]()
+var (
+	quantityType = reflect.TypeFor[resource.Quantity]()
+	managedType  = reflect.TypeFor[metav1.FieldsV1]()
+)
+
+// holdsJSON reports whether a message wraps arbitrary JSON. The types are known by name, so that agents need not link
+// the API of CRDs.
+func holdsJSON(t reflect.Type) bool { return t.Name() == "RawExtension" || t.Name() == "JSON" }
+
+// isDefinition reports whether an object is a CRD. Its type contains itself, so even a small protobuf encoding can be deep.
+func isDefinition(obj any) bool {
+	t := typeOf(obj)
+	return t != nil && t.Name() == "CustomResourceDefinition"
+}
 
 // fields holds the types of a struct's fields, without pointers, by JSON name and by protobuf number.
 type fields struct {
@@ -33,6 +46,8 @@ func fieldsOf(t reflect.Type) *fields {
 			out.byName[name] = indirect(f.Type)
 		} else if f.Anonymous && f.Type.Kind() == reflect.Struct {
 			maps.Copy(out.byName, fieldsOf(f.Type).byName)
+		} else if f.IsExported() {
+			out.byName[f.Name] = indirect(f.Type)
 		}
 		if options := strings.Split(f.Tag.Get("protobuf"), ","); len(options) > 1 { // "bytes,3,opt,name=status"
 			number, _ := strconv.Atoi(options[1])
@@ -52,20 +67,38 @@ func typeOf(obj any) reflect.Type {
 }
 
 // child returns the type of a struct's field, or of the elements of a list or map. It is nil if unknown.
-func child(t reflect.Type, name string) reflect.Type {
+func child(t reflect.Type, name []byte) reflect.Type {
 	switch {
 	case t == nil:
 	case t.Kind() == reflect.Struct:
-		return fieldsOf(t).byName[name]
+		return fieldsOf(t).named(name)
 	case t.Kind() == reflect.Slice, t.Kind() == reflect.Map:
 		return indirect(t.Elem())
 	}
 	return nil
 }
 
+// named finds a field. Like encoding/json, it ignores case if no name matches exactly.
+func (f *fields) named(name []byte) reflect.Type {
+	if t, ok := f.byName[string(name)]; ok {
+		return t
+	}
+	text := string(name)
+	for known, t := range f.byName {
+		if strings.EqualFold(known, text) {
+			return t
+		}
+	}
+	return nil
+}
+
+// indirect returns the type that t points to. It is nil for an interface, which can hold anything.
 func indirect(t reflect.Type) reflect.Type {
-	if t.Kind() == reflect.Pointer {
-		return t.Elem()
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if t.Kind() == reflect.Interface {
+		return nil
 	}
 	return t
 }

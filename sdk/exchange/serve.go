@@ -24,7 +24,7 @@ import (
 const maxInFlight = 8192
 
 // Handler handles a batch of calls. It must pass exactly one Answer per call to answer before it returns.
-// It may call answer any number of times, from any goroutine.
+// It may call answer any number of times, from any goroutine. answer blocks while the client is slow to read.
 type Handler func(ctx context.Context, calls []*apiv1.Call, answer func(...*apiv1.Answer))
 
 // Prompt is a fast path for batches that can be handled without blocking. It runs on the goroutine that

@@ -71,6 +71,8 @@ func (s *Server) wireGRPC() error {
 		grpc.ForceServerCodecV2(s.readers.Codec(rpc.Limited(exchange.Codec()))))
 	s.grpc = s.newRPCServer(server, guard, unary, stream)
 	apiv1.RegisterObjectServiceServer(s.grpc, s.rpc)
+	s.readers.Charge(apiv1.ObjectService_Watch_FullMethodName)
+	s.readers.Charge(apiv1.ObjectService_Exchange_FullMethodName)
 	clusterv1.RegisterClusterServiceServer(s.grpc, s.cluster)
 	credentialv1.RegisterCredentialServiceServer(s.grpc, s.credentialService())
 	encryptionv1.RegisterEncryptionServiceServer(s.grpc, encryptionservice.Service{Replica: s.replica})

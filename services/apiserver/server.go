@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/health"
 
+	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/transport/serve"
 	"github.com/musterhq/muster/internal/transport/tunnel"
@@ -62,6 +63,7 @@ type Server struct {
 	// callers tracks the connections with client certificates, on both listeners.
 	callers serve.Callers
 	gate    *fairness.Gate
+	charges *account.Accounts // of the users' memory
 	rpc     *rpc.Service
 	health  *health.Server
 	logger  *slog.Logger
@@ -93,9 +95,10 @@ func New(config Config) (*Server, error) {
 	if err := config.listen(); err != nil {
 		return nil, err
 	}
+	charges := account.New(account.DefaultLimits(), fairness.ReleaseSeat)
 	s := &Server{
 		config: config, logger: config.Logger.With("component", "apiserver"),
-		gate: fairness.New(fairness.DefaultLimits()), readers: serve.NewReaders(writeStallTimeout),
+		gate: fairness.New(fairness.DefaultLimits()), charges: charges, readers: serve.NewReaders(writeStallTimeout, charges),
 	}
 	if err := s.openReplica(); err != nil {
 		config.closeListeners()

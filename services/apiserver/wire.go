@@ -95,7 +95,7 @@ func (s *Server) wireObjects(kinds *registry.Table) error {
 	}
 	config := objects.Config{
 		Kinds: kinds, Define: customresource.Decoder(converters.Converter), Replica: s.replica, Authorizer: s.authorizer,
-		VirtualHandlers: virtual, Fields: fields, Now: s.config.Now, Logger: s.logger, DeletionPause: s.config.TestCluster.DeletionPause,
+		Accounts: s.charges, VirtualHandlers: virtual, Fields: fields, Now: s.config.Now, Logger: s.logger, DeletionPause: s.config.TestCluster.DeletionPause,
 		Admission: admission.Options{
 			TokenVolume: s.accounts != nil, DefaultTolerations: s.config.DefaultTolerations, Hooks: hooks,
 			DashboardPort: admission.DashboardPort(s.config.DashboardPort), Selection: s.config.TestCluster.Plugins,

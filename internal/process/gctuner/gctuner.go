@@ -109,7 +109,7 @@ func Transfer() (done func()) {
 }
 
 func tune(ctx context.Context) {
-	k := tuner{tuned: os.Getenv("GOGC") == "", memory: machineMemory(os.DirFS("/")), before: read()}
+	k := tuner{tuned: os.Getenv("GOGC") == "", memory: MachineMemory(), before: read()}
 	k.percent = k.fit(maxPercent, minHeadroom)
 	if k.tuned {
 		defer debug.SetGCPercent(debug.SetGCPercent(k.percent))

@@ -3,6 +3,7 @@ package gctuner
 import (
 	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"runtime/metrics"
 	"strings"
@@ -44,8 +45,10 @@ func read() sample {
 	}
 }
 
-// machineMemory returns the bytes of memory of the machine, or the lowest limit of the process's cgroup and its
+// MachineMemory returns the bytes of memory of the machine, or the lowest limit of the process's cgroup and its
 // ancestors, such as a container or a systemd unit with MemoryMax. It returns 0 if that is unknown.
+func MachineMemory() uint64 { return machineMemory(os.DirFS("/")) }
+
 func machineMemory(root fs.FS) uint64 {
 	scan := func(file, format string) (n uint64) {
 		text, _ := fs.ReadFile(root, file)

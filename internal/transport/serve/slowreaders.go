@@ -8,6 +8,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/peer"
+
+	"github.com/musterhq/muster/internal/process/account"
 )
 
 // Readers closes the connections of gRPC clients that do not read their responses. gRPC has no write timeout:
@@ -16,22 +18,28 @@ import (
 type Readers struct {
 	limit  time.Duration
 	limits map[string]time.Duration // by full method name
-	unread unread
+	// charged are the streaming methods whose unread messages are charged, by full name.
+	charged  map[string]bool
+	accounts *account.Accounts
+	unread   unread
 
 	mu    sync.Mutex
 	conns map[string]net.Conn // by the client's address
 }
 
-// NewReaders returns Readers that give a client limit to read each message.
-func NewReaders(limit time.Duration) *Readers {
+// NewReaders returns Readers that give a client limit to read each message, and charge unread responses to the accounts.
+func NewReaders(limit time.Duration, accounts *account.Accounts) *Readers {
 	return &Readers{
 		limit: limit, limits: map[string]time.Duration{}, conns: map[string]net.Conn{},
-		unread: unread{maxBytes: maxUnread, callers: map[string]*backlogged{}, answers: map[string]map[*unreadResponse]struct{}{}},
+		charged: map[string]bool{}, accounts: accounts, unread: unread{charges: map[holder]map[*account.Charge]struct{}{}},
 	}
 }
 
 // Allow sets another limit for a streaming method. Call it before the server starts.
 func (r *Readers) Allow(method string, limit time.Duration) { r.limits[method] = limit }
+
+// Charge charges the unread messages of a streaming method, which requires Codec. Call it before the server starts.
+func (r *Readers) Charge(method string) { r.charged[method] = true }
 
 // Listen wraps lis to track its connections.
 func (r *Readers) Listen(lis net.Listener) net.Listener { return &readersListener{lis, r} }
@@ -64,7 +72,7 @@ func (c *readersConn) Close() error {
 		delete(c.readers.conns, address)
 	}
 	c.readers.mu.Unlock()
-	c.readers.unread.closed(c.RemoteAddr().String())
+	c.readers.unread.closed(holder{address: c.RemoteAddr().String()})
 	return c.Conn.Close()
 }
 
@@ -79,6 +87,10 @@ func (r *Readers) Watch(srv any, stream grpc.ServerStream, info *grpc.StreamServ
 	s.guard = time.AfterFunc(s.limit, func() { r.end(address) })
 	s.guard.Stop()
 	defer s.guard.Stop()
+	if r.charged[info.FullMethod] {
+		s.next = &answer{call: stream.Context(), holder: holder{address, s}}
+		defer r.unread.closed(s.next.holder)
+	}
 	return handler(srv, s)
 }
 
@@ -96,10 +108,17 @@ type readersStream struct {
 	grpc.ServerStream
 	limit time.Duration
 	guard *time.Timer
+	next  *answer // wraps each message; nil unless the messages are charged
 }
 
 func (s *readersStream) SendMsg(m any) error {
 	s.guard.Reset(s.limit)
 	defer s.guard.Stop()
-	return s.ServerStream.SendMsg(m)
+	if s.next == nil {
+		return s.ServerStream.SendMsg(m)
+	}
+	s.next.message = m
+	err := s.ServerStream.SendMsg(s.next)
+	s.next.message = nil
+	return err
 }

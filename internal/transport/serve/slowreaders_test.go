@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/internal/transport/serve"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
@@ -41,7 +42,7 @@ func (s talkative) ListMembers(_ context.Context, _ *clusterv1.ListMembersReques
 // not.
 func TestReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		readers := serve.NewReaders(time.Minute)
+		readers := serve.NewReaders(time.Minute, account.New(account.DefaultLimits(), nil))
 		server := grpc.NewServer(grpc.StreamInterceptor(readers.Watch))
 		service := talkative{ended: make(chan error, 1)}
 		clusterv1.RegisterClusterServiceServer(server, service)
@@ -81,7 +82,7 @@ func TestReaders(t *testing.T) {
 
 func TestReadersAllowAMethodMoreTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		readers := serve.NewReaders(time.Minute)
+		readers := serve.NewReaders(time.Minute, account.New(account.DefaultLimits(), nil))
 		readers.Allow(clusterv1.ClusterService_WatchLiveness_FullMethodName, time.Hour)
 		server := grpc.NewServer(grpc.StreamInterceptor(readers.Watch))
 		service := talkative{ended: make(chan error, 1)}

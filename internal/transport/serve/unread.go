@@ -9,133 +9,76 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/internal/process/account"
 )
 
-const (
-	// minTrackedSize is the smallest response that is tracked. Smaller ones fit into a connection's buffers.
-	minTrackedSize = 64 << 10 // bytes
-	// maxUnread is how much a caller may leave unread across all of its connections before its new calls
-	// block: one response of the maximum size.
-	maxUnread = MaxMessageSize
-)
-
-// unread counts the bytes of responses that callers have not read yet. For gRPC a unary
-// call is over when its response is queued. The response then stays in memory until the
-// client reads it, without any timeout.
+// unread holds the charges for responses that callers have not read yet. For gRPC a message is sent when it is
+// queued. The message then stays in memory until the client reads it, without any timeout.
 type unread struct {
-	maxBytes int
-
 	mu      sync.Mutex
-	callers map[string]*backlogged
-	answers map[string]map[*unreadResponse]struct{} // by the client's address
+	charges map[holder]map[*account.Charge]struct{}
 }
 
-// unreadResponse is a response that is being sent.
-type unreadResponse struct {
-	caller, address string
-	bytes           int
+// holder is a client's connection, or one stream of the connection.
+type holder struct {
+	address string
+	stream  *readersStream
 }
 
-// backlogged is one caller's unread total.
-type backlogged struct {
-	bytes int
-	less  chan struct{} // closed when bytes decreases
-}
-
-// waitForCapacity blocks while the caller is at its limit.
-func (u *unread) waitForCapacity(ctx context.Context, caller string) error {
-	for {
-		u.mu.Lock()
-		b, ok := u.callers[caller]
-		if !ok || b.bytes < u.maxBytes {
-			u.mu.Unlock()
-			return nil
-		}
-		less := b.less
-		u.mu.Unlock()
-		select {
-		case <-less:
-		case <-ctx.Done():
-			return status.FromContextError(ctx.Err()).Err()
-		}
-	}
-}
-
-func (u *unread) add(a *unreadResponse) {
+func (u *unread) add(h holder, charge *account.Charge) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	b, ok := u.callers[a.caller]
-	if !ok {
-		b = &backlogged{less: make(chan struct{})}
-		u.callers[a.caller] = b
+	if u.charges[h] == nil {
+		u.charges[h] = map[*account.Charge]struct{}{}
 	}
-	b.bytes += a.bytes
-	if u.answers[a.address] == nil {
-		u.answers[a.address] = map[*unreadResponse]struct{}{}
-	}
-	u.answers[a.address][a] = struct{}{}
+	u.charges[h][charge] = struct{}{}
 }
 
-// remove stops tracking a response. It is idempotent.
-func (u *unread) remove(a *unreadResponse) {
+// remove releases the charge of a response. It is idempotent.
+func (u *unread) remove(h holder, charge *account.Charge) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.forget(a)
+	charge.Release()
+	delete(u.charges[h], charge)
+	if len(u.charges[h]) == 0 {
+		delete(u.charges, h)
+	}
 }
 
-// closed stops tracking the responses of a closed connection, because gRPC does not release their buffers.
-func (u *unread) closed(address string) {
+// closed releases the charges of a holder that has ended, because gRPC does not free the buffers of a broken connection.
+func (u *unread) closed(h holder) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for a := range u.answers[address] {
-		u.forget(a)
+	for charge := range u.charges[h] {
+		charge.Release()
 	}
+	delete(u.charges, h)
 }
 
-func (u *unread) forget(a *unreadResponse) {
-	if _, ok := u.answers[a.address][a]; !ok {
-		return
-	}
-	if delete(u.answers[a.address], a); len(u.answers[a.address]) == 0 {
-		delete(u.answers, a.address)
-	}
-	b := u.callers[a.caller]
-	close(b.less)
-	b.less = make(chan struct{})
-	if b.bytes -= a.bytes; b.bytes == 0 {
-		delete(u.callers, a.caller)
-	}
-}
-
-// answer wraps a call's response for Codec.
+// answer wraps a response for Codec.
 type answer struct {
-	message         any
-	caller, address string
+	message any
+	call    context.Context
+	holder  holder
 }
 
-// Unary is a unary interceptor that closes the connection of a client that leaves a large response unread for
-// too long, and delays the calls of a client with too much unread data. It requires Codec, and must be
-// outside any interceptor that inspects responses.
+// Unary is a unary interceptor that charges a large response to the caller's account until the response is read, and
+// closes the connection of a client that leaves it unread for too long. It requires Codec, and must be outside any
+// interceptor that inspects responses.
 func (r *Readers) Unary(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
 		return handler(ctx, request)
 	}
-	user, _ := access.UserFrom(ctx)
-	if err := r.unread.waitForCapacity(ctx, user.Name); err != nil {
-		return nil, err
-	}
 	message, err := handler(ctx, request)
 	if err != nil {
 		return nil, err
 	}
-	return &answer{message: message, caller: user.Name, address: p.Addr.String()}, nil
+	return &answer{message: message, call: ctx, holder: holder{address: p.Addr.String()}}, nil
 }
 
-// Codec wraps inner to detect when Unary's responses have been sent, which is when gRPC frees their buffers.
+// Codec wraps inner to detect when responses have been sent, which is when gRPC frees their buffers.
 func (r *Readers) Codec(inner encoding.CodecV2) encoding.CodecV2 { return responseCodec{inner, r} }
 
 type responseCodec struct {
@@ -150,25 +93,31 @@ func (c responseCodec) Marshal(v any) (mem.BufferSlice, error) {
 		return c.CodecV2.Marshal(v)
 	}
 	data, err := c.CodecV2.Marshal(a.message)
-	if err != nil || data.Len() < minTrackedSize {
+	if err != nil || !account.Counts(account.Buffers, data.Len()) {
 		return data, err
 	}
 	defer data.Free()
 	return mem.BufferSlice{c.readers.watched(a, data.MaterializeToBuffer(mem.DefaultBufferPool()))}, nil
 }
 
-// watched wraps an encoded response, and disconnects the client unless the response is sent in time.
+// watched wraps an encoded response, which is charged until it is sent. A unary call's client is disconnected unless
+// that happens in time. A stream has its own timer.
 func (r *Readers) watched(a *answer, encoded mem.Buffer) mem.Buffer {
-	unread := &unreadResponse{caller: a.caller, address: a.address, bytes: encoded.Len()}
-	r.unread.add(unread)
-	guard := time.AfterFunc(r.limit, func() {
-		r.end(a.address)
-		r.unread.remove(unread) // in case the connection was already closed
-	})
+	h, charge := a.holder, new(r.accounts.Overdraw(a.call, account.Buffers, encoded.Len()))
+	r.unread.add(h, charge)
+	var guard *time.Timer
+	if h.stream == nil {
+		guard = time.AfterFunc(r.limit, func() {
+			r.end(h.address)
+			r.unread.remove(h, charge) // in case the connection was already closed
+		})
+	}
 	raw := encoded.ReadOnlyData()
 	return mem.NewBuffer(&raw, sent(func() {
-		guard.Stop()
-		r.unread.remove(unread)
+		if guard != nil {
+			guard.Stop()
+		}
+		r.unread.remove(h, charge)
 		encoded.Free()
 	}))
 }

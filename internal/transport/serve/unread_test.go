@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/internal/transport/serve"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
@@ -69,8 +70,9 @@ func (n *network) connect(t *testing.T) *grpc.ClientConn {
 // large answers with as many bytes as a client reads in some time only.
 type large struct {
 	clusterv1.UnimplementedClusterServiceServer
-	size  int
-	asked chan struct{}
+	size     int
+	asked    chan struct{}
+	accounts *account.Accounts
 }
 
 const largeSize = 40 << 20
@@ -83,9 +85,10 @@ func (s large) ListMembers(context.Context, *clusterv1.ListMembersRequest) (*clu
 // serveLarge serves large answers to clients that have so long to read them.
 func serveLarge(t *testing.T, size int, limit time.Duration) (service large, n *network) {
 	t.Helper()
-	readers := serve.NewReaders(limit)
+	accounts := account.New(account.Limits{Buffers: largeSize + 1<<20}, nil)
+	readers := serve.NewReaders(limit, accounts)
 	server := grpc.NewServer(grpc.UnaryInterceptor(readers.Unary), grpc.ForceServerCodecV2(readers.Codec(encoding.GetCodecV2(proto.Name))))
-	service = large{size: size, asked: make(chan struct{}, 100)}
+	service = large{size: size, accounts: accounts, asked: make(chan struct{}, 100)}
 	clusterv1.RegisterClusterServiceServer(server, service)
 	return service, serveInMemory(t, server, readers)
 }
@@ -151,31 +154,35 @@ func TestAnswersThatAreNotRead(t *testing.T) {
 	})
 }
 
-// Responses that were read do not delay later calls.
-func TestAnswersThatAreRead(t *testing.T) {
+// full reports whether the caller's account has no space for another large response.
+func (s large) full(t *testing.T) bool {
+	synctest.Wait()
+	charge, err := s.accounts.Try(t.Context(), account.Buffers, largeSize)
+	charge.Release()
+	return err != nil
+}
+
+func TestResponsesThatAreReadAreNotCharged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, n := serveLarge(t, largeSize, time.Minute)
-		begin := time.Now()
-		if reads(t, n, 3); time.Since(begin) != 0 {
-			t.Errorf("the calls waited for %v", time.Since(begin))
+		service, n := serveLarge(t, largeSize, time.Minute)
+		reads(t, n, 3)
+		if service.full(t) {
+			t.Error("the responses are still charged")
 		}
 	})
 }
 
-// A caller's calls wait while it has more unread bytes than the largest message.
-func TestCallsWaitForTheirCallerToRead(t *testing.T) {
+// gRPC does not free what was queued for a connection that broke.
+func TestUnreadResponseIsChargedUntilItsConnectionEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		service, n := serveLarge(t, largeSize, time.Minute)
-		var conns []net.Conn
-		for _, want := range []int{1, 2, 2} {
-			conns = append(conns, neverReads(t, n, 1))
-			if synctest.Wait(); len(service.asked) != want {
-				t.Fatalf("%d of %d calls were handled, want %d", len(service.asked), len(conns), want)
-			}
+		conn := neverReads(t, n, 1)
+		if !service.full(t) {
+			t.Error("the unread response is not charged")
 		}
-		_ = conns[0].Close()
-		if synctest.Wait(); len(service.asked) != 3 {
-			t.Error("the third call still waits after an unread response was dropped")
+		_ = conn.Close()
+		if service.full(t) {
+			t.Error("the response is charged after its connection has ended")
 		}
 	})
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// GetEach reads several objects with one linearizable read, and calls got with each result.
+// GetEach reads several objects with one linearizable read, and calls got with each result. As in a list,
+// the objects' values are still packed.
 func (s *Service) GetEach(ctx context.Context, targets []Target, got func(i int, o Stored, err error)) {
 	view, err := s.read(ctx)
 	if err != nil {

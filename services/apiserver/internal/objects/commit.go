@@ -44,9 +44,12 @@ func (s *Service) commitOn(ctx context.Context, view state.View, fresh, dryRun b
 	}
 	asked := 0
 	for attempt := 0; attempt < maxAttempts; attempt++ {
+		if attempt > 0 && ctx.Err() != nil {
+			return nil, unavailable(context.Cause(ctx))
+		}
 		p := s.newPlan(view, s.now())
 		p.dryRun = dryRun
-		outcomes, err := p.run(steps)
+		outcomes, err := p.run(ctx, steps)
 		if open := (pendingCalls)(nil); errors.As(err, &open) {
 			if asked == maxCallRounds {
 				return nil, errContended()
@@ -90,13 +93,21 @@ func (s *Service) commitOn(ctx context.Context, view state.View, fresh, dryRun b
 	return nil, errContended()
 }
 
-func (p *plan) run(steps []step) ([]Outcome, error) {
+func (p *plan) run(ctx context.Context, steps []step) ([]Outcome, error) {
 	outcomes := make([]Outcome, len(steps))
 	p.Steps(len(steps))
 	var open pendingCalls
+	planned := 0
 	for i, st := range steps {
+		if i > 0 && ctx.Err() != nil {
+			return nil, unavailable(context.Cause(ctx))
+		}
 		var err error
 		outcomes[i], err = p.take(st)
+		planned += len(outcomes[i].Object.Value)
+		if planned > maxPlannedBytes {
+			return nil, plannedTooLarge()
+		}
 		if question := (admission.ExternalCall)(nil); errors.As(err, &question) {
 			open = append(open, question) // Later steps may need calls too.
 			continue

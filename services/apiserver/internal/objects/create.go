@@ -156,6 +156,9 @@ func (s *Service) planCreate(ctx context.Context, p *plan, t Target, obj registr
 	if err != nil {
 		return Outcome{}, err
 	}
+	if err := t.checkCost(ctx, obj, value, nil); err != nil {
+		return Outcome{}, err
+	}
 	if p.Removed(t.key()) {
 		return Outcome{}, apierrors.NewBadRequest(fmt.Sprintf("%s %q is deleted and created again in one transaction; update it instead", k.Resource, t.Name))
 	}

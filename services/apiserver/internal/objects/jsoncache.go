@@ -49,7 +49,7 @@ func (c *jsonCache) release() {
 // JSON returns the object's JSON encoding, from the cache if possible. The bytes are shared and must not be
 // modified.
 func (s *Service) JSON(o Stored) ([]byte, error) {
-	if o.entry == nil || o.seenAs != nil || o.defined || o.protobufSize() > jsonCacheLargest {
+	if o.entry == nil || o.Revision != o.entry.ModRevision || o.seenAs != nil || o.defined || o.protobufSize() > jsonCacheLargest {
 		return o.AppendJSON(nil)
 	}
 	if out := s.json.get(o.entry); out != nil {

@@ -1,6 +1,7 @@
 package objects_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -9,7 +10,9 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -139,5 +142,49 @@ func TestLargeCRD(t *testing.T) {
 	kind, _ := s.Kinds().ByKind(apiextensionsv1.SchemeGroupVersion.WithKind("CustomResourceDefinition"))
 	if _, err := s.Create(admin, objects.Target{Kind: kind}, crd, false); err != nil {
 		t.Errorf("%.200v", err)
+	}
+}
+
+func labelPatch(first, count int, value string) objects.Patch {
+	labels := make([]string, count)
+	for i := range labels {
+		labels[i] = fmt.Sprintf(`"l%06d":%s`, first+i, value)
+	}
+	return objects.Patch{Type: merge, Data: []byte(`{"metadata":{"labels":{` + strings.Join(labels, ",") + `}}}`)}
+}
+
+// Only the control plane and earlier releases can store an object that exceeds the limits.
+func TestPatchesCannotGrowAnObjectPastTheLimits(t *testing.T) {
+	s, _ := objectstest.New(t)
+	untracked := configMap("a", nil)
+	untracked.Finalizers, untracked.ManagedFields = []string{"example.com/a"}, []metav1.ManagedFieldsEntry{{}}
+	create(t, s, "ConfigMap", untracked)
+	on := target(t, s, "ConfigMap", "a")
+	patch := func(ctx context.Context, patch objects.Patch) error {
+		_, err := s.Patch(ctx, on, patch, false)
+		return err
+	}
+	if err := patch(admin, labelPatch(0, 49_000, `""`)); err != nil {
+		t.Fatal(err)
+	}
+	more := labelPatch(49_000, 2000, `""`)
+	if err := patch(admin, more); !apierrors.IsRequestEntityTooLargeError(err) || !strings.Contains(err.Error(), "50000 keys") {
+		t.Fatalf("51,000 labels: %v", err)
+	}
+	if err := patch(access.AsServer(t.Context(), "server", ""), more); err != nil {
+		t.Fatal(err)
+	}
+	if err := patch(admin, labelPatch(0, 1, "null")); err != nil {
+		t.Errorf("remove a label: %v", err)
+	}
+	if _, err := s.Delete(admin, on, metav1.DeleteOptions{}); err != nil {
+		t.Errorf("delete: %v", err)
+	}
+	finalize := objects.Patch{Type: types.JSONPatchType, Data: []byte(`[{"op":"remove","path":"/metadata/finalizers"}]`)}
+	if err := patch(admin, finalize); err != nil {
+		t.Errorf("remove the finalizer: %v", err)
+	}
+	if _, err := s.Get(admin, on, ""); !apierrors.IsNotFound(err) {
+		t.Errorf("after the deletion: %v", err)
 	}
 }

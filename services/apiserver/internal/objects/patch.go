@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -16,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -45,6 +47,17 @@ type Patch struct {
 	Validation codec.Validation
 	// Warn receives warnings; nil drops them.
 	Warn func(text string)
+}
+
+// Work returns the charge for applying the patch to a small object. Aliases and copies make a patch larger than its text.
+func (p Patch) Work() int {
+	switch {
+	case p.Type == types.ApplyYAMLPatchType:
+		return codec.ExpandedSize(p.Data) * account.WorkPerByte
+	case p.Type == types.JSONPatchType && (bytes.Contains(p.Data, []byte(`"copy"`)) || bytes.Contains(p.Data, []byte(`\u`))):
+		return account.MaxWork
+	}
+	return len(p.Data) * account.WorkPerByte
 }
 
 // Patch changes part of an object. It retries after a concurrent write, unless the patch sets a
@@ -146,7 +159,7 @@ func (p Patch) mergeJSON(old, obj registry.Object) (string, []error, error) {
 	}
 	after, found, err := apply(before)
 	if err == nil && p.Type == types.JSONPatchType { // Only the result shows where its values go.
-		err = codec.CheckJSON(after, obj)
+		err = codec.CheckJSONChange(before, after, obj)
 	}
 	if err != nil {
 		return "", nil, err

@@ -144,7 +144,7 @@ func (s *Service) commitWaiters(ctx context.Context, waiting []*waiter) (left []
 			failAll(waiting, unavailable(err))
 			return nil
 		}
-		g := s.group(view, waiting)
+		g := s.group(ctx, view, waiting)
 		if done, err := s.applyGroup(ctx, g); err != nil {
 			failAll(g.accepted, err)
 		} else if !done {
@@ -175,7 +175,7 @@ type group struct {
 }
 
 // group plans the waiters' changes, each on the result of those before it.
-func (s *Service) group(view state.View, waiting []*waiter) *group {
+func (s *Service) group(ctx context.Context, view state.View, waiting []*waiter) *group {
 	now := s.now()
 	g := &group{plan: s.newPlan(view, now)}
 	for i, w := range waiting {
@@ -185,7 +185,7 @@ func (s *Service) group(view state.View, waiting []*waiter) *group {
 		}
 		p := s.newPlan(view, now)
 		p.ledger = g.plan.ledger.copy()
-		w.outcomes, w.err = p.run(w.steps)
+		w.outcomes, w.err = p.run(ctx, w.steps)
 		switch {
 		case w.err != nil || p.Empty():
 			g.rejected = append(g.rejected, w)

@@ -16,10 +16,10 @@ import (
 )
 
 // ledger holds each namespace's accounts as they are after a plan (see registry.Accounting).
-type ledger map[string][]account
+type ledger map[string][]quotaAccount
 
-// account is a ResourceQuota. Plans share the object, so it is replaced and never modified.
-type account struct {
+// quotaAccount is a ResourceQuota. Plans share the object, so it is replaced and never modified.
+type quotaAccount struct {
 	entry   *state.Entry
 	object  registry.Object
 	changed bool
@@ -28,7 +28,7 @@ type account struct {
 // changed reports whether the plan changes any account.
 func (l ledger) changed() bool {
 	for _, accounts := range l {
-		if slices.ContainsFunc(accounts, func(a account) bool { return a.changed }) {
+		if slices.ContainsFunc(accounts, func(a quotaAccount) bool { return a.changed }) {
 			return true
 		}
 	}
@@ -109,17 +109,17 @@ func (p *plan) noAccount(namespace string) {
 }
 
 // accounts returns the accounts of a namespace.
-func (p *plan) accounts(kind *registry.Kind, namespace string) ([]account, error) {
+func (p *plan) accounts(kind *registry.Kind, namespace string) ([]quotaAccount, error) {
 	if list, ok := p.ledger[namespace]; ok {
 		return list, nil
 	}
-	var list []account
+	var list []quotaAccount
 	for e := range p.View.List(kind.StoreResource(), namespace) {
 		obj, err := storedEntry(kind, e).Decode()
 		if err != nil {
 			return nil, err
 		}
-		a := account{entry: e, object: obj}
+		a := quotaAccount{entry: e, object: obj}
 		if !kind.Accounting.Current(obj) {
 			if a.object, err = kind.Accounting.Measure(obj, contents{p.View, namespace, p.kind}); err != nil {
 				return nil, err
@@ -151,7 +151,7 @@ func (p *plan) settleLedger() error {
 	return nil
 }
 
-func (p *plan) settleAccount(a account) error {
+func (p *plan) settleAccount(a quotaAccount) error {
 	key := a.entry.Key.Plain()
 	if p.Changes(key) && !p.InSteps() {
 		return nil // The account itself was what changed.
@@ -206,7 +206,7 @@ func (c contents) Each(resource string, each func(runtime.Object)) error {
 }
 
 // fence forces concurrent changes in the namespace to be replanned, because they were planned without the
-// account that this plan adds.
+// quotaAccount that this plan adds.
 func (p *plan) fence(namespace string) error {
 	key := state.Key{Resource: namespaces, Name: namespace}
 	e, ok := p.Get(key)

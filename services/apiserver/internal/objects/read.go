@@ -25,9 +25,12 @@ func (s *Service) Get(ctx context.Context, t Target, resourceVersion string) (St
 	if err != nil {
 		return Stored{}, err
 	}
-	return s.get(ctx, view, t)
+	o, err := s.get(ctx, view, t)
+	o.Value = o.value()
+	return o, err
 }
 
+// get returns an object whose value is still packed, as in a list.
 func (s *Service) get(ctx context.Context, view state.View, t Target) (Stored, error) {
 	if t.Kind.Computed != nil {
 		return s.getComputed(view, t)
@@ -36,7 +39,7 @@ func (s *Service) get(ctx context.Context, view state.View, t Target) (Stored, e
 	if !ok {
 		return Stored{}, notFound(t)
 	}
-	stored := storedEntry(t.Kind, e)
+	stored := listedEntry(t.Kind, e)
 	if err := s.authorizeRead(ctx, t, stored); err != nil {
 		return Stored{}, err
 	}
@@ -138,7 +141,7 @@ type Page struct {
 
 // List returns objects ordered by namespace and name.
 func (s *Service) List(ctx context.Context, t Target, o ListOptions) (Page, error) {
-	sel, err := parseSelector(t.Kind, o.LabelSelector, o.FieldSelector)
+	sel, err := s.selector(ctx, t.Kind, o.LabelSelector, o.FieldSelector)
 	if err != nil {
 		return Page{}, err
 	}

@@ -1,10 +1,14 @@
 package objects
 
 import (
+	"context"
 	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/bounded"
+	"github.com/musterhq/muster/internal/process/account"
+	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
@@ -18,16 +22,24 @@ func (t Target) NewObject() registry.Object {
 }
 
 // Decode decodes a request's object from Kubernetes' protobuf encoding.
-func (t Target) Decode(raw []byte) (registry.Object, error) {
-	obj, gvk := t.NewObject(), t.Kind.GVK
-	if sub, ok := t.Kind.Subresource(t.Subresource); ok && sub.NewObject != nil {
-		gvk = sub.GVK
-	}
+// The control plane sends back stored objects, which may be older than the limits.
+func (t Target) Decode(ctx context.Context, raw []byte) (registry.Object, error) {
 	if err := checkRequestSize(raw); err != nil {
 		return nil, err
 	}
-	if err := codec.CheckProtobuf(raw, obj); err != nil {
-		return nil, err
+	obj := t.NewObject()
+	if user, _ := access.UserFrom(ctx); !account.Exempt(user) {
+		if err := codec.CheckRequest(bounded.Encoded{Object: obj, Value: raw, Headroom: t.Subresource != ""}); err != nil {
+			return nil, err
+		}
+	}
+	return t.unmarshal(raw, obj)
+}
+
+func (t Target) unmarshal(raw []byte, obj registry.Object) (registry.Object, error) {
+	gvk := t.Kind.GVK
+	if sub, ok := t.Kind.Subresource(t.Subresource); ok && sub.NewObject != nil {
+		gvk = sub.GVK
 	}
 	if err := obj.Unmarshal(raw); err != nil {
 		return nil, apierrors.NewBadRequest(fmt.Sprintf("%s cannot be decoded: %v", gvk.Kind, err))
@@ -68,7 +80,7 @@ func (s *requestObject) takeAsSent() (registry.Object, error) {
 		s.object = nil
 		return obj, nil
 	}
-	obj, err := s.target.Decode(s.raw)
+	obj, err := s.target.unmarshal(s.raw, s.target.NewObject())
 	if err != nil {
 		return nil, err
 	}

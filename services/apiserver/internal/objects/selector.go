@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,7 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
+	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 	"github.com/musterhq/muster/services/apiserver/internal/wire"
@@ -24,10 +27,26 @@ type selector struct {
 	// object must be decoded.
 	specific bool
 	plain    []plainField
-	set      fields.Set // reused by matchesCheaply
-	buffer   []byte     // for the object that plain fields are read from
+	// set and found are reused for each object. found has the labels in labelKeys.
+	set       fields.Set
+	found     labels.Set
+	labelKeys sets.Set[string]
 	// indexed is the selected field that has an index, and value is its value; "" means none.
 	indexed, value string
+
+	// The user of request pays for large objects, unless accounts is nil.
+	accounts *account.Accounts
+	request  context.Context
+}
+
+// selector parses the selectors of a request.
+func (s *Service) selector(ctx context.Context, k *registry.Kind, labelText, fieldText string) (*selector, error) {
+	sel, err := parseSelector(k, labelText, fieldText)
+	if err != nil {
+		return nil, err
+	}
+	sel.accounts, sel.request = s.accounts, ctx
+	return sel, nil
 }
 
 func parseSelector(k *registry.Kind, labelText, fieldText string) (*selector, error) {
@@ -91,53 +110,100 @@ func (s *selector) matches(e *state.Entry) (bool, error) {
 	if s.indexed != "" && !slices.Contains(e.Index(), indexValue(s.indexed, s.value)) {
 		return false, nil
 	}
-	if !s.specific {
-		if ok, err := s.matchesCheaply(e); !ok {
-			return false, err
-		}
-	}
-	if !s.labels.Empty() {
-		meta, err := decodeMeta(e.Value())
-		if err != nil {
-			return false, fmt.Errorf("decode metadata of %s %q: %w", e.Key.Resource, e.Key.Name, err)
-		}
-		if !s.labels.Matches(labels.Set(meta.Labels)) {
+	if !s.specific && len(s.plain) == 0 {
+		if !s.fields.Matches(s.keyAndIndex(e)) {
 			return false, nil
 		}
+		if s.labels.Empty() {
+			return true, nil
+		}
 	}
-	if !s.specific {
-		return true, nil
-	}
-	obj, err := storedEntry(s.kind, e).Decode()
+	charge, err := s.charge(e)
 	if err != nil {
 		return false, err
 	}
-	set := keyFields(e.Key.Plain())
-	maps.Copy(set, s.kind.Fields(obj))
-	return s.fields.Matches(set), nil
+	defer charge.Release()
+	ok, err := s.matchesValue(e)
+	if err != nil {
+		return false, fmt.Errorf("select %s %q: %w", e.Key.Resource, e.Key.Name, err)
+	}
+	return ok, nil
 }
 
-// matchesCheaply matches the field selector without decoding the object.
-func (s *selector) matchesCheaply(e *state.Entry) (bool, error) {
+// unpackingPerByte is the Work of reading fields from an encoded object.
+const unpackingPerByte = 8
+
+// charge pays for matching a large object. Watches hold no seats, and thousands may match one object at the same time.
+func (s *selector) charge(e *state.Entry) (account.Charge, error) {
+	work := e.Size() * unpackingPerByte
+	if s.accounts == nil || !account.Counts(account.Work, work) {
+		return account.Charge{}, nil
+	}
+	if s.specific {
+		work = e.Size() * account.WorkPerByte
+	}
+	return s.accounts.Take(s.request, account.Work, work)
+}
+
+// keyAndIndex returns the fields that are known without the entry's value.
+func (s *selector) keyAndIndex(e *state.Entry) fields.Set {
 	if s.set == nil {
 		s.set = fields.Set{}
 	}
-	set := s.set
-	set["metadata.name"], set["metadata.namespace"] = e.Key.Name, e.Key.Namespace
+	s.set["metadata.name"], s.set["metadata.namespace"] = e.Key.Name, e.Key.Namespace
 	if s.indexed != "" {
-		set[s.indexed] = s.value
+		s.set[s.indexed] = s.value
 	}
-	if len(s.plain) > 0 {
-		s.buffer = e.AppendValue(s.buffer[:0])
-		for _, f := range s.plain {
-			text, err := wire.Field(s.buffer, f.path...)
-			if err != nil {
-				return false, fmt.Errorf("read %s of %s %q: %w", f.name, e.Key.Resource, e.Key.Name, err)
-			}
-			set[f.name] = string(text)
+	return s.set
+}
+
+// matchesValue matches the labels and the fields that are in the entry's value.
+func (s *selector) matchesValue(e *state.Entry) (bool, error) {
+	buffer := unpacked.Get().(*[]byte)
+	defer unpacked.Put(buffer)
+	*buffer = e.AppendValue((*buffer)[:0])
+	if ok, err := s.matchesLabels(*buffer); !ok {
+		return false, err
+	}
+	if s.specific {
+		obj, err := storedValue(s.kind, *buffer, e.ModRevision).Decode()
+		if err != nil {
+			return false, err
 		}
+		set := keyFields(e.Key.Plain())
+		maps.Copy(set, s.kind.Fields(obj))
+		return s.fields.Matches(set), nil
+	}
+	set := s.keyAndIndex(e)
+	for _, f := range s.plain {
+		text, err := wire.Field(*buffer, f.path...)
+		if err != nil {
+			return false, err
+		}
+		set[f.name] = string(text)
 	}
 	return s.fields.Matches(set), nil
+}
+
+// matchesLabels reads only the labels that the selector names.
+func (s *selector) matchesLabels(value []byte) (bool, error) {
+	if s.labels.Empty() {
+		return true, nil
+	}
+	if s.labelKeys == nil {
+		s.labelKeys, s.found = sets.New[string](), labels.Set{}
+		requirements, _ := s.labels.Requirements()
+		for _, r := range requirements {
+			s.labelKeys.Insert(r.Key())
+		}
+	}
+	clear(s.found)
+	err := wire.EachLabel(value, func(key, value []byte) {
+		if _, ok := s.labelKeys[string(key)]; ok {
+			s.found[string(key)] = string(value)
+		}
+	})
+	return err == nil && s.labels.Matches(s.found), err
 }
 
 // selects is matches for an object that differs from its stored form.

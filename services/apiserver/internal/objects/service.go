@@ -16,6 +16,7 @@ import (
 
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 
+	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
@@ -65,6 +66,8 @@ type Config struct {
 	Admission admission.Options
 	// Fields tracks managed fields; nil creates a new tracker.
 	Fields *fieldmanager.Tracker
+	// Accounts are charged for large objects; nil creates accounts with the default limits.
+	Accounts *account.Accounts
 	// Now is the clock for timestamps and expiry; nil means time.Now.
 	Now func() time.Time
 	// Logger logs panics; nil discards them.
@@ -83,6 +86,7 @@ type Service struct {
 	auth            *auth.Authorizer
 	now             func() time.Time
 	json            *jsonCache
+	accounts        *account.Accounts
 
 	measures map[string]Measurer
 
@@ -107,15 +111,21 @@ func New(cfg Config) (*Service, error) {
 	if cfg.Fields == nil {
 		cfg.Fields = fieldmanager.New(cfg.Kinds.Kinds())
 	}
+	if cfg.Accounts == nil {
+		cfg.Accounts = account.New(account.DefaultLimits(), nil)
+	}
 	return &Service{
 		log: cfg.Logger, kinds: newKinds(cfg), replica: cfg.Replica, virtualHandlers: cfg.VirtualHandlers, measures: cfg.Measures, now: cfg.Now, json: &jsonCache{},
 		auth: cfg.Authorizer, admission: admission.New(cfg.Kinds, cfg.Admission), hooks: cfg.Admission.Hooks, deletionPause: cfg.DeletionPause,
-		fields: cfg.Fields,
+		fields: cfg.Fields, accounts: cfg.Accounts,
 	}, nil
 }
 
 // Authorizer returns the authorizer of the objects.
 func (s *Service) Authorizer() *auth.Authorizer { return s.auth }
+
+// Accounts returns the users' accounts, which the endpoints charge before they decode or encode a large object.
+func (s *Service) Accounts() *account.Accounts { return s.accounts }
 
 // Kinds returns the kinds that are served now.
 func (s *Service) Kinds() *registry.Table { return s.kinds.at(s.replica.Store().View()) }

@@ -111,6 +111,25 @@ func (s Stored) Protobuf() []byte {
 	return s.AppendProtobuf(make([]byte, 0, s.protobufSize()))
 }
 
+// Transcodes reports whether the object is written as JSON or protobuf without being decoded.
+func (s Stored) Transcodes() bool { return s.seenAs == nil && (!s.defined || s.asJSON != nil) }
+
+// Size returns the length of the stored value, without unpacking it.
+func (s Stored) Size() int {
+	if s.Value == nil && s.entry != nil {
+		return s.entry.Size()
+	}
+	return len(s.Value)
+}
+
+// MetadataSize is Size for the metadata alone.
+func (s Stored) MetadataSize() int {
+	if s.Value == nil && s.entry != nil {
+		return s.entry.Layout().Metadata
+	}
+	return len(metadataPrefix(s.Value))
+}
+
 // Sized returns the length of the protobuf encoding, and whether it is known without encoding.
 func (s Stored) Sized() (size int, ok bool) { return s.protobufSize(), s.seenAs == nil }
 

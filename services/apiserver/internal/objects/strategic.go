@@ -60,12 +60,15 @@ func mergeMaps(object, patch map[string]any, typed registry.Object) (merged map[
 }
 
 // maxMergedItems bounds the lists that a strategic merge patch merges, which takes quadratic time.
-const maxMergedItems = 3000
+const (
+	maxMergedItems = 3000
+	maxMergeCost   = maxMergedItems * maxMergedItems
+)
 
 // checkMerge rejects a patch whose lists cost more to merge than one list of maxMergedItems.
 func checkMerge(object, patch map[string]any, typed registry.Object) error {
 	schema, err := strategicpatch.NewPatchMetaFromStruct(typed)
-	if err == nil && mergeCost(object, patch, schema) > maxMergedItems*maxMergedItems {
+	if err == nil && mergeCost(object, patch, schema) > maxMergeCost {
 		return apierrors.NewRequestEntityTooLargeError(fmt.Sprintf(
 			"a strategic merge patch can merge lists of up to %d items: use server-side apply or another patch type", maxMergedItems))
 	}
@@ -88,10 +91,12 @@ func mergeCost(object, patch map[string]any, schema strategicpatch.LookupPatchMe
 				name = key
 			}
 			stored, _ := object[name].([]any)
+			added, _ := patch[name].([]any)
 			below, meta, err := schema.LookupPatchMetadataForSlice(name)
 			switch {
 			case directive:
-				cost += max(len(stored), len(value)) * max(len(stored), len(value))
+				longest := max(len(stored), len(added), len(value))
+				cost += longest * longest
 			case err == nil && slices.Contains(meta.GetPatchStrategies(), "merge"):
 				cost += listCost(stored, value, meta.GetPatchMergeKey(), below)
 			}
@@ -100,21 +105,56 @@ func mergeCost(object, patch map[string]any, schema strategicpatch.LookupPatchMe
 	return cost
 }
 
-// listCost is mergeCost for a list whose items are matched by key.
+// listCost is mergeCost for a list whose items are matched by key. Each item of the patch is merged into the result of
+// the earlier items with its key, so it costs at most as much as all of them together.
 func listCost(stored, patch []any, key string, schema strategicpatch.LookupPatchMeta) int {
 	cost := (len(stored) + len(patch)) * (len(stored) + len(patch))
-	byKey := map[string]map[string]any{}
-	for _, item := range stored {
-		if item, ok := item.(map[string]any); ok {
-			byKey[fmt.Sprint(item[key])] = item
+	storedByKey := groupBy(stored, key)
+	for name, items := range groupBy(patch, key) {
+		cost += len(items) * mergeCost(union(storedByKey[name]), union(items), schema)
+		if cost > maxMergeCost {
+			break // The sum must not overflow.
 		}
 	}
-	for _, item := range patch {
+	return min(cost, maxMergeCost+1)
+}
+
+// groupBy groups the maps in a list by their value of a key.
+func groupBy(list []any, key string) map[string][]map[string]any {
+	groups := map[string][]map[string]any{}
+	for _, item := range list {
 		if item, ok := item.(map[string]any); ok {
-			cost += mergeCost(byKey[fmt.Sprint(item[key])], item, schema)
+			name := fmt.Sprint(item[key])
+			groups[name] = append(groups[name], item)
 		}
 	}
-	return cost
+	return groups
+}
+
+// union returns a map with the lists of all the given maps concatenated. It does not modify them.
+func union(all []map[string]any) map[string]any {
+	if len(all) == 1 {
+		return all[0]
+	}
+	lists, nested := map[string][]any{}, map[string][]map[string]any{}
+	for _, one := range all {
+		for key, value := range one {
+			switch value := value.(type) {
+			case []any:
+				lists[key] = append(lists[key], value...)
+			case map[string]any:
+				nested[key] = append(nested[key], value)
+			}
+		}
+	}
+	out := map[string]any{}
+	for key, maps := range nested {
+		out[key] = union(maps)
+	}
+	for key, list := range lists {
+		out[key] = list
+	}
+	return out
 }
 
 // The errors of a malformed strategic merge patch, and of one that does not fit the object.

@@ -276,6 +276,11 @@ func (p *plan) store(ctx context.Context, t Target, was Stored, old, obj registr
 		p.Check(was.entry)
 		return Outcome{Object: was, operation: p.OperationOn(t.key())}, nil
 	}
+	if old != nil { // Deletions, bindings and evictions always succeed.
+		if err := t.checkCost(ctx, obj, value, was.Value); err != nil {
+			return Outcome{}, err
+		}
+	}
 	if err := p.charge(t, &was, old, obj); err != nil {
 		return Outcome{}, err
 	}

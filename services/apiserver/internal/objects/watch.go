@@ -72,7 +72,7 @@ type Watcher struct {
 
 // Watch starts a watch. A compacted revision is an error with reason Expired, here or from Next.
 func (s *Service) Watch(ctx context.Context, t Target, o WatchOptions) (*Watcher, error) {
-	sel, err := parseSelector(t.Kind, o.LabelSelector, o.FieldSelector)
+	sel, err := s.selector(ctx, t.Kind, o.LabelSelector, o.FieldSelector)
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +193,7 @@ func (w *Watcher) filter(events []state.Event) ([]Event, error) {
 		case after:
 			out = append(out, Event{Type: written(before), Object: w.object(e.Entry), Revision: e.Revision})
 		case before:
-			out = append(out, Event{Type: watch.Deleted, Object: storedValue(w.target.Kind, w.object(e.Prev).value(), e.Revision), Revision: e.Revision})
+			out = append(out, Event{Type: watch.Deleted, Object: w.last(e), Revision: e.Revision})
 		}
 	}
 	return out, nil
@@ -205,6 +205,14 @@ func (w *Watcher) object(e *state.Entry) Stored {
 		return storedValue(w.target.Kind, w.project(e), e.ModRevision)
 	}
 	return listedEntry(w.target.Kind, e)
+}
+
+// last returns the last state of an object that an event removes from the watch. Its value stays packed, because a
+// slow client holds a whole batch of events.
+func (w *Watcher) last(e state.Event) Stored {
+	o := w.object(e.Prev)
+	o.Revision = e.Revision
+	return o
 }
 
 // written returns the event type for an object that matches after the change.

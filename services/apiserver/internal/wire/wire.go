@@ -3,6 +3,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -41,6 +42,31 @@ func Field(message []byte, path ...protowire.Number) ([]byte, error) {
 		}
 	}
 	return message, nil
+}
+
+// EachLabel calls visit for each label of an encoded object. The arguments alias the object.
+func EachLabel(object []byte, visit func(key, value []byte)) error {
+	const keyField, valueField = 1, 2
+	rest, err := Field(object, Metadata)
+	if err != nil {
+		return err
+	}
+	for len(rest) > 0 {
+		number, kind, size := protowire.ConsumeField(rest)
+		if size < 0 {
+			return protowire.ParseError(size)
+		}
+		if number == Labels && kind == protowire.BytesType {
+			key, keyErr := Field(contents(rest), keyField)
+			value, valueErr := Field(contents(rest), valueField)
+			if err := errors.Join(keyErr, valueErr); err != nil {
+				return err
+			}
+			visit(key, value)
+		}
+		rest = rest[size:]
+	}
+	return nil
 }
 
 // contents returns the value of the valid length-delimited field at the start of a message.

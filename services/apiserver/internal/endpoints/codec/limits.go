@@ -12,6 +12,19 @@ import (
 // decode and validate. It leaves syntax errors to the decoder.
 func CheckJSON(data []byte, into any) error { return apiError(bounded.CheckJSON(data, into)) }
 
+// CheckJSONChange is CheckJSON for a changed object. It accepts what the object already had.
+func CheckJSONChange(before, after []byte, into any) error {
+	return apiError(bounded.CheckJSONChange(before, after, into))
+}
+
+// CheckRequest returns an API error if an object is too expensive to decode and validate.
+func CheckRequest(object bounded.Encoded) error { return apiError(object.CheckRequest()) }
+
+// CheckStored returns an API error if an object is too expensive to store in place of previous, which may be nil.
+func CheckStored(object bounded.Encoded, previous []byte) error {
+	return apiError(object.CheckStored(previous))
+}
+
 // CheckProtobuf is CheckJSON for the protobuf encoding.
 func CheckProtobuf(data []byte, into any) error { return apiError(bounded.CheckProtobuf(data, into)) }
 

@@ -1,7 +1,10 @@
 package codec
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
+	"strconv"
 	"strings"
 
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
@@ -32,6 +35,10 @@ func (p JSONPatch) Apply(document []byte) (patched []byte, err error) {
 	if p.maxDepth() > bounded.MaxNesting/p.maxSize(document) {
 		return nil, apierrors.NewRequestEntityTooLargeError("the JSON patch is nested too deeply for the object's size; split it into smaller patches")
 	}
+	if shifts := p.shifts(); shifts > 0 && p.maxItems(document) > maxShiftedItems/shifts {
+		return nil, apierrors.NewRequestEntityTooLargeError(fmt.Sprintf("the JSON patch's %d insertions and removals, times the object's values, "+
+			"exceed %d; split it into smaller patches, or replace the list", shifts, maxShiftedItems))
+	}
 	defer RecoverJSONPatch(&err)
 	return jsonpatch.Patch(p).Apply(document)
 }
@@ -42,6 +49,44 @@ func RecoverJSONPatch(err *error) {
 	if recover() != nil {
 		*err = errors.New("an operation has no value, adds a field to null, or tests a list that contains null")
 	}
+}
+
+// maxShiftedItems bounds the list items that a patch copies. The library copies a list for each insertion and removal.
+const maxShiftedItems = 200_000_000
+
+// shifts counts the insertions and removals that can be in a list.
+func (p JSONPatch) shifts() int {
+	count := 0
+	for _, op := range p {
+		if op.Kind() == "replace" || op.Kind() == "test" {
+			continue
+		}
+		// Apply reports invalid fields.
+		path, _ := op.Path()
+		from, _ := op.From()
+		if endsInIndex(path) || endsInIndex(from) {
+			count++
+		}
+	}
+	return count
+}
+
+func endsInIndex(path string) bool {
+	last := path[strings.LastIndex(path, "/")+1:]
+	_, err := strconv.Atoi(last)
+	return err == nil
+}
+
+// maxItems bounds the length of any list between two operations. A copy adds one item at most.
+func (p JSONPatch) maxItems(document []byte) int {
+	comma := []byte(",")
+	count := len(p) + bytes.Count(document, comma)
+	for _, op := range p {
+		if value := op["value"]; value != nil {
+			count += bytes.Count(*value, comma)
+		}
+	}
+	return count
 }
 
 // maxSize bounds the size of the document between two operations. It is at least 1.

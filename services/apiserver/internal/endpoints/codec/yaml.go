@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"bytes"
 	"encoding/json"
 
 	kjson "sigs.k8s.io/json"
@@ -11,6 +12,14 @@ import (
 
 // ToJSON converts YAML to JSON, and returns JSON unchanged.
 func ToJSON(data []byte) ([]byte, error) { return bounded.YAMLToJSON(data) }
+
+// ExpandedSize returns an upper bound of a YAML document's size with its aliases expanded, without parsing it.
+func ExpandedSize(data []byte) int {
+	if bytes.ContainsRune(data, '&') && bytes.ContainsRune(data, '*') && !json.Valid(data) {
+		return max(len(data), maxCopyBytes)
+	}
+	return len(data)
+}
 
 // Duplicates returns an error if a document that ToJSON accepted has a key twice.
 func Duplicates(data []byte) error {

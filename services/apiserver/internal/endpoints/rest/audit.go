@@ -44,8 +44,24 @@ func (c *record) recordBody(p []byte) {
 		return
 	}
 	c.recordCode(http.StatusOK)
-	if c.response != nil && !c.longRunning {
+	switch {
+	case c.response == nil || c.longRunning:
+	case c.response.Len()+len(p) > maxRecordedResponse:
+		c.response = nil
+	default:
 		c.response.Write(p)
+	}
+}
+
+// maxRecordedResponse bounds the body of a response in the audit log, which is in memory at once. A record omits a larger body.
+const maxRecordedResponse = 16 << 20
+
+// annotate adds an annotation to the request's record.
+func (t *responseWriter) annotate(key, value string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.abandoned {
+		t.record.entry.Annotate(key, value)
 	}
 }
 

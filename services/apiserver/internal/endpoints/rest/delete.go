@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -26,7 +27,8 @@ func (h *Handler) delete(w http.ResponseWriter, r *http.Request, t objects.Targe
 	if err != nil {
 		return err
 	}
-	o, err := deleteOptions(r)
+	stored := h.objects.StoredSize(r.Context(), "delete", t)
+	o, err := deleteOptions(w, r, stored)
 	if err != nil {
 		return err
 	}
@@ -34,7 +36,11 @@ func (h *Handler) delete(w http.ResponseWriter, r *http.Request, t objects.Targe
 	if manager := r.URL.Query().Get("fieldManager"); manager != "" { // The dashboard identifies itself to admission.
 		ctx = objects.WithManager(ctx, manager)
 	}
-	outcome, err := h.objects.MarkAndDelete(ctx, t, o)
+	var outcome objects.Outcome
+	err = writerOf(w).change(ctx, stored*account.WorkPerByte, func() (err error) {
+		outcome, err = h.objects.MarkAndDelete(ctx, t, o)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -60,7 +66,7 @@ func (h *Handler) deleteCollection(w http.ResponseWriter, r *http.Request, t obj
 	if err != nil {
 		return err
 	}
-	o, err := deleteOptions(r)
+	o, err := deleteOptions(w, r, 0)
 	if err != nil {
 		return err
 	}
@@ -68,21 +74,26 @@ func (h *Handler) deleteCollection(w http.ResponseWriter, r *http.Request, t obj
 	if err != nil {
 		return err
 	}
-	page, err := h.objects.DeleteCollection(writing(w, r), t, lo, o)
+	var page objects.Page
+	ctx := writing(w, r)
+	err = writerOf(w).change(ctx, h.objects.CollectionWork(ctx, t), func() (err error) {
+		page, err = h.objects.DeleteCollection(ctx, t, lo, o)
+		return err
+	})
 	if err != nil {
 		return err
 	}
 	warnDelete(w, t.Kind, o)
-	return h.writePage(w, r, f, t, page)
+	return h.writePage(writerOf(w), r, f, t, page)
 }
 
 // deleteOptionsLimit bounds a body that is decoded before the caller is authorized.
 const deleteOptionsLimit = 16 << 10 // bytes
 
 // deleteOptions reads the options from the body or, if that is empty, from the query.
-func deleteOptions(r *http.Request) (metav1.DeleteOptions, error) {
+func deleteOptions(w http.ResponseWriter, r *http.Request, stored int) (metav1.DeleteOptions, error) {
 	var o metav1.DeleteOptions
-	body, err := readBody(r)
+	body, err := readBody(w, r, stored)
 	if err != nil {
 		return o, err
 	}

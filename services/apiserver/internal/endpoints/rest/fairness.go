@@ -48,7 +48,7 @@ func (h *Handler) seat(w *responseWriter, r *http.Request) error {
 	place.SetHeaders(w.Header())
 	s, err := place.Acquire(ctx, h.width(r))
 	if err == nil {
-		w.setSeat(s)
+		w.setSeat(r.Context(), s)
 	}
 	return err
 }

@@ -155,9 +155,10 @@ func (h *Handler) openAPICache() *openapi.Cache {
 // ServeHTTP serves one request, and recovers from panics.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	setAuditID(w, r)
-	sent := newResponseWriter(w, h.stall)
+	sent := newResponseWriter(w, h.stall, h.objects.Accounts())
 	defer h.recordMetrics(sent, r, time.Now())
 	defer sent.releaseSeat()
+	defer sent.releaseCharges()
 	defer func() {
 		cause := recover()
 		if cause == nil {
@@ -305,6 +306,9 @@ func (h *Handler) serveObjects(w *responseWriter, r *http.Request) error {
 	w.labels = labelsOf(r, target)
 	watching := target.Name == "" && isWatch(r)
 	if watching || streamFuncs[target.Subresource] != nil {
+		if err := h.chargeStream(w, r); err != nil {
+			return err
+		}
 		defer h.requests.LongRunning(w.labels)()
 		w.setLongRunning()
 		if !watching {

@@ -133,7 +133,7 @@ func objectForm(r *http.Request, t objects.Target) (form, error) {
 func pageForm(r *http.Request, t objects.Target) (form, error) {
 	f, err := negotiate(r, false)
 	if err == nil && f.as == asPartial {
-		err = mismatch(f.as, "a list", listGVK(t))
+		err = mismatch(f.as, "a list", t.Kind.ListGVK())
 	}
 	return f, err
 }

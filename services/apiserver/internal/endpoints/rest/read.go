@@ -15,6 +15,9 @@ func (h *Handler) get(w http.ResponseWriter, r *http.Request, t objects.Target) 
 	if err != nil {
 		return err
 	}
+	if err := writerOf(w).chargeResponse(r.Context(), h.objects.StoredSize(r.Context(), "get", t)); err != nil {
+		return err
+	}
 	o, err := h.objects.Get(reading(r, f), t, r.URL.Query().Get("resourceVersion"))
 	if err != nil {
 		return err
@@ -43,7 +46,10 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request, t objects.Target)
 	if err != nil {
 		return err
 	}
-	return h.writePage(w, r, f, t, page)
+	if err := writerOf(w).chargePage(r.Context(), page.Items); err != nil {
+		return err
+	}
+	return h.writePage(writerOf(w), r, f, t, page)
 }
 
 func listOptions(q url.Values) (objects.ListOptions, error) {

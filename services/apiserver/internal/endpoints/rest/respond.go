@@ -15,10 +15,16 @@ var statusGVK = schema.GroupVersionKind{Version: "v1", Kind: "Status"}
 
 // writeStored writes one object.
 func (h *Handler) writeStored(w http.ResponseWriter, r *http.Request, f form, code int, t objects.Target, o objects.Stored) error {
+	if err := writerOf(w).chargeEncoding(r.Context(), f, o); err != nil {
+		return err
+	}
 	out := newBody(w, r, code, f)
 	defer out.free()
 	var err error
 	if out.buffer, err = h.appendObject(out.buffer, f, t, o); err != nil {
+		return err
+	}
+	if err := out.added(0); err != nil {
 		return err
 	}
 	return out.close()
@@ -37,7 +43,7 @@ func (h *Handler) appendObject(to []byte, f form, t objects.Target, o objects.St
 func (h *Handler) render(f form, t objects.Target, o objects.Stored) ([]byte, error) {
 	switch f.as {
 	case asTable:
-		table, err := h.newTable(f, t, []objects.Stored{o}, metav1.ListMeta{ResourceVersion: o.ResourceVersion()}, true)
+		table, err := h.newTable(f, t, o, true)
 		if err != nil {
 			return nil, err
 		}
@@ -80,53 +86,6 @@ func marshal(f form, obj marshaler, gvk schema.GroupVersionKind) ([]byte, error)
 	return appendEnvelope(nil, gvk, raw), nil
 }
 
-// writePage writes a list.
-func (h *Handler) writePage(w http.ResponseWriter, r *http.Request, f form, t objects.Target, page objects.Page) error {
-	meta := metav1.ListMeta{Continue: page.Continue, RemainingItemCount: page.Remaining}
-	if !t.Kind.ResourceMetrics {
-		meta.ResourceVersion = fmt.Sprint(page.Revision)
-	}
-	var body []byte
-	var err error
-	switch f.as {
-	case asTable:
-		table, err := h.newTable(f, t, page.Items, meta, true)
-		if err != nil {
-			return err
-		}
-		body, err = json.Marshal(table)
-		if err != nil {
-			return err
-		}
-	case asList:
-		body, err = partialList(f, page.Items, meta)
-	default:
-		return h.writeList(w, r, f, t, page.Items, meta)
-	}
-	if err != nil {
-		return err
-	}
-	return write(w, r, http.StatusOK, f, body)
-}
-
-func listGVK(t objects.Target) schema.GroupVersionKind {
-	return t.Kind.ListGVK()
-}
-
-func partialList(f form, items []objects.Stored, meta metav1.ListMeta) ([]byte, error) {
-	list := &metav1.PartialObjectMetadataList{ListMeta: meta, Items: make([]metav1.PartialObjectMetadata, len(items))}
-	gvk := f.gvk(asList)
-	list.SetGroupVersionKind(gvk)
-	for i, item := range items {
-		partial, err := partialOf(f, item)
-		if err != nil {
-			return nil, err
-		}
-		list.Items[i] = *partial
-	}
-	return marshal(f, list, gvk)
-}
-
 // writeStatus writes a Status in the negotiated format.
 func writeStatus(w http.ResponseWriter, r *http.Request, code int, status *metav1.Status) error {
 	f, err := negotiate(r, false)
@@ -156,6 +115,8 @@ func writeJSON(w http.ResponseWriter, code int, value any) error {
 func write(w http.ResponseWriter, r *http.Request, code int, f form, body []byte) error {
 	out := newBody(w, r, code, f)
 	defer out.free()
-	out.buffer = append(out.buffer, body...)
+	if err := out.add(body); err != nil {
+		return err
+	}
 	return out.close()
 }

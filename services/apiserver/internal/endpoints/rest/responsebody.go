@@ -1,8 +1,6 @@
 package rest
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,7 +15,7 @@ import (
 // chunks of this size, so the server never buffers more.
 const gzipThreshold = 128 << 10 // bytes
 
-// body writes a response body. The caller appends to the buffer, calls next periodically, and calls close at
+// body writes a response body. The caller appends to the buffer, calls added after each part, and calls close at
 // the end.
 type body struct {
 	w      http.ResponseWriter
@@ -29,6 +27,9 @@ type body struct {
 	begun  bool
 	failed bool         // a write failed, and its bytes may still be in use
 	zip    *gzip.Writer // nil if it is not compressed
+
+	indenter indenter
+	compact  []byte // the part that is being indented
 }
 
 var buffers = sync.Pool{New: func() any { return new(make([]byte, 0, gzipThreshold+gzipThreshold/4)) }}
@@ -54,9 +55,39 @@ func (b *body) free() {
 	}
 }
 
+// add appends a part of the body. See added.
+func (b *body) add(part []byte) error {
+	start := len(b.buffer)
+	b.buffer = append(b.buffer, part...)
+	return b.added(start)
+}
+
+// added indents the JSON that follows start in the buffer, or converts it to YAML, if the format needs that. It then
+// sends the buffer if that is large enough. For YAML, the JSON must be a complete value.
+func (b *body) added(start int) error {
+	switch {
+	case b.form.media == typeYAML:
+		out, err := yaml.JSONToYAML(b.buffer[start:])
+		if err != nil {
+			return fmt.Errorf("encode response: %w", err)
+		}
+		b.buffer = append(b.buffer[:start], out...)
+	case b.form.media == typeJSON && b.form.pretty:
+		b.compact = append(b.compact[:0], b.buffer[start:]...)
+		b.buffer = b.buffer[:start]
+		for rest := b.compact; len(rest) > 0; {
+			b.buffer, rest = b.indenter.append(b.buffer, rest, gzipThreshold)
+			if err := b.next(); err != nil {
+				return err
+			}
+		}
+	}
+	return b.next()
+}
+
 // next sends the buffer if it is large enough.
 func (b *body) next() error {
-	if len(b.buffer) < gzipThreshold || b.whole() {
+	if len(b.buffer) < gzipThreshold {
 		return nil
 	}
 	if !b.begun {
@@ -65,16 +96,8 @@ func (b *body) next() error {
 	return b.send()
 }
 
-// whole reports whether the form needs the complete body: YAML and indented JSON do.
-func (b *body) whole() bool {
-	return b.form.media == typeYAML || b.form.media == typeJSON && b.form.pretty
-}
-
 // close sends the rest.
 func (b *body) close() error {
-	if err := b.shape(); err != nil {
-		return err
-	}
 	if b.form.media == typeJSON {
 		b.buffer = append(b.buffer, '\n')
 	}
@@ -89,25 +112,6 @@ func (b *body) close() error {
 	return err
 }
 
-// shape converts the buffer to YAML, or indents it.
-func (b *body) shape() error {
-	switch {
-	case b.form.media == typeYAML:
-		out, err := yaml.JSONToYAML(b.buffer)
-		if err != nil {
-			return fmt.Errorf("encode response: %w", err)
-		}
-		b.buffer = out
-	case b.form.media == typeJSON && b.form.pretty:
-		var out bytes.Buffer
-		if err := json.Indent(&out, b.buffer, "", "  "); err != nil {
-			return fmt.Errorf("indent response: %w", err)
-		}
-		b.buffer = out.Bytes()
-	}
-	return nil
-}
-
 func (b *body) begin(large bool) {
 	b.begun = true
 	header := b.w.Header()
@@ -120,6 +124,9 @@ func (b *body) begin(large bool) {
 	}
 	if t, ok := b.w.(*responseWriter); ok && large {
 		t.setLongRunning()
+		if b.zip != nil {
+			t.retained += gzipBytes
+		}
 	}
 	b.w.WriteHeader(b.code)
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/requestmetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/seats"
 )
@@ -39,16 +40,30 @@ type responseWriter struct {
 	stall       time.Duration
 	longRunning bool // the server's WriteTimeout is disabled
 
-	mu          sync.Mutex // guards the fields below
+	// The charges to the user's account. See account.go.
+	accounts                        *account.Accounts
+	stream, request, response, work account.Charge
+	changed                         bool // The request is a write, which has paid for its response.
+	// retained is the memory that the request needs apart from its charges. Its seat pays for that, or else unread.
+	retained int
+
+	mu          sync.Mutex      // guards the fields below
+	caller      context.Context // nil until the request is authenticated
+	unread      account.Charge
+	waiting     int  // retained, during the pending read or write
+	abandoned   bool // The response no longer waits for the write, whose warnings and annotations are dropped.
 	seat        seats.Seat
 	guard       *time.Timer           // nil until the first blocking read or write
 	setDeadline func(time.Time) error // interrupts the pending read or write; nil if there is none
 	late        bool                  // the client has stalled long enough to lose its seats
 }
 
-func newResponseWriter(w http.ResponseWriter, stall time.Duration) *responseWriter {
-	return &responseWriter{ResponseWriter: w, control: http.NewResponseController(w), stall: stall}
+func newResponseWriter(w http.ResponseWriter, stall time.Duration, accounts *account.Accounts) *responseWriter {
+	return &responseWriter{ResponseWriter: w, control: http.NewResponseController(w), stall: stall, accounts: accounts, retained: responseBytes}
 }
+
+// writerOf returns the responseWriter that the handler passes to each verb.
+func writerOf(w http.ResponseWriter) *responseWriter { return w.(*responseWriter) }
 
 // Unwrap lets http.ResponseController reach the connection.
 func (t *responseWriter) Unwrap() http.ResponseWriter { return t.ResponseWriter }
@@ -75,6 +90,7 @@ func (t *responseWriter) WriteHeader(code int) {
 // Write writes a part of the response.
 func (t *responseWriter) Write(p []byte) (int, error) {
 	t.start()
+	t.work.Release()
 	t.record.recordBody(p)
 	if len(p) < blockingSize && !t.longRunning {
 		return t.ResponseWriter.Write(p)
@@ -114,7 +130,7 @@ func (t *responseWriter) setLongRunning() {
 func (t *responseWriter) watch(setDeadline func(time.Time) error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.setDeadline, t.late = setDeadline, false
+	t.setDeadline, t.late, t.waiting = setDeadline, false, t.retained
 	if t.guard == nil {
 		t.guard = time.AfterFunc(t.stall/seatShare, t.stalled)
 	} else {
@@ -135,7 +151,7 @@ func (t *responseWriter) stalled() {
 	defer t.mu.Unlock()
 	switch {
 	case t.setDeadline == nil:
-	case t.late:
+	case t.late, !t.chargeUnread():
 		_ = t.setDeadline(time.Unix(1, 0)) // in the past: ends the write or read that waits
 	default:
 		t.late = true
@@ -144,11 +160,22 @@ func (t *responseWriter) stalled() {
 	}
 }
 
-// setSeat sets the seat that the request holds.
-func (t *responseWriter) setSeat(s seats.Seat) {
+// chargeUnread charges a request that is about to lose its seat, and reports whether the account allows that. t.mu must
+// be held.
+func (t *responseWriter) chargeUnread() bool {
+	if t.caller == nil || !t.unread.Empty() {
+		return true
+	}
+	var err error
+	t.unread, err = t.accounts.Try(t.caller, account.Buffers, t.waiting)
+	return err == nil
+}
+
+// setSeat sets the seat that the request in ctx holds.
+func (t *responseWriter) setSeat(ctx context.Context, s seats.Seat) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.seat = s
+	t.caller, t.seat = ctx, s
 }
 
 // releaseSeat releases the request's seat.

@@ -11,22 +11,24 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
-// newTable converts objects to the Table that kubectl prints.
-func (h *Handler) newTable(f form, t objects.Target, items []objects.Stored, meta metav1.ListMeta, columns bool) (*metav1.Table, error) {
-	table := &metav1.Table{ListMeta: meta, Rows: make([]metav1.TableRow, 0, len(items))}
+// emptyTable returns the Table that kubectl prints, without rows.
+func emptyTable(f form, t objects.Target, meta metav1.ListMeta, columns bool) *metav1.Table {
+	table := &metav1.Table{ListMeta: meta, ColumnDefinitions: []metav1.TableColumnDefinition{}, Rows: []metav1.TableRow{}}
 	table.SetGroupVersionKind(f.gvk(asTable))
-	table.ColumnDefinitions = []metav1.TableColumnDefinition{}
 	if columns {
 		table.ColumnDefinitions = definitions(t)
 	}
-	now := time.Now()
-	for _, item := range items {
-		row, err := h.newRow(f, t, item, now)
-		if err != nil {
-			return nil, err
-		}
-		table.Rows = append(table.Rows, row)
+	return table
+}
+
+// newTable converts one object to a Table.
+func (h *Handler) newTable(f form, t objects.Target, o objects.Stored, columns bool) (*metav1.Table, error) {
+	row, err := h.newRow(f, t, o, time.Now())
+	if err != nil {
+		return nil, err
 	}
+	table := emptyTable(f, t, metav1.ListMeta{ResourceVersion: o.ResourceVersion()}, columns)
+	table.Rows = append(table.Rows, row)
 	return table, nil
 }
 

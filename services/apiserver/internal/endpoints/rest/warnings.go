@@ -23,7 +23,13 @@ type warnings struct {
 
 // addWarning adds a warning to a response that has not started yet.
 func addWarning(w http.ResponseWriter, text string) {
-	if t, ok := w.(*responseWriter); ok {
+	t, ok := w.(*responseWriter)
+	if !ok {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.abandoned {
 		t.warnings.add(text)
 	}
 }

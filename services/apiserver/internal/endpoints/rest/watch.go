@@ -113,7 +113,12 @@ func (s *watchStream) run(ctx context.Context, watcher *objects.Watcher) error {
 		case err != nil:
 			return s.fail(err)
 		}
-		if err := s.send(events); err != nil {
+		err = s.send(ctx, events)
+		writerOf(s.w).releaseResponse()
+		if apierrors.IsTooManyRequests(err) {
+			return s.fail(err)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -133,14 +138,25 @@ var eventBufferPool = sync.Pool{New: func() any { return new(eventBuffers) }}
 
 // send writes events in as few writes as possible, because each HTTP/2 write waits for the connection's goroutine.
 // After a failed write HTTP/2 may still use the bytes, so the buffers are not reused then.
-func (s *watchStream) send(events []objects.Event) (err error) {
-	b := eventBufferPool.Get().(*eventBuffers)
+func (s *watchStream) send(ctx context.Context, events []objects.Event) (err error) {
+	w, b := writerOf(s.w), eventBufferPool.Get().(*eventBuffers)
+	largest := 0
+	for i := range events {
+		largest = max(largest, events[i].Object.Size())
+	}
+	if err := w.chargeResponse(ctx, largest); err != nil {
+		return err
+	}
 	for i, e := range events {
+		if err := w.chargeEncoding(ctx, s.form, e.Object); err != nil {
+			return err
+		}
 		if b.object, err = s.appendObject(b.object[:0], e); err != nil {
 			return err
 		}
 		b.frames = s.appendFrame(b.frames, e.Type, b.object)
 		if s.socket != nil || len(b.frames) >= writeSize/2 || i == len(events)-1 {
+			w.retained = len(events)*itemBytes + min(len(b.frames), responseBytes)
 			if err := s.write(b.frames); err != nil {
 				return err
 			}
@@ -163,7 +179,7 @@ func (s *watchStream) appendObject(to []byte, e objects.Event) (_ []byte, err er
 	if s.form.as != asTable {
 		return s.handler.appendObject(to, s.form, s.target, o)
 	}
-	table, err := s.handler.newTable(s.form, s.target, []objects.Stored{o}, metav1.ListMeta{ResourceVersion: o.ResourceVersion()}, !s.columns)
+	table, err := s.handler.newTable(s.form, s.target, o, !s.columns)
 	if err != nil {
 		return nil, err
 	}
@@ -216,6 +232,7 @@ func (s *watchStream) appendFrame(to []byte, kind watch.EventType, object []byte
 
 func (s *watchStream) write(frames []byte) error {
 	if s.socket != nil {
+		writerOf(s.w).work.Release()
 		return s.message(frames)
 	}
 	_, err := s.w.Write(frames)

@@ -17,6 +17,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/clientinfo"
+	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
 	"github.com/musterhq/muster/services/apiserver/internal/fieldmanager"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -28,11 +29,19 @@ func (h *Handler) create(w http.ResponseWriter, r *http.Request, t objects.Targe
 	if err != nil {
 		return err
 	}
-	obj, options, err := h.readObject(w, r, t, "create", createOptions)
+	sent, err := h.readObject(w, r, t, "create", createOptions)
 	if err != nil {
 		return err
 	}
-	o, err := h.objects.Create(options.context(writing(w, r)), t, obj, options.DryRun)
+	var o objects.Stored
+	ctx := sent.options.context(writing(w, r))
+	err = writerOf(w).change(ctx, sent.work, func() error {
+		obj, err := sent.decode(w, t)
+		if err == nil {
+			o, err = h.objects.Create(ctx, t, obj, sent.options.DryRun)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -47,19 +56,18 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request, t objects.Targe
 	if err != nil {
 		return err
 	}
-	obj, options, err := h.readObject(w, r, t, "update", updateOptions)
+	sent, err := h.readObject(w, r, t, "update", updateOptions)
 	if err != nil {
 		return err
 	}
-	o, created, err := h.objects.Put(options.context(writing(w, r)), t, obj, options.DryRun)
-	if err != nil {
-		return err
-	}
-	code := http.StatusOK
-	if created {
-		code = http.StatusCreated
-	}
-	return h.writeStored(w, r, f, code, t, o)
+	ctx := sent.options.context(writing(w, r))
+	return h.put(w, r, f, t, sent.work, func() (objects.Stored, bool, error) {
+		obj, err := sent.decode(w, t)
+		if err != nil {
+			return objects.Stored{}, false, err
+		}
+		return h.objects.Put(ctx, t, obj, sent.options.DryRun)
+	})
 }
 
 func (h *Handler) patch(w http.ResponseWriter, r *http.Request, t objects.Target) error {
@@ -76,27 +84,56 @@ func (h *Handler) patch(w http.ResponseWriter, r *http.Request, t objects.Target
 	if err != nil {
 		return err
 	}
-	body, err := readBody(r)
+	// A caller without permission must not take memory from others.
+	if err := h.objects.Authorize(r.Context(), "patch", t); err != nil {
+		return err
+	}
+	stored := h.objects.StoredSize(r.Context(), "patch", t)
+	body, err := readBody(w, r, stored)
 	if err != nil {
 		return err
 	}
-	o, created, err := h.objects.Patched(options.context(writing(w, r)), t, objects.Patch{
+	patch := objects.Patch{
 		Type: kind, Data: body, Force: ptr.Deref(options.Force, false), Validation: options.Validation,
 		Warn: func(text string) { addWarning(w, text) },
-	}, options.DryRun)
+	}
+	ctx := options.context(writing(w, r))
+	return h.put(w, r, f, t, patch.Work()+stored*account.WorkPerByte, func() (objects.Stored, bool, error) {
+		return h.objects.Patched(ctx, t, patch, options.DryRun)
+	})
+}
+
+// put runs a change that may create its object, and writes the object.
+func (h *Handler) put(w http.ResponseWriter, r *http.Request, f form, t objects.Target, work int, run func() (objects.Stored, bool, error)) error {
+	var result struct {
+		object  objects.Stored
+		created bool
+	}
+	err := writerOf(w).change(r.Context(), work, func() (err error) {
+		result.object, result.created, err = run()
+		return err
+	})
 	if err != nil {
 		return err
 	}
 	code := http.StatusOK
-	if created {
+	if result.created {
 		code = http.StatusCreated
 	}
-	return h.writeStored(w, r, f, code, t, o)
+	return h.writeStored(w, r, f, code, t, result.object)
 }
 
-func readBody(r *http.Request) ([]byte, error) {
-	// The limit keeps a client from reserving memory for a body that it never sends.
-	body := bytes.NewBuffer(make([]byte, 0, min(max(r.ContentLength, 0), writeSize)+bytes.MinRead))
+// readBody charges the body and a response with the stored object, and reads the body.
+func readBody(w http.ResponseWriter, r *http.Request, stored int) ([]byte, error) {
+	length := int(min(r.ContentLength, bodyLimit))
+	capacity := max(length, 0)
+	if length < 0 {
+		length = bodyLimit
+	}
+	if err := writerOf(w).chargeRequest(r.Context(), length+stored); err != nil {
+		return nil, err
+	}
+	body := bytes.NewBuffer(make([]byte, 0, capacity+bytes.MinRead))
 	_, err := body.ReadFrom(r.Body)
 	var large *http.MaxBytesError
 	switch {
@@ -108,33 +145,50 @@ func readBody(r *http.Request) ([]byte, error) {
 	return nil, apierrors.NewBadRequest("read request body: " + err.Error())
 }
 
-// readObject reads the object of a create or update. It authorizes the verb first, so that callers without
+// sentObject is the encoded object of a create or update.
+type sentObject struct {
+	media   string
+	body    []byte
+	options writeOptions
+	// work is the charge for decoding and storing the object.
+	work int
+}
+
+// readObject reads the body of a create or update. It authorizes the verb first, so that callers without
 // permission cannot make the server decode anything.
-func (h *Handler) readObject(w http.ResponseWriter, r *http.Request, t objects.Target, verb, kind string) (registry.Object, writeOptions, error) {
+func (h *Handler) readObject(w http.ResponseWriter, r *http.Request, t objects.Target, verb, kind string) (sent sentObject, err error) {
 	if err := h.objects.Authorize(r.Context(), verb, t); err != nil {
-		return nil, writeOptions{}, err
+		return sent, err
 	}
-	options, err := readOptions(r, kind)
-	if err != nil {
-		return nil, options, err
+	if sent.options, err = readOptions(r, kind); err != nil {
+		return sent, err
 	}
-	media, err := bodyMedia(r)
-	if err != nil {
-		return nil, options, err
+	if sent.media, err = bodyMedia(r); err != nil {
+		return sent, err
 	}
-	body, err := readBody(r)
-	if err != nil {
-		return nil, options, err
+	stored := h.objects.StoredSize(r.Context(), verb, t)
+	if sent.body, err = readBody(w, r, stored); err != nil {
+		return sent, err
 	}
+	size := len(sent.body)
+	if sent.media == typeYAML {
+		size = codec.ExpandedSize(sent.body)
+	}
+	sent.work = (size + stored) * account.WorkPerByte
+	return sent, nil
+}
+
+// decode decodes the object, and adds the warnings to the response.
+func (s sentObject) decode(w http.ResponseWriter, t objects.Target) (registry.Object, error) {
 	obj, gvk := newObject(t)
-	warnings, err := decodeAs(media, body, obj, gvk, options.Validation)
+	warnings, err := decodeAs(s.media, s.body, obj, gvk, s.options.Validation)
 	if err != nil {
-		obj, warnings, err = decodeOlder(media, body, t, options.Validation, err)
+		obj, warnings, err = decodeOlder(s.media, s.body, t, s.options.Validation, err)
 	}
 	for _, text := range warnings {
 		addWarning(w, text)
 	}
-	return obj, options, err
+	return obj, err
 }
 
 func decodeAs(media string, body []byte, into registry.Object, gvk schema.GroupVersionKind, v codec.Validation) ([]string, error) {
@@ -176,7 +230,7 @@ func writing(w http.ResponseWriter, r *http.Request) context.Context {
 	client := clientinfo.Info{Name: fieldmanager.NameOf(r.UserAgent()), Command: r.Header.Get(clientinfo.SessionHeader)}
 	ctx := objects.WithWarnings(clientinfo.With(r.Context(), client), func(text string) { addWarning(w, text) })
 	if t, ok := w.(*responseWriter); ok && t.record != nil {
-		ctx = objects.WithAnnotations(ctx, t.record.entry.Annotate)
+		ctx = objects.WithAnnotations(ctx, t.annotate)
 	}
 	return ctx
 }

@@ -36,14 +36,10 @@ func (s *Service) DeleteCollection(ctx context.Context, r *apiv1.DeleteCollectio
 	if err != nil {
 		return nil, asStatus(err)
 	}
-	out := &apiv1.DeleteCollectionResponse{Objects: wrapAll(page.Items, false), ResourceVersion: fmt.Sprint(page.Revision)}
-	if !r.GetDryRun() {
-		err = checkResponseSize(out.GetObjects())
-	}
-	if err != nil {
+	if err := checkResponseSize(page.Items, r.GetDryRun()); err != nil {
 		return nil, err
 	}
-	return out, nil
+	return &apiv1.DeleteCollectionResponse{Objects: wrapAll(page.Items, false), ResourceVersion: fmt.Sprint(page.Revision)}, nil
 }
 
 func deleteOptions(r *apiv1.DeleteRequest) metav1.DeleteOptions {

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/internal/process/jitter"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
@@ -24,8 +25,16 @@ const CallTimeout = 60 * time.Second
 // when the stream begins, so this bounds how long an expired or revoked certificate is accepted.
 const streamLifetime = 5 * time.Minute
 
+// exchangeBytes is the charge for an Exchange stream, which queues responses for a slow client.
+const exchangeBytes = 4 * account.StreamBytes
+
 // Exchange serves a stream of calls on single objects.
 func (s *Service) Exchange(stream grpc.BidiStreamingServer[apiv1.ExchangeRequest, apiv1.ExchangeResponse]) error {
+	charge, err := s.objects.Accounts().Try(stream.Context(), account.Streams, exchangeBytes)
+	if err != nil {
+		return asStatus(err)
+	}
+	defer charge.Release()
 	life, cancel := context.WithTimeout(s.life, streamLifetime/2+jitter.Below(streamLifetime))
 	defer cancel()
 	return exchange.Serve(stream, life.Done(), s.answerNow, s.Answer)
@@ -82,7 +91,7 @@ func (s *Service) answerPart(ctx context.Context, part callGroup, answer func(..
 			s.getEach(ctx, gets, answer)
 		})
 	}
-	s.changeEach(ctx, changes, answer)
+	s.changeInParts(ctx, changes, answer)
 	rest.Wait()
 }
 
@@ -150,6 +159,9 @@ func (s *Service) answerNow(ctx context.Context, calls []*apiv1.Call, answer fun
 			return false
 		}
 		now.GetEach(ctx, r.targets, r.got)
+		if len(r.found) > 0 {
+			return false
+		}
 		answer(r.answers...)
 	}
 	return ok
@@ -168,60 +180,39 @@ func timeoutOf(calls []*apiv1.Call) time.Duration {
 	return min(longest, CallTimeout)
 }
 
-func (s *Service) getEach(ctx context.Context, calls []*apiv1.Call, answer func(...*apiv1.Answer)) {
-	reads := s.reads(calls)
-	var slow sync.WaitGroup
-	for _, r := range reads.slow {
-		slow.Go(func() {
-			defer s.recovered([]*apiv1.Call{r.call}, answer)
-			o, err := s.objects.Get(ctx, r.target, "")
-			answer(answerOf(r.call, o, false, err))
-		})
+// changeInParts applies the changes of a batch in parts, each within the caller's account. Short patches and
+// deletions can name thousands of large objects.
+func (s *Service) changeInParts(ctx context.Context, calls []*apiv1.Call, answer func(...*apiv1.Answer)) {
+	if exempt(ctx) {
+		s.changeEach(ctx, calls, answer)
+		return
 	}
-	if len(reads.targets) > 0 {
-		s.objects.GetEach(ctx, reads.targets, reads.got)
-	}
-	answer(reads.answers...)
-	slow.Wait()
-}
-
-// reads are the reads among the calls, with their results.
-type reads struct {
-	calls   []*apiv1.Call
-	targets []objects.Target
-	answers []*apiv1.Answer
-	slow    []slowRead
-}
-
-// slowRead is a read that may wait for a conversion webhook or for a node's metrics.
-type slowRead struct {
-	call   *apiv1.Call
-	target objects.Target
-}
-
-// reads returns the valid reads among the calls, and the errors of the others.
-func (s *Service) reads(calls []*apiv1.Call) *reads {
-	r := &reads{
-		calls: make([]*apiv1.Call, 0, len(calls)), targets: make([]objects.Target, 0, len(calls)),
-		answers: make([]*apiv1.Answer, 0, len(calls)),
-	}
-	for _, c := range calls {
-		t, err := s.target(c.GetGet().GetKey(), c.GetGet().GetSubresource())
-		if err != nil {
-			r.answers = append(r.answers, exchange.Refused(c, asStatus(err)))
-			continue
+	for len(calls) > 0 {
+		var part load
+		n := 0
+		for ; n < len(calls) && part.work < account.MaxWork; n++ {
+			part.add(s.loadOf(ctx, requestOf(calls[n])))
 		}
-		if t.Kind.Conversion != nil || t.Kind.ResourceMetrics {
-			r.slow = append(r.slow, slowRead{c, t})
-			continue
+		if err := s.changePart(ctx, part, calls[:n], answer); err != nil {
+			reject(calls, asStatus(err), answer)
+			return
 		}
-		r.calls, r.targets = append(r.calls, c), append(r.targets, t)
+		calls = calls[n:]
 	}
-	return r
 }
 
-func (r *reads) got(i int, o objects.Stored, err error) {
-	r.answers = append(r.answers, answerOf(r.calls[i], o, false, err))
+// changePart returns an error if it has not begun.
+func (s *Service) changePart(ctx context.Context, part load, calls []*apiv1.Call, answer func(...*apiv1.Answer)) error {
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	charges, err := s.charge(ctx, part)
+	if err != nil {
+		return err
+	}
+	defer charges.release()
+	s.changeEach(ctx, calls, answer)
+	return nil
 }
 
 func (s *Service) changeEach(ctx context.Context, calls []*apiv1.Call, answer func(...*apiv1.Answer)) {
@@ -236,7 +227,7 @@ func (s *Service) changeEach(ctx context.Context, calls []*apiv1.Call, answer fu
 	valid := make([]*apiv1.Call, 0, len(calls))
 	changes := make([]objects.Change, 0, len(calls))
 	for _, c := range calls {
-		change, err := s.change(c.GetOperation(), nil)
+		change, err := s.change(ctx, c.GetOperation(), nil)
 		if err != nil {
 			answer(exchange.Refused(c, asStatus(err)))
 			continue

@@ -17,9 +17,12 @@ import (
 
 var objectMethods = "/" + apiv1.ObjectService_ServiceDesc.ServiceName + "/"
 
-// FairnessInterceptor acquires seats for unary calls on objects. Streaming calls acquire their own.
+// FairnessInterceptor acquires the seats and the memory for unary calls on objects. Streaming calls acquire their own.
 func (s *Service) FairnessInterceptor(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	if !strings.HasPrefix(info.FullMethod, objectMethods) {
+		if err := s.awaitReader(ctx); err != nil {
+			return nil, asStatus(err)
+		}
 		return handler(ctx, request)
 	}
 	seat, err := s.classify(ctx, request).Acquire(ctx, s.width(request))
@@ -28,7 +31,16 @@ func (s *Service) FairnessInterceptor(ctx context.Context, request any, info *gr
 	}
 	release := sync.OnceFunc(seat.Release)
 	defer release()
-	return handler(fairness.WithSeat(ctx, release), request)
+	ctx = fairness.WithSeat(ctx, release)
+	if exempt(ctx) {
+		return handler(ctx, request)
+	}
+	charges, err := s.charge(ctx, s.loadOf(ctx, request))
+	if err != nil {
+		return nil, asStatus(err)
+	}
+	defer charges.release()
+	return handler(ctx, request)
 }
 
 // flowRequest presents a request to FlowSchema matching. A transaction is classified by its first operation.

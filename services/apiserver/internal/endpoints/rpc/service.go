@@ -79,7 +79,7 @@ func wrap(o objects.Stored) *anypb.Any {
 }
 
 // object decodes an object and returns its target, which comes from the object itself if key is nil.
-func (s *Service) object(raw *anypb.Any, key *apiv1.ObjectKey, subresource string) (objects.Target, registry.Object, error) {
+func (s *Service) object(ctx context.Context, raw *anypb.Any, key *apiv1.ObjectKey, subresource string) (objects.Target, registry.Object, error) {
 	name := strings.TrimPrefix(raw.GetTypeUrl(), typePrefix)
 	var t objects.Target
 	var err error
@@ -95,7 +95,7 @@ func (s *Service) object(raw *anypb.Any, key *apiv1.ObjectKey, subresource strin
 	if sub, ok := t.Kind.Subresource(subresource); name != t.Kind.Type && (!ok || sub.NewObject == nil) {
 		return t, nil, apierrors.NewBadRequest(fmt.Sprintf("the object is a %s, not a %s", name, t.Kind.Type))
 	}
-	obj, err := t.Decode(raw.GetValue())
+	obj, err := t.Decode(ctx, raw.GetValue())
 	if err != nil {
 		return t, nil, err
 	}
@@ -111,6 +111,11 @@ func (s *Service) Get(ctx context.Context, r *apiv1.GetRequest) (*apiv1.GetRespo
 	if err != nil {
 		return nil, asStatus(err)
 	}
+	charge, err := s.chargeResponse(ctx, s.objects.StoredSize(ctx, "get", t))
+	if err != nil {
+		return nil, asStatus(err)
+	}
+	defer charge.Release()
 	o, err := s.objects.Get(reading(ctx, r), t, "")
 	if err != nil {
 		return nil, asStatus(err)
@@ -132,6 +137,11 @@ func (s *Service) List(ctx context.Context, r *apiv1.ListRequest) (*apiv1.ListRe
 	if err != nil {
 		return nil, asStatus(err)
 	}
+	charge, err := s.chargeResponse(ctx, sizeOf(page.Items, r.GetMetadataOnly()))
+	if err != nil {
+		return nil, asStatus(err)
+	}
+	defer charge.Release()
 	out := &apiv1.ListResponse{ResourceVersion: fmt.Sprint(page.Revision), ContinueToken: page.Continue, Objects: wrapAll(page.Items, r.GetMetadataOnly())}
 	if page.Remaining != nil {
 		out.RemainingItemCount = *page.Remaining
@@ -141,7 +151,7 @@ func (s *Service) List(ctx context.Context, r *apiv1.ListRequest) (*apiv1.ListRe
 
 // Create stores a new object, or acts through a subresource.
 func (s *Service) Create(ctx context.Context, r *apiv1.CreateRequest) (*apiv1.CreateResponse, error) {
-	t, obj, err := s.object(r.GetObject(), r.GetKey(), r.GetSubresource())
+	t, obj, err := s.object(ctx, r.GetObject(), r.GetKey(), r.GetSubresource())
 	if err != nil {
 		return nil, asStatus(err)
 	}
@@ -160,7 +170,7 @@ func (s *Service) Create(ctx context.Context, r *apiv1.CreateRequest) (*apiv1.Cr
 
 // Update replaces an object.
 func (s *Service) Update(ctx context.Context, r *apiv1.UpdateRequest) (*apiv1.UpdateResponse, error) {
-	t, obj, err := s.object(r.GetObject(), r.GetKey(), r.GetSubresource())
+	t, obj, err := s.object(ctx, r.GetObject(), r.GetKey(), r.GetSubresource())
 	if err != nil {
 		return nil, asStatus(err)
 	}
@@ -179,7 +189,7 @@ func (s *Service) Update(ctx context.Context, r *apiv1.UpdateRequest) (*apiv1.Up
 
 // UpdateStatus replaces an object's status.
 func (s *Service) UpdateStatus(ctx context.Context, r *apiv1.UpdateStatusRequest) (*apiv1.UpdateStatusResponse, error) {
-	t, obj, err := s.object(r.GetObject(), nil, statusSubresource)
+	t, obj, err := s.object(ctx, r.GetObject(), nil, statusSubresource)
 	if err != nil {
 		return nil, asStatus(err)
 	}

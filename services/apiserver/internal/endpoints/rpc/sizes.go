@@ -6,7 +6,6 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/musterhq/muster/internal/transport/serve"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -29,27 +28,37 @@ const objectOverhead = 128
 // weightOf returns a function for the size of an object in a message, or of its metadata.
 func weightOf(metadataOnly bool) func(objects.Stored) int {
 	return func(o objects.Stored) int {
-		size, _ := o.Sized()
-		if metadataOnly && size > objectOverhead*8 {
-			size = len(o.Metadata())
+		if metadataOnly {
+			return o.MetadataSize() + objectOverhead
 		}
+		size, _ := o.Sized()
 		return size + objectOverhead
 	}
+}
+
+// sizeOf returns the size of objects in a message, or of their metadata.
+func sizeOf(items []objects.Stored, metadataOnly bool) int {
+	size, weight := 0, weightOf(metadataOnly)
+	for _, o := range items {
+		size += weight(o)
+	}
+	return size
 }
 
 // checkResponseSize returns an error if the written objects do not fit into the response. The write
 // succeeded, and the error says so. Its code makes clients of all versions read the objects before they
 // retry.
-func checkResponseSize(answer []*anypb.Any) error {
-	size := 0
-	for _, o := range answer {
-		size += len(o.GetValue()) + objectOverhead
-	}
+func checkResponseSize(written []objects.Stored, dryRun bool) error {
+	size := sizeOf(written, false)
 	if size <= maxResponseBytes {
 		return nil
 	}
+	if dryRun {
+		return status.Errorf(codes.ResourceExhausted, "the %d objects in the response total %d bytes, and the message limit is %d",
+			len(written), size, serve.MaxMessageSize)
+	}
 	s := status.New(codes.Unknown, fmt.Sprintf("the request succeeded, but the %d objects in the response total %d bytes, and the message limit is %d: read them in pages",
-		len(answer), size, serve.MaxMessageSize))
+		len(written), size, serve.MaxMessageSize))
 	if detailed, err := s.WithDetails(&errdetails.ErrorInfo{Reason: "ANSWER_TOO_LARGE", Domain: "muster"}); err == nil {
 		s = detailed
 	}

@@ -27,12 +27,12 @@ func (s *Service) Transact(ctx context.Context, r *apiv1.TransactRequest) (*apiv
 	defines := false
 	for i, op := range r.GetOperations() {
 		if defines && strings.HasPrefix(typeIn(requestIn(op)), sdk.CustomPrefix) {
-			changes[i].Later = func(kinds *registry.Table) (objects.Change, error) { return s.by(kinds).part(op, warn) }
+			changes[i].Later = func(kinds *registry.Table) (objects.Change, error) { return s.by(kinds).part(ctx, op, warn) }
 			continue
 		}
 		defines = defines || typeIn(requestIn(op)) == definitionType
 		var err error
-		if changes[i], err = s.part(op, warn); err != nil {
+		if changes[i], err = s.part(ctx, op, warn); err != nil {
 			return nil, asStatus(objects.AtOperation(i, len(changes), err))
 		}
 	}
@@ -41,18 +41,17 @@ func (s *Service) Transact(ctx context.Context, r *apiv1.TransactRequest) (*apiv
 	if err != nil {
 		return nil, asStatus(err)
 	}
+	var written []objects.Stored
 	for _, o := range outcomes {
 		if !r.GetOmitObjects() {
-			out.Objects = append(out.Objects, wrap(o.Object))
+			written = append(written, o.Object)
 		}
 		out.Changes = append(out.Changes, effects[o.Effect])
 	}
-	if !r.GetDryRun() {
-		err = checkResponseSize(out.GetObjects())
-	}
-	if err != nil {
+	if err := checkResponseSize(written, r.GetDryRun()); err != nil {
 		return nil, err
 	}
+	out.Objects = wrapAll(written, false)
 	return out, nil
 }
 
@@ -78,8 +77,8 @@ func (s *Service) by(kinds *registry.Table) *Service {
 }
 
 // part decodes one operation of a transaction.
-func (s *Service) part(op *apiv1.Operation, warn func(string)) (objects.Change, error) {
-	c, err := s.change(op, warn)
+func (s *Service) part(ctx context.Context, op *apiv1.Operation, warn func(string)) (objects.Change, error) {
+	c, err := s.change(ctx, op, warn)
 	if err == nil && c.DryRun {
 		err = apierrors.NewBadRequest("dry_run is not allowed on an operation in a transaction; set it on the request")
 	}
@@ -94,20 +93,20 @@ var effects = map[objects.Effect]apiv1.Change{
 }
 
 // change reads one operation. warn, if it is not nil, gets its warnings.
-func (s *Service) change(op *apiv1.Operation, warn func(string)) (c objects.Change, err error) {
+func (s *Service) change(ctx context.Context, op *apiv1.Operation, warn func(string)) (c objects.Change, err error) {
 	switch r := op.GetRequest().(type) {
 	case *apiv1.Operation_Create:
 		c.DryRun, c.Manager = r.Create.GetDryRun(), r.Create.GetFieldManager()
 		c.Raw = r.Create.GetObject().GetValue()
-		c.Target, c.Create, err = s.object(r.Create.GetObject(), r.Create.GetKey(), r.Create.GetSubresource())
+		c.Target, c.Create, err = s.object(ctx, r.Create.GetObject(), r.Create.GetKey(), r.Create.GetSubresource())
 	case *apiv1.Operation_Update:
 		c.DryRun, c.Manager = r.Update.GetDryRun(), r.Update.GetFieldManager()
 		c.Raw = r.Update.GetObject().GetValue()
-		c.Target, c.Update, err = s.object(r.Update.GetObject(), r.Update.GetKey(), r.Update.GetSubresource())
+		c.Target, c.Update, err = s.object(ctx, r.Update.GetObject(), r.Update.GetKey(), r.Update.GetSubresource())
 	case *apiv1.Operation_UpdateStatus:
 		c.DryRun, c.Manager = r.UpdateStatus.GetDryRun(), r.UpdateStatus.GetFieldManager()
 		c.Raw = r.UpdateStatus.GetObject().GetValue()
-		c.Target, c.Update, err = s.object(r.UpdateStatus.GetObject(), nil, statusSubresource)
+		c.Target, c.Update, err = s.object(ctx, r.UpdateStatus.GetObject(), nil, statusSubresource)
 	case *apiv1.Operation_Patch:
 		var patch objects.Patch
 		c.DryRun, c.Manager = r.Patch.GetDryRun(), r.Patch.GetFieldManager()

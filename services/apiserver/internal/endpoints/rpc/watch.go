@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,6 +16,7 @@ import (
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
+	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/wire"
 )
@@ -60,11 +62,33 @@ func (s *Service) watch(r *apiv1.WatchRequest, stream watchStream) error {
 		o.Projection = s.peers.of(node, r.GetOmitManagedFields())
 	}
 	ctx := reading(stream.Context(), r)
+	open, selectors, err := s.chargeWatch(ctx, r)
+	if err != nil {
+		return asStatus(err)
+	}
+	defer open.Release()
+	defer selectors.Release()
 	watcher, err := s.startWatch(ctx, r, objects.Target{Kind: k, Namespace: r.GetNamespace()}, o, stream)
 	for err == nil {
-		err = sendNext(ctx, r, watcher, stream)
+		err = s.sendNext(ctx, r, watcher, stream)
 	}
 	return asStatus(err)
+}
+
+// chargeWatch charges a watch, which holds no seat, and its selectors.
+func (s *Service) chargeWatch(ctx context.Context, r *apiv1.WatchRequest) (open, selectors account.Charge, err error) {
+	accounts := s.objects.Accounts()
+	if open, err = accounts.Try(ctx, account.Streams, account.StreamBytes); err != nil {
+		return open, selectors, err
+	}
+	size := objects.SelectorBytes(r.GetLabelSelector()) + objects.SelectorBytes(r.GetFieldSelector()) + proto.Size(r)
+	if !account.Counts(account.Buffers, size) {
+		return open, selectors, nil
+	}
+	if selectors, err = accounts.Try(ctx, account.Buffers, size); err != nil {
+		open.Release()
+	}
+	return open, selectors, err
 }
 
 // seatedSend is how long a client may take to read a batch of initial events before it loses its seat.
@@ -85,19 +109,42 @@ func (s *Service) startWatch(ctx context.Context, r *apiv1.WatchRequest, t objec
 	watcher, err := s.objects.Watch(ctx, t, o)
 	for err == nil && watcher.Pending() {
 		slow := time.AfterFunc(seatedSend, release)
-		err = sendNext(ctx, r, watcher, stream)
+		err = s.sendNext(ctx, r, watcher, stream)
 		slow.Stop()
 	}
 	return watcher, err
 }
 
 // sendNext waits for the next events, and sends them.
-func sendNext(ctx context.Context, r *apiv1.WatchRequest, watcher *objects.Watcher, stream watchStream) error {
+func (s *Service) sendNext(ctx context.Context, r *apiv1.WatchRequest, watcher *objects.Watcher, stream watchStream) error {
 	events, err := watcher.Next(ctx)
 	for err == nil && len(events) > 0 {
-		events, err = sendSome(stream, events, r)
+		n, size := fitting(events, r)
+		var charge account.Charge
+		if charge, err = s.chargeResponse(ctx, size); err != nil {
+			return err
+		}
+		err = send(stream, events[:n], r)
+		charge.Release()
+		events = events[n:]
 	}
 	return err
+}
+
+// fitting returns how many events fit into the next message, which is at least one, and the memory for encoding them.
+func fitting(events []objects.Event, r *apiv1.WatchRequest) (n, size int) {
+	weight, largest := weightOf(r.GetMetadataOnly()), 0
+	for ; n < len(events); n++ {
+		next := weight(events[n].Object)
+		if n > 0 && size+next > maxEventBytes {
+			break
+		}
+		size += next
+		if r.GetMetadataOnly() {
+			largest = max(largest, events[n].Object.Size()) // The whole object is unpacked.
+		}
+	}
+	return n, size + largest
 }
 
 // message is the memory of one response, which Send copies. The server must have no gRPC stats handler that
@@ -110,8 +157,8 @@ type message struct {
 
 var messages = sync.Pool{New: func() any { return new(message) }}
 
-// sendSome sends a message with as many of the first events as fit, and returns the remaining events.
-func sendSome(stream watchStream, events []objects.Event, r *apiv1.WatchRequest) ([]objects.Event, error) {
+// send sends events in one message.
+func send(stream watchStream, events []objects.Event, r *apiv1.WatchRequest) error {
 	m := messages.Get().(*message)
 	defer messages.Put(m)
 	if m.values = m.values[:0]; len(m.events) < len(events) {
@@ -135,10 +182,7 @@ func sendSome(stream watchStream, events []objects.Event, r *apiv1.WatchRequest)
 			m.objects[i] = anypb.Any{TypeUrl: typeURL, Value: m.values[start:]}
 			m.events[i].Object = &m.objects[i]
 		}
-		if i > 0 && len(m.values)+(i+1)*objectOverhead > maxEventBytes {
-			break
-		}
 		response.Events = append(response.Events, &m.events[i])
 	}
-	return events[len(response.Events):], stream.Send(response)
+	return stream.Send(response)
 }

@@ -1,0 +1,148 @@
+package bounded
+
+import "reflect"
+
+// MaxNesting bounds the sum of each value's path length and its size times its depth. Errors copy the path, and merge
+// patches and indentation process a value once per level.
+const MaxNesting = 128 << 20
+
+// maxDepth bounds the levels of lists and maps. The schemas of large CRDs have about 50.
+const maxDepth = 256
+
+// dimension is something that a limit on objects counts. A size limit alone does not bound the cost of an object: the
+// three bytes "{}," decode to a container of 400 bytes with several validation errors.
+type dimension int
+
+const (
+	// items counts the items of all lists that have a Go type, and untyped those of the other lists.
+	items dimension = iota
+	untyped
+	// keys is the size of the largest map.
+	keys
+	// width sums the squared sizes of the maps. Field management inserts their keys into sorted slices.
+	width
+	depth
+	nesting
+	// decoded estimates the bytes of the decoded structs, lists and maps. It omits text, which the size limit bounds.
+	decoded
+	dimensions
+)
+
+// cost is a number for each dimension.
+type cost [dimensions]int
+
+const maxKeys = 50_000
+
+// limitsOf returns the limits of an object of into's type.
+func limitsOf(into any) cost {
+	limits := cost{
+		items: 50_000, untyped: 100_000, keys: maxKeys, width: 5 * maxKeys * maxKeys / 4,
+		depth: maxDepth, nesting: MaxNesting, decoded: 32 << 20,
+	}
+	if isDefinition(into) {
+		limits[decoded] *= 2 // Each property of a schema takes 700 bytes, and etcd can hold a CRD with 80,000 of them.
+	}
+	return limits
+}
+
+// scaled returns the limits with headroom.
+func (c cost) scaled(percent int) cost {
+	for d := range c {
+		c[d] = c[d] * percent / 100
+	}
+	return c
+}
+
+// atLeast raises each limit to what an object already has.
+func (c cost) atLeast(other cost) cost {
+	for d := range c {
+		c[d] = max(c[d], other[d])
+	}
+	return c
+}
+
+// exceeded returns the error for a dimension's limit.
+func (d dimension) exceeded(limit int) error {
+	switch d {
+	case items, untyped:
+		return tooLarge("the object has more than %d list items", limit)
+	case keys:
+		return tooLarge("the object has a map with more than %d keys", limit)
+	case width:
+		return tooLarge("the object has several large maps, which together exceed the limit of one map with %d keys", maxKeys)
+	case depth:
+		return tooLarge("the object is nested too deeply: it has more than %d levels", limit)
+	case nesting:
+		return tooLarge("the object is nested too deeply for its size: the sizes of its values, times their depths, exceed %d bytes", limit)
+	}
+	return tooLarge("the object has too many fields and items: it would take more than %d MiB of memory", limit>>20)
+}
+
+// The approximate bytes of a decoded struct that a field points to, of a map with its first eight slots, and of a key or an
+// untyped item with its value.
+const structBytes, mapBytes, slotBytes = 64, 336, 48
+
+// meter measures one object, and stops at its limits.
+type meter struct {
+	used, limits cost
+	// managed is the cost of the managed fields, which repeat the object's keys and list items as keys.
+	managed cost
+}
+
+// managedPercent lets several managers own all fields of the largest object.
+const managedPercent = 400
+
+// add counts more of a dimension.
+func (m *meter) add(d dimension, n int) error { return m.reach(d, m.used[d]+n) }
+
+// reach records that a dimension is at least n.
+func (m *meter) reach(d dimension, n int) error {
+	m.used[d] = max(m.used[d], n)
+	if n > m.limits[d] {
+		return d.exceeded(m.limits[d])
+	}
+	return nil
+}
+
+// item counts an item of a list. t is the item's type, or nil.
+func (m *meter) item(t reflect.Type) error {
+	if t == nil {
+		m.used[decoded] += slotBytes
+		return m.add(untyped, 1)
+	}
+	if err := m.add(items, 1); err != nil {
+		return err
+	}
+	return m.add(decoded, int(t.Size()))
+}
+
+// key counts the nth key of a map. t is the type of the key's value, or nil.
+func (m *meter) key(n int, t reflect.Type) error {
+	if err := m.reach(keys, n); err != nil {
+		return err
+	}
+	if err := m.add(width, 2*n-1); err != nil {
+		return err
+	}
+	size := slotBytes
+	if t != nil {
+		size += int(t.Size())
+	}
+	if n == 1 {
+		size += mapBytes
+	}
+	return m.add(decoded, size)
+}
+
+// managedFields measures one entry of the managed fields with walk.
+func (m *meter) managedFields(walk func() error) error {
+	object := *m
+	m.used, m.limits = object.managed, object.limits.scaled(managedPercent)
+	m.limits[depth] = object.limits[depth] + 1 // A field is a map.
+	err := walk()
+	m.used, m.limits, m.managed = object.used, object.limits, m.used
+	if limit, ok := err.(*LimitError); ok { //nolint:errorlint // The walk does not wrap errors.
+		return tooLarge("metadata.managedFields is too large: %s", limit.message)
+	}
+	return err
+}
