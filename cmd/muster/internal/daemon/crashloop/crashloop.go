@@ -90,7 +90,7 @@ func newGuard(dataDir string, observe func() machine) *Guard {
 func (g *Guard) Run(ctx context.Context, started <-chan struct{}, logger *slog.Logger) {
 	save := func(r record) {
 		if err := write(g.dataDir, r); err != nil {
-			logger.Warn("recording the server's crashes failed; its controllers may not be held back after repeated crashes", "dir", g.dataDir, "error", err)
+			logger.Warn("recording the server's crashes failed; its controllers may not be held back after repeated crashes", "path", g.dataDir, "error", err)
 		}
 	}
 	saved := record{State: g.State, Machine: g.observe()}
