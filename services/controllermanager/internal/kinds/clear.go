@@ -8,10 +8,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 )
 
-// page is how many objects are deleted in one transaction.
+// page is the most objects that are listed in one request, and deleted in one transaction.
 const page = 500
 
 // Left describes the objects that remain after Clear.
@@ -23,14 +24,24 @@ type Left struct {
 
 // Clear deletes all objects of a type in a namespace, or in all namespaces if that is "", and reports what remains.
 func Clear(ctx context.Context, client *sdk.Client, typ, namespace string) (Left, error) {
-	objects := sdk.MetadataOf(client, typ)
-	var left Left
 	for {
-		listed, err := objects.List(ctx, sdk.ListOptions{Namespace: namespace})
-		if err != nil {
+		left, deleted, err := sweep(ctx, client, typ, namespace)
+		if err != nil || !deleted {
 			return left, err
 		}
-		left = Left{int64(len(listed.Items)), map[string]int64{}}
+	}
+}
+
+// sweep lists the objects once, page by page, and deletes those that are not terminating yet.
+func sweep(ctx context.Context, client *sdk.Client, typ, namespace string) (left Left, deleted bool, err error) {
+	objects := sdk.MetadataOf(client, typ)
+	left.Finalizers = map[string]int64{}
+	for opts := (sdk.ListOptions{Namespace: namespace, Limit: page}); ; {
+		listed, err := objects.List(ctx, opts)
+		if err != nil {
+			return left, deleted, err
+		}
+		left.Count += int64(len(listed.Items))
 		var ops []sdk.Operation
 		for _, obj := range listed.Items {
 			for _, f := range obj.GetFinalizers() {
@@ -41,30 +52,30 @@ func Clear(ctx context.Context, client *sdk.Client, typ, namespace string) (Left
 					UID: obj.GetUID(), Propagation: metav1.DeletePropagationBackground}))
 			}
 		}
-		if len(ops) == 0 {
-			return left, nil
+		deleted = deleted || len(ops) > 0
+		// Only the size of the metadata is known. Its managed fields grow with most lists in the object.
+		for chunk := range slices.Chunk(ops, batch.Fit(batch.Largest(listed.Items))) {
+			if err := transact(ctx, client, chunk); err != nil {
+				return left, deleted, err
+			}
 		}
-		if err := transact(ctx, client, ops); err != nil {
-			return left, err
+		opts.Continue = listed.Continue
+		if opts.Continue == "" {
+			return left, deleted, nil
 		}
 	}
 }
 
-// transact deletes page by page. A concurrently deleted object aborts its page, and the caller lists again.
+// transact applies the deletions. A concurrently deleted object aborts the transaction, and the caller lists again.
 func transact(ctx context.Context, client *sdk.Client, ops []sdk.Operation) error {
-	for chunk := range slices.Chunk(ops, page) {
-		_, err := client.Transact(ctx, chunk...)
-		switch {
-		case err == nil, apierrors.IsNotFound(err), apierrors.IsConflict(err), errors.Is(err, sdk.ErrAnswerTooLarge):
-		case apierrors.IsRequestEntityTooLargeError(err) && len(chunk) > 1:
-			// Objects that are not removed immediately are rewritten, and these are large.
-			half := len(chunk) / 2
-			if err := errors.Join(transact(ctx, client, chunk[:half]), transact(ctx, client, chunk[half:])); err != nil {
-				return err
-			}
-		default:
-			return err
-		}
+	_, err := client.Transact(ctx, ops...)
+	switch {
+	case apierrors.IsNotFound(err), apierrors.IsConflict(err), errors.Is(err, sdk.ErrAnswerTooLarge):
+		return nil
+	case apierrors.IsRequestEntityTooLargeError(err) && len(ops) > 1:
+		// Objects that are not removed immediately are rewritten, and these are large.
+		half := len(ops) / 2
+		return errors.Join(transact(ctx, client, ops[:half]), transact(ctx, client, ops[half:]))
 	}
-	return nil
+	return err
 }
