@@ -78,6 +78,7 @@ func removedVersion(stored *registry.Kind, name string) *registry.Kind {
 	v := &version{gvk: k.GVK, preserves: true, schema: func() *structural.Structural {
 		return &structural.Structural{Extensions: structural.Extensions{XPreserveUnknownFields: true}}
 	}}
+	v.defaults = func() *structural.Structural { return nil }
 	k.New = v.newObject
 	return &k
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
-	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/defaulting"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
@@ -108,7 +107,7 @@ func kind(def *apiextensionsv1.CustomResourceDefinition, defined *apiextensionsv
 		k.Subresources = append(k.Subresources, scaleSubresource(v.scale))
 	}
 	k.Schema = v.openAPISchema
-	k.Default = func(obj registry.Object) { defaulting.Default(obj.(*Object).Fields, v.schema()) }
+	k.Default = func(obj registry.Object) { v.applyDefaults(obj.(*Object).Fields) }
 	if stored == nil {
 		k.AppendJSON = appendJSON
 		v.setStrategy(k)

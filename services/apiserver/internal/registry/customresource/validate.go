@@ -27,6 +27,9 @@ func (v *version) validate(obj, old registry.Object) field.ErrorList {
 		return field.ErrorList{field.InternalError(nil, err)}
 	}
 	if old == nil {
+		if errs := v.validateDefaultsSize(content, nil); errs != nil {
+			return errs
+		}
 		if v.status { // The status is a default, which the client cannot control.
 			delete(content, "status")
 		}
@@ -42,6 +45,9 @@ func (v *version) validate(obj, old registry.Object) field.ErrorList {
 	before, err := old.(*Object).Content()
 	if err != nil {
 		return field.ErrorList{field.InternalError(nil, err)}
+	}
+	if errs := v.validateDefaultsSize(content, before); errs != nil {
+		return errs
 	}
 	if errs := checks.excessErrors(content, before); errs != nil {
 		return errs
@@ -69,6 +75,9 @@ func (v *version) validateStatus(obj, old registry.Object) field.ErrorList {
 	before, err := old.(*Object).Content()
 	if err != nil {
 		return field.ErrorList{field.InternalError(nil, err)}
+	}
+	if errs := v.validateDefaultsSize(content, before); errs != nil {
+		return errs
 	}
 	if errs := checks.excessErrors(content, before); errs != nil {
 		return errs

@@ -27,6 +27,8 @@ type version struct {
 	// objects.
 	schema func() *structural.Structural
 	checks func() (*checks, error)
+	// defaults is the part of schema that has defaults, or nil.
+	defaults func() *structural.Structural
 	// preserves is true if unknown fields are preserved.
 	preserves bool
 	status    bool
@@ -66,6 +68,7 @@ func newVersion(def *apiextensionsv1.CustomResourceDefinition, v *apiextensionsv
 		}
 		return schema
 	})
+	out.defaults = sync.OnceValue(func() *structural.Structural { return onlyDefaults(out.schema()) })
 	out.checks = sync.OnceValues(func() (*checks, error) {
 		properties, err := out.source.properties()
 		if err != nil {
@@ -119,5 +122,5 @@ func (v *version) pruneAndDefault(fields map[string]any) {
 		defaulting.PruneNonNullableNullsWithoutDefaults(fields, v.schema())
 	}
 	_ = objectmeta.Coerce(nil, fields, v.schema(), false, true) // It cannot fail when it drops invalid fields.
-	defaulting.Default(fields, v.schema())
+	v.applyDefaults(fields)
 }
