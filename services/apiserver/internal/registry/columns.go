@@ -65,11 +65,16 @@ func OrNone(s string) string {
 
 // Shorten joins the first items, up to limit, and adds how many more there are.
 func Shorten(items []string, limit int, empty string) string {
-	if len(items) == 0 {
+	return FirstOf(items[:min(len(items), limit)], len(items), empty)
+}
+
+// FirstOf is Shorten for a caller that has only the first items, and the total number.
+func FirstOf(first []string, total int, empty string) string {
+	if total == 0 {
 		return empty
 	}
-	if len(items) <= limit {
-		return strings.Join(items, ",")
+	if total == len(first) {
+		return strings.Join(first, ",")
 	}
-	return fmt.Sprintf("%s + %d more...", strings.Join(items[:limit], ","), len(items)-limit)
+	return fmt.Sprintf("%s + %d more...", strings.Join(first, ","), total-len(first))
 }

@@ -63,7 +63,7 @@ func ingressHosts(rules []networkingv1.IngressRule) string {
 	var hosts []string
 	for i, rule := range rules {
 		if len(hosts) == maxShown {
-			return registry.Shorten(append(hosts, make([]string, len(rules)-maxShown)...), maxShown, "")
+			return registry.FirstOf(hosts, len(rules), "")
 		}
 		if rule.Host != "" {
 			hosts = append(hosts, rules[i].Host)

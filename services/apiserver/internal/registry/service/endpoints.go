@@ -22,7 +22,7 @@ func Endpoints() *registry.Kind {
 
 		Columns: []registry.Column{
 			registry.ColumnOf("Endpoints", "string", corev1.Endpoints{}.SwaggerDoc()["subsets"], func(obj *corev1.Endpoints) any {
-				return registry.Shorten(endpointAddresses(obj), 3, registry.NoneCell)
+				return endpointAddresses(obj)
 			}),
 			registry.Age(),
 		},
@@ -39,22 +39,23 @@ func defaultEndpoints(obj *corev1.Endpoints) {
 	}
 }
 
-// endpointAddresses lists every address with every port: "10.244.0.3:8000".
-func endpointAddresses(obj *corev1.Endpoints) []string {
-	var list []string
+// endpointAddresses shows the first combinations of an address and a port, such as "10.244.0.3:8000", and counts the others.
+func endpointAddresses(obj *corev1.Endpoints) string {
+	const maxShown = 3
+	var shown []string
+	total := 0
 	for _, subset := range obj.Subsets {
-		if len(subset.Ports) == 0 || (len(subset.Ports) == 1 && published.IsPlaceholder(subset.Ports[0].Name, subset.Ports[0].Port)) {
-			// A headless service without ports has addresses alone.
-			for _, a := range subset.Addresses {
-				list = append(list, a.IP)
+		// A headless service without ports has addresses alone.
+		portless := len(subset.Ports) == 0 || (len(subset.Ports) == 1 && published.IsPlaceholder(subset.Ports[0].Name, subset.Ports[0].Port))
+		combinations := len(subset.Addresses) * max(len(subset.Ports), 1)
+		total += combinations
+		for i := range min(combinations, maxShown-len(shown)) {
+			text := subset.Addresses[i%len(subset.Addresses)].IP
+			if !portless {
+				text = net.JoinHostPort(text, strconv.Itoa(int(subset.Ports[i/len(subset.Addresses)].Port)))
 			}
-			continue
-		}
-		for _, port := range subset.Ports {
-			for _, a := range subset.Addresses {
-				list = append(list, net.JoinHostPort(a.IP, strconv.Itoa(int(port.Port))))
-			}
+			shown = append(shown, text)
 		}
 	}
-	return list
+	return registry.FirstOf(shown, total, registry.NoneCell)
 }
