@@ -169,3 +169,15 @@ func TestLevel1(t *testing.T) {
 		t.Errorf("a plain pod: %v", errs)
 	}
 }
+
+func TestNodeSelectorTermsAreBounded(t *testing.T) {
+	for expressions, want := range map[int]int{256: 0, 257: 2} {
+		term := "{matchExpressions: [" + strings.Repeat("{key: a, operator: Exists},", expressions) + "]}"
+		pod := decode(t, `affinity: {nodeAffinity: {
+  requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [`+term+`]},
+  preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1, preference: `+term+`}]}}`)
+		if errs := podspec.ValidateRatcheted(&pod.Spec, nil); len(errs) != want {
+			t.Errorf("%d expressions: got %v, want %d errors", expressions, errs, want)
+		}
+	}
+}

@@ -19,6 +19,7 @@ func ValidateRatcheted(spec *corev1.PodSpec, path *field.Path) field.ErrorList {
 	if a := spec.Affinity; a != nil && a.NodeAffinity != nil {
 		errs = append(errs, ValidateNodeSelectorValues(a.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution,
 			path.Child("affinity", "nodeAffinity", required))...)
+		errs = append(errs, validateTermSizes(a.NodeAffinity, path.Child("affinity", "nodeAffinity"))...)
 	}
 	for c, p := range containers(spec, path) {
 		for i := range c.Env {
@@ -29,6 +30,27 @@ func ValidateRatcheted(spec *corev1.PodSpec, path *field.Path) field.ErrorList {
 	}
 	for i := range spec.Volumes {
 		errs = append(errs, volume.ValidateRatcheted(&spec.Volumes[i], path.Child("volumes").Index(i))...)
+	}
+	return errs
+}
+
+// maxExpressions bounds one node selector term. Kubernetes' parser sorts a term's expressions again for each one that it adds.
+const maxExpressions = 256
+
+func validateTermSizes(a *corev1.NodeAffinity, path *field.Path) field.ErrorList {
+	var errs field.ErrorList
+	check := func(t *corev1.NodeSelectorTerm, path *field.Path) {
+		if len(t.MatchExpressions) > maxExpressions {
+			errs = append(errs, field.TooMany(path.Child("matchExpressions"), len(t.MatchExpressions), maxExpressions))
+		}
+	}
+	if s := a.RequiredDuringSchedulingIgnoredDuringExecution; s != nil {
+		for i := range s.NodeSelectorTerms {
+			check(&s.NodeSelectorTerms[i], path.Child(required, "nodeSelectorTerms").Index(i))
+		}
+	}
+	for i := range a.PreferredDuringSchedulingIgnoredDuringExecution {
+		check(&a.PreferredDuringSchedulingIgnoredDuringExecution[i].Preference, path.Child(preferred).Index(i).Child("preference"))
 	}
 	return errs
 }
