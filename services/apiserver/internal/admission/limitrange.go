@@ -41,7 +41,9 @@ func defaultLimits(r *Request) error {
 		return err
 	}
 	for _, l := range ranges {
-		DefaultLimits(l, pod)
+		if err := DefaultLimits(l, pod); err != nil {
+			return r.Forbidden(err)
+		}
 	}
 	return nil
 }
@@ -87,13 +89,16 @@ func keepsSize(r *Request) bool {
 
 // DefaultLimits sets the default requests and limits of l in the pod's containers that have
 // none, and records that in an annotation.
-func DefaultLimits(l *corev1.LimitRange, pod *corev1.Pod) {
+func DefaultLimits(l *corev1.LimitRange, pod *corev1.Pod) error {
 	requests, limits := corev1.ResourceList{}, corev1.ResourceList{}
 	for _, item := range l.Spec.Limits {
 		if item.Type == corev1.LimitTypeContainer {
 			maps.Copy(requests, item.DefaultRequest)
 			maps.Copy(limits, item.Default)
 		}
+	}
+	if err := checkCombinations(l, pod, len(requests)+len(limits)); err != nil {
+		return err
 	}
 	var notes []string
 	for i := range pod.Spec.Containers {
@@ -102,10 +107,21 @@ func DefaultLimits(l *corev1.LimitRange, pod *corev1.Pod) {
 	for i := range pod.Spec.InitContainers {
 		notes = append(notes, defaultContainer(&pod.Spec.InitContainers[i], "init container", requests, limits)...)
 	}
-	if len(notes) == 0 {
-		return
+	if len(notes) > 0 {
+		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, limitAnnotation, "LimitRanger plugin set: "+strings.Join(notes, "; "))
 	}
-	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, limitAnnotation, "LimitRanger plugin set: "+strings.Join(notes, "; "))
+	return nil
+}
+
+// maxCombinations bounds the quantities of a LimitRange times the containers of a pod. Each can add a default or an error.
+const maxCombinations = 100_000
+
+func checkCombinations(l *corev1.LimitRange, pod *corev1.Pod, quantities int) error {
+	containers := len(pod.Spec.Containers) + len(pod.Spec.InitContainers)
+	if containers*quantities > maxCombinations {
+		return fmt.Errorf("the pod's %d containers times the %d quantities of LimitRange %s exceed the limit of %d", containers, quantities, l.Name, maxCombinations)
+	}
+	return nil
 }
 
 func defaultContainer(c *corev1.Container, kind string, requests, limits corev1.ResourceList) []string {
@@ -143,6 +159,9 @@ func PodWithin(l *corev1.LimitRange, pod *corev1.Pod) error {
 		item := &l.Spec.Limits[i]
 		switch item.Type {
 		case corev1.LimitTypeContainer:
+			if err := checkCombinations(l, pod, len(item.Min)+len(item.Max)+len(item.MaxLimitRequestRatio)); err != nil {
+				return err
+			}
 			for _, list := range [][]corev1.Container{pod.Spec.Containers, pod.Spec.InitContainers} {
 				for j := range list {
 					errs = append(errs, within(item, list[j].Resources.Requests, list[j].Resources.Limits)...)
@@ -178,7 +197,7 @@ func ClaimWithin(l *corev1.LimitRange, claim *corev1.PersistentVolumeClaim) erro
 			add(maximumRequest(item.Type, name, item.Max[name], requests))
 		}
 	}
-	return utilerrors.NewAggregate(errs)
+	return utilerrors.NewAggregate(errs[:min(len(errs), maxViolations)])
 }
 
 func within(item *corev1.LimitRangeItem, requests, limits corev1.ResourceList) []error {
@@ -250,5 +269,5 @@ func ratio(of corev1.LimitType, name corev1.ResourceName, most resource.Quantity
 	return nil
 }
 
-// maxViolations bounds the violations reported for one pod, because apimachinery joins them in quadratic time.
+// maxViolations bounds the violations reported for one object, because apimachinery joins them in quadratic time.
 const maxViolations = 100

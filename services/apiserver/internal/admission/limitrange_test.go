@@ -1,6 +1,8 @@
 package admission_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -89,5 +91,19 @@ spec: {limits: [{type: PersistentVolumeClaim, max: {storage: 2Gi}}]}`)
 	resized.Spec.Resources.Requests[corev1.ResourceStorage] = resource.MustParse("6Gi")
 	if admit(t, v, resized, old).err == "" {
 		t.Error("the PVC has grown beyond the limit")
+	}
+}
+
+func TestLimitsTimesContainersAreBounded(t *testing.T) {
+	var quantities, containers strings.Builder
+	for i := range 400 {
+		fmt.Fprintf(&quantities, "example.com/r%d: 1,", i)
+		fmt.Fprintf(&containers, "{name: c%d, image: a},", i)
+	}
+	for _, field := range []string{"default", "min"} {
+		v := stored(t, account, "limitrange\nmetadata: {namespace: ns, name: l}\nspec: {limits: [{type: Container, "+field+": {"+quantities.String()+"}}]}")
+		expect(t, admit(t, v, pod(t, "{containers: ["+containers.String()+"]}"), nil), outcome{
+			err: `pods "p" is forbidden: the pod's 400 containers times the 400 quantities of LimitRange l exceed the limit of 100000`,
+		})
 	}
 }

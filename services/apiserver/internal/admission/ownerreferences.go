@@ -2,12 +2,12 @@ package admission
 
 import (
 	"fmt"
-	"slices"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
@@ -36,11 +36,14 @@ func (o ownerReferences) check(r *Request) error {
 			return r.deny("cannot set an ownerRef on a resource you can't delete: " + reason + ", <nil>")
 		}
 	}
-	for _, owner := range owners {
-		blocksOwner := func(ref metav1.OwnerReference) bool {
-			return ref.UID == owner.UID && ptr.Deref(ref.BlockOwnerDeletion, false)
+	blocked := map[types.UID]bool{}
+	for _, owner := range stored {
+		if ptr.Deref(owner.BlockOwnerDeletion, false) {
+			blocked[owner.UID] = true
 		}
-		if !blocksOwner(owner) || slices.ContainsFunc(stored, blocksOwner) {
+	}
+	for _, owner := range owners {
+		if !ptr.Deref(owner.BlockOwnerDeletion, false) || blocked[owner.UID] {
 			continue
 		}
 		if err := o.checkBlocking(r, owner); err != nil {

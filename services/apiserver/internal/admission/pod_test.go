@@ -151,6 +151,9 @@ scheduling: {nodeSelector: {vm: "yes"}, tolerations: [{key: vm, operator: Exists
 	} {
 		expect(t, admit(t, v, pod(t, spec), nil), outcome{err: want})
 	}
+	tolerant := pod(t, `{runtimeClassName: vm, containers: [{name: a, image: a}]}`)
+	tolerant.Spec.Tolerations = make([]corev1.Toleration, 1000)
+	expect(t, admit(t, v, tolerant, nil), outcome{err: `pods "p" is forbidden: the pod and its RuntimeClass have more than 1000 tolerations`})
 }
 
 // A pod is measured without what its runtime costs, which it cannot change.

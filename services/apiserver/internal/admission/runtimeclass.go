@@ -40,6 +40,9 @@ func runtimeClass(r *Request) error {
 		selector[key] = value
 	}
 	pod.Spec.NodeSelector = selector
+	if len(pod.Spec.Tolerations)+len(class.Scheduling.Tolerations) > maxMergedTolerations {
+		return r.deny(fmt.Sprintf("the pod and its RuntimeClass have more than %d tolerations", maxMergedTolerations))
+	}
 	pod.Spec.Tolerations = mergeTolerations(pod.Spec.Tolerations, class.Scheduling.Tolerations)
 	return nil
 }

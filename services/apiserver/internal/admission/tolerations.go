@@ -4,8 +4,11 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/utils/ptr"
 )
+
+// maxMergedTolerations bounds the input of mergeTolerations, which compares each toleration with all others.
+const maxMergedTolerations = 1000
 
 // mergeTolerations joins two lists, without the tolerations that another one covers. Otherwise the one with
 // the shorter time would apply.
@@ -14,7 +17,7 @@ func mergeTolerations(a, b []corev1.Toleration) []corev1.Toleration {
 	var merged []corev1.Toleration
 	for i, t := range all {
 		covers := func(other corev1.Toleration) bool { return covered(t, other) }
-		wider := func(other corev1.Toleration) bool { return covered(t, other) && !equality.Semantic.DeepEqual(t, other) }
+		wider := func(other corev1.Toleration) bool { return covered(t, other) && !sameToleration(t, other) }
 		if !slices.ContainsFunc(merged, covers) && !slices.ContainsFunc(all[i+1:], wider) {
 			merged = append(merged, t)
 		}
@@ -22,10 +25,14 @@ func mergeTolerations(a, b []corev1.Toleration) []corev1.Toleration {
 	return merged
 }
 
+func sameToleration(a, b corev1.Toleration) bool {
+	return a.MatchToleration(&b) && ptr.Equal(a.TolerationSeconds, b.TolerationSeconds)
+}
+
 // covered says whether by tolerates all that t does, by Kubernetes' rules.
 func covered(t, by corev1.Toleration) bool {
 	switch {
-	case equality.Semantic.DeepEqual(t, by):
+	case sameToleration(t, by):
 		return true
 	case t.Key != by.Key && (by.Key != "" || by.Operator != corev1.TolerationOpExists):
 		return false

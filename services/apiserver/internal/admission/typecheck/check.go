@@ -75,15 +75,14 @@ func named(match *admissionregistrationv1.MatchResources, kinds *registry.Table)
 		return nil
 	}
 	var out []*registry.Kind
+	served := kinds.Kinds()
 	for _, rule := range match.ResourceRules {
-		for _, group := range rule.APIGroups {
-			for _, v := range rule.APIVersions {
-				for _, resource := range rule.Resources {
-					k, ok := kinds.ByResource(schema.GroupVersionResource{Group: group, Version: v, Resource: resource})
-					if ok && !slices.Contains(out, k) && len(out) < maxTypes {
-						out = append(out, k)
-					}
-				}
+		// A rule's combinations can be far more than the kinds.
+		for _, k := range served {
+			isNamed := slices.Contains(rule.APIGroups, k.GVK.Group) && slices.Contains(rule.APIVersions, k.GVK.Version) &&
+				slices.Contains(rule.Resources, k.Resource)
+			if isNamed && !slices.Contains(out, k) && len(out) < maxTypes {
+				out = append(out, k)
 			}
 		}
 	}
