@@ -117,6 +117,15 @@ func TestEscalation(t *testing.T) {
 	if _, err := bindings.Create(ctx, binding, metav1.CreateOptions{}); !apierrors.IsNotFound(err) {
 		t.Errorf("bind to no role: %v", err)
 	}
+	many := slices.Repeat([]string{"a"}, 1000)
+	wide := &rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: "wide"}, Rules: []rbacv1.PolicyRule{{Verbs: many, APIGroups: []string{""}, Resources: many}}}
+	if _, err := admin.RbacV1().ClusterRoles().Create(ctx, wide, metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	binding.RoleRef.Name = wide.Name
+	if _, err := bindings.Create(ctx, binding, metav1.CreateOptions{}); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "250000 permissions") {
+		t.Errorf("bind to a role with a million permissions: %.200v", err)
+	}
 	binding.RoleRef.Name = "view"
 	bound, err := bindings.Create(ctx, binding, metav1.CreateOptions{})
 	if err != nil {

@@ -47,18 +47,24 @@ func (a *Authorizer) confirmRole(r Request, rules []rbacv1.PolicyRule) error {
 	if a.may(r, "escalate", r.Resource.Resource, r.Name) {
 		return nil
 	}
-	if countPermissions(rules) > maxPermissions {
-		return apierrors.NewForbidden(r.Resource, r.Name, fmt.Errorf(
-			"the rules expand to more than %d permissions, which are too many to check for escalation: split the role", maxPermissions))
+	return a.confirmRules(r, r.Name, rules, maxPermissions)
+}
+
+// confirmRules rejects the object with this name unless the user holds the rules.
+func (a *Authorizer) confirmRules(r Request, name string, rules []rbacv1.PolicyRule, limit int) error {
+	if countPermissions(rules) > float64(limit) {
+		return apierrors.NewForbidden(r.Resource, name, fmt.Errorf(
+			"the rules expand to more than %d permissions, which are too many to check for escalation: split the role", limit))
 	}
 	if err := a.roles.Holds(r.User.Name, r.User.Groups, r.Namespace, rules); err != nil {
-		return apierrors.NewForbidden(r.Resource, r.Name, err)
+		return apierrors.NewForbidden(r.Resource, name, err)
 	}
 	return nil
 }
 
-// maxPermissions bounds the escalation check, which expands each rule into all its combinations.
-const maxPermissions = 50_000
+// The escalation check expands each rule into all its combinations. The limit for the role of a binding is higher, because
+// aggregation joins many roles.
+const maxPermissions, maxBoundPermissions = 50_000, 250_000
 
 // countPermissions returns a float because the product may overflow an int.
 func countPermissions(rules []rbacv1.PolicyRule) (count float64) {
@@ -104,8 +110,5 @@ func (a *Authorizer) confirmBinding(r Request, ref rbacv1.RoleRef, name string) 
 	if !ok {
 		return apierrors.NewNotFound(rbacv1.Resource(resource), ref.Name)
 	}
-	if err := a.roles.Holds(r.User.Name, r.User.Groups, r.Namespace, rules); err != nil {
-		return apierrors.NewForbidden(r.Resource, name, err)
-	}
-	return nil
+	return a.confirmRules(r, name, rules, maxBoundPermissions)
 }

@@ -1,6 +1,7 @@
 package defaultroles
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -35,19 +36,24 @@ func Aggregate(all []*rbacv1.ClusterRole) []*rbacv1.ClusterRole {
 // aggregated returns the rules of the roles that the role selects, each once.
 func aggregated(role *rbacv1.ClusterRole, all []*rbacv1.ClusterRole) []rbacv1.PolicyRule {
 	var rules []rbacv1.PolicyRule
+	taken := map[*rbacv1.ClusterRole]bool{role: true}
+	seen := map[string]bool{}
 	for i := range role.AggregationRule.ClusterRoleSelectors {
 		selector, err := metav1.LabelSelectorAsSelector(&role.AggregationRule.ClusterRoleSelectors[i])
 		if err != nil {
 			continue // Validation rejects invalid selectors.
 		}
 		for _, from := range all {
-			if from.Name == role.Name || !selector.Matches(labels.Set(from.Labels)) {
+			if taken[from] || !selector.Matches(labels.Set(from.Labels)) {
 				continue
 			}
+			taken[from] = true
 			for _, rule := range from.Rules {
-				if !slices.ContainsFunc(rules, same(rule)) {
+				key := fmt.Sprintf("%q", rule)
+				if !seen[key] {
 					rules = append(rules, rule)
 				}
+				seen[key] = true
 			}
 		}
 	}

@@ -11,6 +11,9 @@ import (
 	"k8s.io/component-helpers/auth/rbac/validation"
 )
 
+// maxDescribed bounds the missing permissions in one error, each of which may quote long names.
+const maxDescribed = 1000
+
 // Holds returns an error that lists the rules that the user lacks in the namespace, and so may not grant.
 func (a *Authorizer) Holds(user string, groups []string, namespace string, rules []rbacv1.PolicyRule) error {
 	own, unresolved := a.RulesFor(user, groups, namespace)
@@ -19,7 +22,7 @@ func (a *Authorizer) Holds(user string, groups []string, namespace string, rules
 		return nil
 	}
 	described := map[string]bool{}
-	for _, rule := range merged(missing) {
+	for _, rule := range merged(missing[:min(len(missing), maxDescribed)]) {
 		described[describeRule(rule)] = true
 	}
 	text := fmt.Sprintf("user %q (groups=%q) is attempting to grant RBAC permissions not currently held:\n%s",
@@ -42,10 +45,11 @@ func merged(rules []rbacv1.PolicyRule) []rbacv1.PolicyRule {
 		}
 		of := resource{rule.APIGroups[0], rule.Resources[0]}
 		if i, ok := at[of]; ok {
-			out[i].Verbs = append(slices.Clip(out[i].Verbs), rule.Verbs...)
+			out[i].Verbs = append(out[i].Verbs, rule.Verbs...)
 			continue
 		}
 		at[of] = len(out)
+		rule.Verbs = slices.Clip(rule.Verbs)
 		out = append(out, rule)
 	}
 	return out
