@@ -40,20 +40,27 @@ func Within(file, dir string) bool { return contains(dir, file) }
 
 // Mounts returns the host paths and NFS exports of a pod or a template, once for each subPath that it mounts.
 func Mounts(spec *corev1.PodSpec) []Location {
-	var mounts []Location
-	for _, volume := range Of(spec) {
-		if volume.Kind == Claim {
-			continue
+	volumes := slices.DeleteFunc(Of(spec), func(l Location) bool { return l.Kind == Claim })
+	if len(volumes) == 0 {
+		return nil
+	}
+	uses := map[string][]corev1.VolumeMount{} // by volume
+	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
+		for _, m := range c.VolumeMounts {
+			uses[m.Name] = append(uses[m.Name], m)
 		}
-		for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
-			for _, m := range c.VolumeMounts {
-				mount := volume
-				mount.Path = path.Join(volume.Path, m.SubPath)
-				mount.Writable = volume.Writable && !m.ReadOnly
-				if m.Name == volume.Volume && !slices.Contains(mounts, mount) {
-					mounts = append(mounts, mount)
-				}
+	}
+	var mounts []Location
+	seen := map[Location]bool{}
+	for _, volume := range volumes {
+		for _, m := range uses[volume.Volume] {
+			mount := volume
+			mount.Path = path.Join(volume.Path, m.SubPath)
+			mount.Writable = volume.Writable && !m.ReadOnly
+			if !seen[mount] {
+				mounts = append(mounts, mount)
 			}
+			seen[mount] = true
 		}
 	}
 	return mounts
@@ -87,9 +94,11 @@ func HostData(spec *corev1.PodSpec, daemon bool) []string {
 		return nil
 	}
 	var paths []string
+	seen := map[string]bool{}
 	for _, l := range Written(spec) {
-		if l.Kind == HostPath && !IsSystem(l.Path) && !slices.Contains(paths, l.Path) {
+		if l.Kind == HostPath && !IsSystem(l.Path) && !seen[l.Path] {
 			paths = append(paths, l.Path)
+			seen[l.Path] = true
 		}
 	}
 	return paths

@@ -3,7 +3,6 @@ package poddata
 
 import (
 	"path"
-	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -35,12 +34,16 @@ type Location struct {
 // Of returns the locations of a pod or a template, in the order of its volumes.
 func Of(spec *corev1.PodSpec) []Location {
 	var locations []Location
+	var used map[string]bool
 	for i := range spec.Volumes {
 		location, ok := locate(&spec.Volumes[i])
 		if !ok {
 			continue
 		}
-		mounted, writable := usage(spec, location.Volume)
+		if used == nil { // Most pods have no such volume.
+			used = usage(spec)
+		}
+		writable, mounted := used[location.Volume]
 		if mounted {
 			location.Writable = location.Writable && writable
 			locations = append(locations, location)
@@ -71,21 +74,18 @@ func locate(v *corev1.Volume) (Location, bool) {
 	return Location{}, false
 }
 
-// usage reports whether any container mounts a volume, and whether any mounts it for writing.
-func usage(spec *corev1.PodSpec, volume string) (mounted, writable bool) {
+// usage returns an entry for each volume that a container mounts, which is true if any container mounts it for writing.
+func usage(spec *corev1.PodSpec) map[string]bool {
+	writable := map[string]bool{}
 	for _, containers := range [][]corev1.Container{spec.InitContainers, spec.Containers} {
 		for i := range containers {
-			c := &containers[i]
-			if slices.ContainsFunc(c.VolumeDevices, func(d corev1.VolumeDevice) bool { return d.Name == volume }) {
-				return true, true
+			for _, d := range containers[i].VolumeDevices {
+				writable[d.Name] = true
 			}
-			for _, m := range c.VolumeMounts {
-				if m.Name == volume {
-					mounted = true
-					writable = writable || !m.ReadOnly
-				}
+			for _, m := range containers[i].VolumeMounts {
+				writable[m.Name] = writable[m.Name] || !m.ReadOnly
 			}
 		}
 	}
-	return mounted, writable
+	return writable
 }

@@ -130,6 +130,8 @@ func readIngress(ingress *networkingv1.Ingress, add func(service string, l locat
 func readHTTPRoute(obj *customresource.Object, add func(service string, l location)) {
 	text := customresource.Field[string]
 	spec := obj.Fields["spec"]
+	hosts := customresource.Field[[]any](spec, "hostnames")
+	hosts = hosts[:min(len(hosts), maxListed)]
 	for _, rule := range customresource.Field[[]any](spec, "rules") {
 		var path string
 		if matches := customresource.Field[[]any](rule, "matches"); len(matches) > 0 {
@@ -139,7 +141,7 @@ func readHTTPRoute(obj *customresource.Object, add func(service string, l locati
 			if cmp.Or(text(backend, "kind"), "Service") != "Service" || cmp.Or(text(backend, "namespace"), obj.Namespace) != obj.Namespace {
 				continue
 			}
-			for _, host := range customresource.Field[[]any](spec, "hostnames") {
+			for _, host := range hosts {
 				add(text(backend, "name"), location{host: fmt.Sprint(host), path: path, httpRoute: obj})
 			}
 		}

@@ -152,11 +152,13 @@ func validateBinding(policy string, ref *admissionregistrationv1.ParamRef, match
 
 func validateActions(list []admissionregistrationv1.ValidationAction, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
+	seen := map[admissionregistrationv1.ValidationAction]bool{}
 	for i, action := range list {
 		errs = append(errs, validators.Among(path.Index(i), action, admissionregistrationv1.Audit, admissionregistrationv1.Deny, admissionregistrationv1.Warn)...)
-		if slices.Contains(list[:i], action) {
+		if seen[action] {
 			errs = append(errs, field.Duplicate(path.Index(i), action))
 		}
+		seen[action] = true
 	}
 	if slices.Contains(list, admissionregistrationv1.Deny) && slices.Contains(list, admissionregistrationv1.Warn) {
 		errs = append(errs, field.Invalid(path, list, "must not contain both Deny and Warn (repeating the same validation failure information in the API response and headers serves no purpose)"))

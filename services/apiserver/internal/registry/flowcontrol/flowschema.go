@@ -4,7 +4,6 @@ package flowcontrol
 
 import (
 	"fmt"
-	"slices"
 
 	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
@@ -90,16 +89,16 @@ func validateSchema(obj *flowcontrolv1.FlowSchema) field.ErrorList {
 // validateConditions requires each condition type to be unique.
 func validateConditions[C any](conditions []C, typeOf func(C) string) field.ErrorList {
 	var errs field.ErrorList
-	var seen []string
+	seen := map[string]bool{}
 	for i, c := range conditions {
 		path, t := field.NewPath("status", "conditions").Index(i).Child("type"), typeOf(c)
-		if slices.Contains(seen, t) {
+		if seen[t] {
 			errs = append(errs, field.Duplicate(path, t))
 		}
 		if t == "" {
 			errs = append(errs, field.Required(path, ""))
 		}
-		seen = append(seen, t)
+		seen[t] = true
 	}
 	return errs
 }

@@ -2,7 +2,6 @@ package networking
 
 import (
 	"net/netip"
-	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -153,13 +152,13 @@ func validateLocalReference(ref *corev1.TypedLocalObjectReference, path *field.P
 
 func validateIngressStatus(obj, old *networkingv1.Ingress) field.ErrorList {
 	var errs field.ErrorList
-	var before []string
+	before := map[string]bool{}
 	for _, i := range old.Status.LoadBalancer.Ingress {
-		before = append(before, i.IP)
+		before[i.IP] = true
 	}
 	for n, i := range obj.Status.LoadBalancer.Ingress {
 		path := field.NewPath("status", "loadBalancer", "ingress").Index(n)
-		if i.IP != "" && !slices.Contains(before, i.IP) {
+		if i.IP != "" && !before[i.IP] {
 			errs = append(errs, validation.IsValidIPForLegacyField(path.Child("ip"), i.IP, true, nil)...)
 		}
 		if i.Hostname != "" {

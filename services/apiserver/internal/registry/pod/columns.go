@@ -44,13 +44,16 @@ func readinessGates(obj *corev1.Pod) string {
 	if len(obj.Spec.ReadinessGates) == 0 {
 		return registry.NoneCell
 	}
+	passed := map[corev1.PodConditionType]bool{}
+	for _, c := range obj.Status.Conditions {
+		if c.Status == corev1.ConditionTrue {
+			passed[c.Type] = true
+		}
+	}
 	open := 0
 	for _, gate := range obj.Spec.ReadinessGates {
-		for _, c := range obj.Status.Conditions {
-			if c.Type == gate.ConditionType && c.Status == corev1.ConditionTrue {
-				open++
-				break
-			}
+		if passed[gate.ConditionType] {
+			open++
 		}
 	}
 	return fmt.Sprintf("%d/%d", open, len(obj.Spec.ReadinessGates))

@@ -117,13 +117,14 @@ func updateStatus(obj, old *corev1.Pod) {
 // keepObserved keeps the observedGeneration fields when an older client, which omits them, writes the status.
 func keepObserved(s, old *corev1.PodStatus) {
 	registry.OrValue(&s.ObservedGeneration, old.ObservedGeneration)
-	for i := range s.Conditions {
-		c := &s.Conditions[i]
-		for _, before := range old.Conditions {
-			if c.ObservedGeneration == 0 && before.Type == c.Type {
-				c.ObservedGeneration = before.ObservedGeneration
-			}
+	observed := map[corev1.PodConditionType]int64{}
+	for _, before := range old.Conditions {
+		if observed[before.Type] == 0 {
+			observed[before.Type] = before.ObservedGeneration
 		}
+	}
+	for i := range s.Conditions {
+		registry.OrValue(&s.Conditions[i].ObservedGeneration, observed[s.Conditions[i].Type])
 	}
 }
 

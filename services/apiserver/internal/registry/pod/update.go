@@ -81,13 +81,14 @@ func validateDeadlineUpdate(now, old *int64, path *field.Path) field.ErrorList {
 
 func validateAddedTolerations(list, old []corev1.Toleration, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
+	kept := make(map[corev1.Toleration]bool, len(list))
+	for _, t := range list {
+		t.TolerationSeconds = nil
+		kept[t] = true
+	}
 	for _, before := range old {
-		kept := false
-		for _, t := range list {
-			before.TolerationSeconds = t.TolerationSeconds
-			kept = kept || validators.Equal(before, t)
-		}
-		if !kept {
+		before.TolerationSeconds = nil
+		if !kept[before] {
 			errs = append(errs, field.Forbidden(path, "existing toleration can not be modified except its tolerationSeconds"))
 		}
 	}

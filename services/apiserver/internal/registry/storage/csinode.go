@@ -94,12 +94,14 @@ func validateDriverName(name string, path *field.Path) field.ErrorList {
 // validateCSINodeUpdate lets only the allocatable count of a registered driver change.
 func validateCSINodeUpdate(obj, old *storagev1.CSINode) field.ErrorList {
 	var errs field.ErrorList
+	registered := map[string]storagev1.CSINodeDriver{}
 	for _, before := range old.Spec.Drivers {
-		for _, now := range obj.Spec.Drivers {
-			if before.Name == now.Name {
-				before.Allocatable, now.Allocatable = nil, nil
-				errs = append(errs, apivalidation.ValidateImmutableField(now, before, field.NewPath("spec", "drivers"))...)
-			}
+		registered[before.Name] = before
+	}
+	for _, now := range obj.Spec.Drivers {
+		if before, ok := registered[now.Name]; ok {
+			before.Allocatable, now.Allocatable = nil, nil
+			errs = append(errs, apivalidation.ValidateImmutableField(now, before, field.NewPath("spec", "drivers"))...)
 		}
 	}
 	return errs

@@ -70,10 +70,12 @@ func validatePersistentVolumeClaimStatus(obj, old *corev1.PersistentVolumeClaim)
 	}
 	errs = append(errs, resourcelist.ValidateBasic(obj.Status.Capacity, path.Child("capacity"))...)
 	errs = append(errs, resourcelist.ValidateBasic(obj.Status.AllocatedResources, path.Child("allocatedResources"))...)
+	seen := map[corev1.PersistentVolumeClaimConditionType]bool{}
 	for i, c := range obj.Status.Conditions {
-		if slices.ContainsFunc(obj.Status.Conditions[:i], func(o corev1.PersistentVolumeClaimCondition) bool { return o.Type == c.Type }) {
+		if seen[c.Type] {
 			errs = append(errs, field.Duplicate(path.Child("conditions").Index(i).Child("type"), c.Type))
 		}
+		seen[c.Type] = true
 	}
 	return errs
 }

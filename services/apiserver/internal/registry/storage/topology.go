@@ -1,28 +1,28 @@
 package storage
 
 import (
+	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1validation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
-
-	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
 // validateTopologies checks allowedTopologies. Terms, keys and values must each be unique.
 func validateTopologies(terms []corev1.TopologySelectorTerm, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
-	var seen []map[string][]string
+	seen := map[string]bool{}
 	for i, term := range terms {
 		expressions := path.Index(i).Child("matchLabelExpressions")
 		values, termErrs := validateTopologyTerm(term, expressions)
 		errs = append(errs, termErrs...)
-		if slices.ContainsFunc(seen, func(other map[string][]string) bool { return validators.Equal(values, other) }) {
+		text := fmt.Sprintf("%q", values) // The keys are printed in order.
+		if seen[text] {
 			errs = append(errs, field.Duplicate(expressions, ""))
 		}
-		seen = append(seen, values)
+		seen[text] = true
 	}
 	return errs
 }
@@ -33,22 +33,21 @@ func validateTopologyTerm(term corev1.TopologySelectorTerm, path *field.Path) (m
 	byKey := map[string][]string{}
 	for i, e := range term.MatchLabelExpressions {
 		p := path.Index(i)
-		var values []string
+		values := map[string]bool{}
 		if len(e.Values) == 0 {
 			errs = append(errs, field.Required(p.Child("values"), ""))
 		}
 		for j, v := range e.Values {
-			if slices.Contains(values, v) {
+			if values[v] {
 				errs = append(errs, field.Duplicate(p.Child("values").Index(j), v))
 			}
-			values = append(values, v)
+			values[v] = true
 		}
 		errs = append(errs, metav1validation.ValidateLabelName(e.Key, p.Child("key"))...)
 		if _, twice := byKey[e.Key]; twice {
 			errs = append(errs, field.Duplicate(p.Child("key"), e.Key))
 		}
-		slices.Sort(values)
-		byKey[e.Key] = values
+		byKey[e.Key] = slices.Sorted(slices.Values(e.Values))
 	}
 	return byKey, errs
 }

@@ -80,11 +80,13 @@ func validateReviews(versions []string, path *field.Path) field.ErrorList {
 	}
 	var errs field.ErrorList
 	accepted := false
+	seen := map[string]bool{}
 	for i, v := range versions {
-		if slices.Contains(versions[:i], v) {
+		if seen[v] {
 			errs = append(errs, field.Invalid(path.Index(i), v, "duplicate version"))
 			continue
 		}
+		seen[v] = true
 		errs = append(errs, validators.Invalid(path.Index(i), v, validation.IsDNS1035Label(v))...)
 		accepted = accepted || slices.Contains(reviewVersions, v)
 	}
