@@ -2,6 +2,7 @@ package informer_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -48,7 +49,7 @@ func TestLister(t *testing.T) {
 }
 
 func TestPanicOfAnIndexFunctionAffectsOnlyItsObject(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
 		i := run(t, c, informer.Options{})
 		i.AddIndex("app", func(m *corev1.ConfigMap) []string {
