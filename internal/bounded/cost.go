@@ -19,7 +19,8 @@ const (
 	untyped
 	// keys is the size of the largest map.
 	keys
-	// width sums the squared sizes of the maps. Field management inserts their keys into sorted slices.
+	// width sums the squared sizes of the maps and of the lists of objects. Field management inserts their keys into
+	// sorted slices.
 	width
 	depth
 	nesting
@@ -31,12 +32,17 @@ const (
 // cost is a number for each dimension.
 type cost [dimensions]int
 
-const maxKeys = 50_000
+// maxKeys is the size of the largest map, and maxObjects that of the longest list of objects. The key of a list item
+// costs objectWeight times as much as that of a map.
+const (
+	maxKeys, maxObjects = 50_000, 25_000
+	objectWeight        = 5
+)
 
 // limitsOf returns the limits of an object of into's type.
 func limitsOf(into any) cost {
 	limits := cost{
-		items: 50_000, untyped: 100_000, keys: maxKeys, width: 5 * maxKeys * maxKeys / 4,
+		items: 50_000, untyped: 100_000, keys: maxKeys, width: objectWeight * maxObjects * maxObjects,
 		depth: maxDepth, nesting: MaxNesting, decoded: 32 << 20,
 	}
 	if isDefinition(into) {
@@ -69,7 +75,8 @@ func (d dimension) exceeded(limit int) error {
 	case keys:
 		return tooLarge("the object has a map with more than %d keys", limit)
 	case width:
-		return tooLarge("the object has several large maps, which together exceed the limit of one map with %d keys", maxKeys)
+		return tooLarge("the object's lists and maps are too long: together they may cost as much as one list with %d list items "+
+			"that are objects, or one map with %d keys", maxObjects, maxKeys)
 	case depth:
 		return tooLarge("the object is nested too deeply: it has more than %d levels", limit)
 	case nesting:
@@ -104,8 +111,13 @@ func (m *meter) reach(d dimension, n int) error {
 	return nil
 }
 
-// item counts an item of a list. t is the item's type, or nil.
-func (m *meter) item(t reflect.Type) error {
+// item counts the nth item of a list. t is the item's type, or nil.
+func (m *meter) item(n int, t reflect.Type, isObject bool) error {
+	if isObject {
+		if err := m.add(width, objectWeight*(2*n-1)); err != nil {
+			return err
+		}
+	}
 	if t == nil {
 		m.used[decoded] += slotBytes
 		return m.add(untyped, 1)

@@ -45,10 +45,12 @@ func TestLimitsAreTheSameInEachEncoding(t *testing.T) {
 		pod  corev1.Pod
 		want string
 	}{
-		"the most items":      {corev1.Pod{Spec: corev1.PodSpec{Tolerations: make([]corev1.Toleration, 50_000)}}, ""},
-		"too many items":      {corev1.Pod{Spec: corev1.PodSpec{Tolerations: make([]corev1.Toleration, 50_001)}}, "50000 list items"},
+		"the most objects":    {corev1.Pod{Spec: corev1.PodSpec{Tolerations: make([]corev1.Toleration, 25_000)}}, ""},
+		"too many objects":    {corev1.Pod{Spec: corev1.PodSpec{Tolerations: make([]corev1.Toleration, 25_001)}}, "25000 list items"},
+		"the most items":      {corev1.Pod{ObjectMeta: metav1.ObjectMeta{Finalizers: make([]string, 50_000)}}, ""},
+		"too many items":      {corev1.Pod{ObjectMeta: metav1.ObjectMeta{Finalizers: make([]string, 50_001)}}, "50000 list items"},
 		"one large map":       {corev1.Pod{ObjectMeta: labels}, ""},
-		"two large maps":      {corev1.Pod{ObjectMeta: labels, Spec: corev1.PodSpec{NodeSelector: labels.Labels}}, "several large maps"},
+		"two large maps":      {corev1.Pod{ObjectMeta: labels, Spec: corev1.PodSpec{NodeSelector: labels.Labels}}, "lists and maps are too long"},
 		"deep managed fields": {corev1.Pod{ObjectMeta: managed(nested(257))}, ""},
 		"too deep for them":   {corev1.Pod{ObjectMeta: managed(nested(258))}, "managedFields is too large"},
 	} {
@@ -75,7 +77,7 @@ func TestJSONThatHidesItsCost(t *testing.T) {
 		"only in a string":       {`{"a":"\"` + strings.Repeat("[", 300) + `"}`, ""},
 		"an escaped field":       {`{"spec":{"\u006fverhead"` + quantity, "out of range"},
 		"a field in upper case":  {`{"SPEC":{"Overhead"` + quantity, "out of range"},
-		"many small maps":        {`{"a":[` + strings.Repeat(`{"a":{"b":0}},`, 60_000) + `0]}`, "32 MiB of memory"},
+		"many small maps":        {`{"a":[` + strings.Repeat(`[{"a":{"b":0}}],`, 45_000) + `0]}`, "32 MiB of memory"},
 		"an unterminated string": {`{"a":"` + strings.Repeat("[", 300), ""},
 	} {
 		err := bounded.CheckJSON([]byte(test.text), &corev1.Pod{})

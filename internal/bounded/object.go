@@ -41,9 +41,10 @@ func CheckProtobuf(data []byte, into any) error {
 	return Encoded{Object: into, Value: data}.CheckRequest()
 }
 
-// CountItems is CheckProtobuf, and also returns the number of list items, for a caller that decodes many objects at once.
+// CountItems returns the number of an encoded object's list items, up to their limit, for a caller that decodes many objects at once.
 func CountItems(data []byte, into any) (int, error) {
 	m := meter{limits: limitsOf(into)}
+	m.limits[width] = math.MaxInt / managedPercent
 	err := m.protobuf(data, into)
 	return m.used[items] + m.used[untyped], err
 }

@@ -67,7 +67,7 @@ func (w *jsonWalk) container(t reflect.Type, level, path int) error {
 		if isMap {
 			err = w.member(t, n, level, path)
 		} else {
-			err = w.element(t, level, path)
+			err = w.element(t, n, level, path)
 		}
 		if err != nil {
 			return err
@@ -77,10 +77,10 @@ func (w *jsonWalk) container(t reflect.Type, level, path int) error {
 	return w.add(decoded, structBytes)
 }
 
-// element reads an item of a list of type t.
-func (w *jsonWalk) element(t reflect.Type, level, path int) error {
+// element reads the nth item of a list of type t.
+func (w *jsonWalk) element(t reflect.Type, n, level, path int) error {
 	t = child(t, nil)
-	if err := w.item(t); err != nil {
+	if err := w.item(n, t, w.next() == '{'); err != nil {
 		return err
 	}
 	return w.value(t, level, path+1)

@@ -45,7 +45,9 @@ func (m *meter) message(data []byte, t reflect.Type, isCustom bool, level int) e
 			err = m.json(value, nil)
 		case field == nil:
 		case field.Kind() == reflect.Slice && field.Elem().Kind() != reflect.Uint8:
-			err = m.item(child(field, nil))
+			sizes[number]++
+			item := child(field, nil)
+			err = m.item(sizes[number], item, item.Kind() == reflect.Struct)
 		case field.Kind() == reflect.Map:
 			sizes[number]++
 			err = m.key(sizes[number], child(field, nil))

@@ -4,15 +4,19 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/internal/process/account"
@@ -148,4 +152,25 @@ func TestStreamedFormatsOfLists(t *testing.T) {
 // withoutAges removes the cells of a table that change between two requests.
 func withoutAges(text string) string {
 	return regexp.MustCompile(`\b\d+(m\d+)?[sm]\b`).ReplaceAllString(text, "")
+}
+
+func TestLargeObjectAsYAML(t *testing.T) {
+	d := open(t)
+	value := strings.Repeat(",", 70_000) + "\x7f\u0085\u2028🚀: #\n"
+	body, err := json.Marshal(corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Data: map[string]string{"x": value}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.call(t, "POST", configMaps, string(body))
+	for _, path := range []string{configMaps, configMaps + "/a"} {
+		_, want := d.call(t, "GET", path, "")
+		_, text := d.call(t, "GET", path, "", "Accept: application/yaml")
+		var fromJSON, fromYAML any
+		if err := errors.Join(json.Unmarshal([]byte(want), &fromJSON), yaml.Unmarshal([]byte(text), &fromYAML)); err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(fromYAML, fromJSON) || !strings.Contains(text, `"x":",,,`) {
+			t.Errorf("%s: got %.300s", path, text)
+		}
+	}
 }

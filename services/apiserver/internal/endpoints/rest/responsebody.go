@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
-	"sigs.k8s.io/yaml"
 )
 
 // gzipThreshold is the size from which a response is compressed, as in Kubernetes. Longer bodies are sent in
@@ -67,7 +66,7 @@ func (b *body) add(part []byte) error {
 func (b *body) added(start int) error {
 	switch {
 	case b.form.media == typeYAML:
-		out, err := yaml.JSONToYAML(b.buffer[start:])
+		out, err := toYAML(b.buffer[start:])
 		if err != nil {
 			return fmt.Errorf("encode response: %w", err)
 		}
