@@ -5,7 +5,10 @@
 // far above real use. A caller treats a LimitError like any other invalid text: it reports the error and continues.
 package bounded
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // LimitError reports that input exceeds a limit. Its text names the limit and its value.
 type LimitError struct {
@@ -16,6 +19,15 @@ type LimitError struct {
 }
 
 func (e *LimitError) Error() string { return e.message }
+
+// IsLimit reports whether err is or wraps a LimitError.
+func IsLimit(err error) bool {
+	_, ok := errors.AsType[*LimitError](err)
+	return ok
+}
+
+// Exceeded returns a LimitError for the parsers in subpackages.
+func Exceeded(format string, args ...any) error { return tooLarge(format, args...) }
 
 func tooLarge(format string, args ...any) error {
 	return &LimitError{message: fmt.Sprintf(format, args...)}

@@ -27,8 +27,8 @@ func isDefinition(obj any) bool {
 	return t != nil && t.Name() == "CustomResourceDefinition"
 }
 
-// fields holds the types of a struct's fields, without pointers, by JSON name and by protobuf number.
-type fields struct {
+// structFields holds the types of a struct's fields, without pointers, by JSON name and by protobuf number.
+type structFields struct {
 	byName   map[string]reflect.Type
 	byNumber map[protowire.Number]reflect.Type
 }
@@ -36,16 +36,16 @@ type fields struct {
 // knownFields caches fieldsOf.
 var knownFields sync.Map
 
-func fieldsOf(t reflect.Type) *fields {
+func fieldsOf(t reflect.Type) *structFields {
 	if known, ok := knownFields.Load(t); ok {
-		return known.(*fields)
+		return known.(*structFields)
 	}
-	out := &fields{map[string]reflect.Type{}, map[protowire.Number]reflect.Type{}}
+	out := &structFields{map[string]reflect.Type{}, map[protowire.Number]reflect.Type{}}
 	for f := range t.Fields() {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" {
 			out.byName[name] = indirect(f.Type)
-		} else if f.Anonymous && f.Type.Kind() == reflect.Struct {
-			maps.Copy(out.byName, fieldsOf(f.Type).byName)
+		} else if embedded := indirect(f.Type); f.Anonymous && embedded != nil && embedded.Kind() == reflect.Struct {
+			maps.Copy(out.byName, fieldsOf(embedded).byName)
 		} else if f.IsExported() {
 			out.byName[f.Name] = indirect(f.Type)
 		}
@@ -72,14 +72,14 @@ func child(t reflect.Type, name []byte) reflect.Type {
 	case t == nil:
 	case t.Kind() == reflect.Struct:
 		return fieldsOf(t).named(name)
-	case t.Kind() == reflect.Slice, t.Kind() == reflect.Map:
+	case t.Kind() == reflect.Slice, t.Kind() == reflect.Array, t.Kind() == reflect.Map:
 		return indirect(t.Elem())
 	}
 	return nil
 }
 
 // named finds a field. Like encoding/json, it ignores case if no name matches exactly.
-func (f *fields) named(name []byte) reflect.Type {
+func (f *structFields) named(name []byte) reflect.Type {
 	if t, ok := f.byName[string(name)]; ok {
 		return t
 	}

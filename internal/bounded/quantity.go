@@ -3,10 +3,20 @@ package bounded
 import (
 	"strconv"
 	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
 )
 
 // maxQuantityLength and maxExponent bound a quantity, which is computed with arbitrary precision.
 const maxQuantityLength, maxExponent = 1000, 999
+
+// Quantity parses a quantity.
+func Quantity(text string) (resource.Quantity, error) {
+	if err := checkQuantity(text); err != nil {
+		return resource.Quantity{}, err
+	}
+	return resource.ParseQuantity(text)
+}
 
 func checkQuantity(text string) error {
 	if len(text) > maxQuantityLength {

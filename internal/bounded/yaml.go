@@ -3,16 +3,25 @@ package bounded
 import (
 	"bytes"
 	"encoding/json"
+	"regexp"
+	"sync"
 
 	goyaml "go.yaml.in/yaml/v3"
 	"sigs.k8s.io/yaml"
 )
 
-// maxExpanded bounds a YAML document with its aliases expanded, in bytes. It equals the limit of a request body.
-const maxExpanded = 3 << 20
+const (
+	// maxYAML bounds a document in bytes, also with its aliases expanded. It equals the limit of a request body.
+	maxYAML = 3 << 20
+	// maxBodyNodes bounds the nodes of a request body. The nodes of a text inside an object, which is parsed again by
+	// every reader, have the lower bound maxTextNodes.
+	maxBodyNodes, maxTextNodes = 500_000, 100_000
+	// nodeBytes and textBytes are the peak memory of a conversion to JSON, for each node and each byte of text.
+	nodeBytes, textBytes = 400, 20
+)
 
-// YAMLToJSON converts YAML to JSON. It returns JSON unchanged, because the YAML parser rejects valid escapes such
-// as \/ and surrogate pairs.
+// YAMLToJSON converts a request body to JSON. It returns JSON unchanged, because the YAML parser rejects valid escapes
+// such as \/ and surrogate pairs.
 func YAMLToJSON(data []byte) ([]byte, error) {
 	if json.Valid(data) {
 		return data, nil
@@ -23,38 +32,120 @@ func YAMLToJSON(data []byte) ([]byte, error) {
 	return yaml.YAMLToJSON(data)
 }
 
-// CheckYAML returns a LimitError if a document is too expensive to parse. It may also return a syntax error.
-func CheckYAML(data []byte) error { return checkAliases(data) }
+// CheckYAML returns a LimitError if the first document of a request body is too expensive to convert to JSON. It may
+// also return a syntax error.
+func CheckYAML(data []byte) error { return checkYAML(data, maxBodyNodes) }
 
-// checkAliases measures a document without expanding its aliases. The parser limits only the number of
-// aliased nodes, not their size.
-func checkAliases(data []byte) error {
-	if !bytes.ContainsRune(data, '&') || !bytes.ContainsRune(data, '*') {
-		return nil
+// YAMLCost estimates the peak memory, in bytes, of converting a request body to JSON. It does not parse the body.
+func YAMLCost(data []byte) int {
+	nodes, size := countNodes(data), len(data)
+	if size > maxYAML || nodes > maxBodyNodes {
+		return size // CheckYAML rejects the body without parsing it.
+	}
+	if mayHaveAliases(data) {
+		nodes += maxAliasedNodes
+		size = maxYAML
+	}
+	return nodes*nodeBytes + size*textBytes
+}
+
+// UnmarshalYAML decodes the first document of a text inside an object, by the JSON names of into's fields.
+func UnmarshalYAML(data []byte, into any) error { return unmarshalYAML(data, into, yaml.Unmarshal) }
+
+// UnmarshalYAMLStrict is UnmarshalYAML, and also rejects unknown and duplicate fields.
+func UnmarshalYAMLStrict(data []byte, into any) error {
+	return unmarshalYAML(data, into, yaml.UnmarshalStrict)
+}
+
+func unmarshalYAML(data []byte, into any, unmarshal func([]byte, any, ...yaml.JSONOpt) error) error {
+	if err := checkYAML(data, maxTextNodes); err != nil {
+		return err
+	}
+	// The library's own conversion follows into's type, and its errors are the more precise.
+	if converted, err := yaml.YAMLToJSON(data); err == nil {
+		if err := CheckJSON(converted, into); err != nil {
+			return err
+		}
+	}
+	return unmarshal(data, into)
+}
+
+// YAMLDecoder returns a decoder for all documents of a text inside an object, for types that have YAML tags. The limits
+// apply to the documents together.
+func YAMLDecoder(data []byte) (*goyaml.Decoder, error) {
+	if err := checkYAMLText(data, maxTextNodes); err != nil {
+		return nil, err
+	}
+	walk := yamlWalk{checksKeys: true}
+	documents := goyaml.NewDecoder(bytes.NewReader(data))
+	for {
+		var document goyaml.Node
+		if documents.Decode(&document) != nil { // The caller's decoder reports a syntax error.
+			return goyaml.NewDecoder(bytes.NewReader(data)), nil
+		}
+		if _, err := walk.visit(&document); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func checkYAML(data []byte, maxNodes int) error {
+	if err := checkYAMLText(data, maxNodes); err != nil {
+		return err
+	}
+	if !mayHaveAliases(data) {
+		return nil // The parser limits the nesting.
 	}
 	var document goyaml.Node
 	if err := goyaml.Unmarshal(data, &document); err != nil {
 		return err
 	}
-	if expandedSize(&document, map[*goyaml.Node]int{}) > maxExpanded {
-		return tooLarge("yaml: document contains excessive aliasing: it expands to more than %d bytes", maxExpanded)
+	_, err := new(yamlWalk).visit(&document)
+	return err
+}
+
+// checkYAMLText checks what must be known before a parser builds its tree.
+func checkYAMLText(data []byte, maxNodes int) error {
+	if len(data) > maxYAML {
+		return tooLarge("yaml: the text has more than %d bytes", maxYAML)
+	}
+	if countNodes(data) > maxNodes {
+		return tooLarge("yaml: the text may have more than %d nodes, estimated from its punctuation; use JSON, or split the text", maxNodes)
+	}
+	// The parser copies a directive's prefix into every tag that uses it.
+	tags := bytes.Count(data, []byte("!"))
+	if tags*len(data) > maxYAML && tagDirective().Match(data) {
+		return tooLarge("yaml: with its %%TAG directives, the text may expand to more than %d bytes", maxYAML)
 	}
 	return nil
 }
 
-// expandedSize returns the size of a node, or a number above maxExpanded. anchors holds the sizes of anchored nodes.
-func expandedSize(node *goyaml.Node, anchors map[*goyaml.Node]int) int {
-	if node.Kind == goyaml.AliasNode {
-		return anchors[node.Alias] // 0 for an anchor that contains itself, which the conversion rejects
-	}
-	size := 1 + len(node.Value)
-	for _, child := range node.Content {
-		if size += expandedSize(child, anchors); size > maxExpanded {
-			break
+// tagDirective also matches UTF-16, which the parser accepts.
+var tagDirective = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`%\x00?T\x00?A\x00?G[\x00 \t]+!`) })
+
+// countNodes returns an upper bound on the nodes of all documents. Every node but the first root needs an indicator. The
+// count includes the punctuation in strings and comments, because only a second parser could tell it apart.
+func countNodes(data []byte) int {
+	nodes := 2 // a document and its root
+	for i, b := range data {
+		switch b {
+		case ':', '?', ',', '{': // a key and a value
+			nodes += 2
+		case '[':
+			nodes++
+		case '-', '.': // a list item, or part of a document marker
+			if !continuesWord(data[i+1:]) {
+				nodes++
+			}
 		}
 	}
-	if node.Anchor != "" {
-		anchors[node] = size
+	return nodes
+}
+
+func continuesWord(rest []byte) bool {
+	if len(rest) == 0 {
+		return false
 	}
-	return size
+	letter := rest[0] | ('a' - 'A')
+	return (letter >= 'a' && letter <= 'z') || (rest[0] >= '0' && rest[0] <= '9')
 }
