@@ -36,7 +36,7 @@ func (p Provider) run(ctx context.Context, request providerv1.CredentialProvider
 	}
 	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
 	defer cancel()
-	stdout, stderr := &bounded{full: cancel}, &bounded{full: func() {}}
+	stdout, stderr := &outputBuffer{full: cancel}, &outputBuffer{full: func() {}}
 	command := exec.CommandContext(ctx, p.Binary, p.Args...)
 	command.Stdin, command.Stdout, command.Stderr = bytes.NewReader(append(input, '\n')), stdout, stderr
 	command.Env = egress.Environ()
@@ -67,13 +67,13 @@ func (p Provider) run(ctx context.Context, request providerv1.CredentialProvider
 	return response, nil
 }
 
-// bounded keeps at most one byte more than maxResponseBytes, and calls full when it has that many.
-type bounded struct {
+// outputBuffer keeps at most one byte more than maxResponseBytes, and calls full when it has that many.
+type outputBuffer struct {
 	text []byte
 	full func()
 }
 
-func (b *bounded) Write(data []byte) (int, error) {
+func (b *outputBuffer) Write(data []byte) (int, error) {
 	b.text = append(b.text, data[:min(len(data), maxResponseBytes+1-len(b.text))]...)
 	if len(b.text) > maxResponseBytes {
 		b.full()

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -16,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // Keyring holds credentials by registry, or by registry and repository prefix. If several Secrets have
@@ -59,12 +59,12 @@ func (k Keyring) Add(secret *corev1.Secret) error {
 	switch secret.Type {
 	case corev1.SecretTypeDockerConfigJson:
 		var cfg dockerConfig
-		if err := json.Unmarshal(secret.Data[corev1.DockerConfigJsonKey], &cfg); err != nil {
+		if err := bounded.UnmarshalJSON(secret.Data[corev1.DockerConfigJsonKey], &cfg); err != nil {
 			return fmt.Errorf("read pull secret %s/%s: %w", secret.Namespace, secret.Name, err)
 		}
 		auths = cfg.Auths
 	case corev1.SecretTypeDockercfg:
-		if err := json.Unmarshal(secret.Data[corev1.DockerConfigKey], &auths); err != nil {
+		if err := bounded.UnmarshalJSON(secret.Data[corev1.DockerConfigKey], &auths); err != nil {
 			return fmt.Errorf("read pull secret %s/%s: %w", secret.Namespace, secret.Name, err)
 		}
 	default:

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/musterhq/muster/agent/host/hugepages"
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // DefaultMaxPods is kubelet's default.
@@ -38,7 +39,7 @@ func (r Reservation) Sum() (corev1.ResourceList, error) {
 			if name != corev1.ResourceCPU && name != corev1.ResourceMemory && name != corev1.ResourceEphemeralStorage {
 				return nil, fmt.Errorf("%s: %q cannot be reserved: use cpu, memory or ephemeral-storage", flag, key)
 			}
-			amount, err := resource.ParseQuantity(text)
+			amount, err := bounded.Quantity(text)
 			if err != nil || amount.Sign() < 0 {
 				return nil, fmt.Errorf("%s: %s=%s is invalid: use a quantity that is not negative, such as cpu=200m or memory=512Mi", flag, key, text)
 			}

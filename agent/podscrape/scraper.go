@@ -25,6 +25,7 @@ import (
 	klabels "k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/custommetric"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/podsleep"
@@ -120,7 +121,7 @@ func parseQuery(r *podscrapev1.ReadRequest) (query, error) {
 	if !custommetric.ValidName(r.GetMetric()) {
 		return query{}, fmt.Errorf("%.200q is not a valid metric name", r.GetMetric())
 	}
-	selector, err := klabels.Parse(r.GetSelector())
+	selector, err := bounded.LabelSelector(r.GetSelector())
 	return query{
 		podNamespace: r.GetNamespace(), names: sources(r.GetMetric()), endpoint: custommetric.EndpointOf,
 		selects: func(l labels.Labels) bool { return selector.Empty() || selector.Matches(klabels.Set(l.Map())) },

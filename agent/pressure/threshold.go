@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // Amount is a quantity, or a percentage of the capacity.
@@ -44,7 +46,7 @@ func parseAmount(text string) (Amount, error) {
 		}
 		return Amount{Percent: value}, nil
 	}
-	q, err := resource.ParseQuantity(text)
+	q, err := bounded.Quantity(text)
 	if err != nil || q.Sign() < 0 {
 		return Amount{}, fmt.Errorf("invalid quantity %q: use a value such as 500Mi or 10%%", text)
 	}

@@ -10,6 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // Amounts maps a page size to an amount of memory, both in bytes.
@@ -57,7 +59,7 @@ func PageSize(name, prefix string) (int64, bool) {
 	if !ok {
 		return 0, false
 	}
-	size, err := resource.ParseQuantity(text)
+	size, err := bounded.Quantity(text)
 	return size.Value(), err == nil && size.Value() > 0
 }
 

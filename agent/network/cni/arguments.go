@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/ports"
 )
 
@@ -74,7 +74,7 @@ func bandwidth(annotations map[string]string) (map[string]uint64, error) {
 		if !ok {
 			continue
 		}
-		rate, err := resource.ParseQuantity(value)
+		rate, err := bounded.Quantity(value)
 		if err != nil || rate.Sign() <= 0 {
 			return nil, fmt.Errorf("annotation %s: %q is not a valid rate in bits per second, such as 10M", name, value)
 		}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // extensionHealthcheck stores a container's health check, whose command may exceed the size limit of a label.
@@ -30,7 +31,7 @@ func imageHealthcheck(config []byte) runtime.Healthcheck {
 			}
 		}
 	}
-	if json.Unmarshal(config, &image) != nil {
+	if bounded.UnmarshalJSON(config, &image) != nil {
 		return runtime.Healthcheck{}
 	}
 	h := image.Config.Healthcheck
@@ -69,7 +70,7 @@ func healthcheckOf(c containers.Container) *runtime.Healthcheck {
 		return nil
 	}
 	check := &runtime.Healthcheck{}
-	if json.Unmarshal(stored.GetValue(), check) != nil {
+	if bounded.UnmarshalJSON(stored.GetValue(), check) != nil {
 		return nil
 	}
 	return check

@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
 )
@@ -114,7 +115,7 @@ func (r registered) metadataPatch(node *corev1.Node) map[string]any {
 		annotations[attachAnnotation] = "true"
 	}
 	var before map[string]string
-	_ = json.Unmarshal([]byte(node.Annotations[nodeIDAnnotation]), &before) // An invalid value is replaced.
+	_ = bounded.UnmarshalJSON([]byte(node.Annotations[nodeIDAnnotation]), &before) // An invalid value is replaced.
 	ids := map[string]string{}
 	maps.Copy(ids, before)
 	for name, in := range r {

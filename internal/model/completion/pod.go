@@ -1,12 +1,12 @@
 package completion
 
 import (
-	"encoding/json"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
@@ -81,7 +81,7 @@ func Inherit(pod *corev1.Pod) {
 		return
 	}
 	var run Run
-	if json.Unmarshal([]byte(text), &run) != nil {
+	if bounded.UnmarshalJSON([]byte(text), &run) != nil {
 		return
 	}
 	whole := len(run.Containers) == 0

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
@@ -68,7 +69,7 @@ func Of(workload metav1.Object) Record {
 		return nil
 	}
 	var record Record
-	if json.Unmarshal([]byte(text), &record) != nil {
+	if bounded.UnmarshalJSON([]byte(text), &record) != nil {
 		return nil
 	}
 	return record

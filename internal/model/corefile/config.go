@@ -21,6 +21,8 @@ const (
 const (
 	// maxBytes bounds the input, and so everything derived from it.
 	maxBytes = 64 << 10
+	// maxInstructions bounds a regular expression, which every node matches against queries.
+	maxInstructions = 4000
 	// maxZones bounds the number of zones, each of which can have its own forwarders.
 	maxZones = 256
 	// defaultTTL is the TTL of hosts entries.

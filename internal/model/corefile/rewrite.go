@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // Rewrite resolves another name instead of the queried one. The answer carries the queried name.
@@ -55,7 +57,7 @@ func checkAnswers(args []string) error {
 		case len(args) > 0 && args[0] == "auto":
 			args = args[1:]
 		case len(args) > 2 && args[0] == "name":
-			if _, err := regexp.Compile(args[1]); err != nil {
+			if err := bounded.CheckRegexp(args[1], maxInstructions); err != nil {
 				return err
 			}
 			args = args[3:]
@@ -76,7 +78,7 @@ func newRewrite(matchType, from, to string) (r Rewrite, err error) {
 	case "prefix", "substring", "suffix": // CoreDNS matches whole labels, except for the first label of a suffix.
 		r.from, r.to = strings.TrimSuffix(r.from, ".")+".", strings.TrimSuffix(r.to, ".")+"."
 	case "regex":
-		if r.pattern, err = regexp.Compile(from); err != nil {
+		if r.pattern, err = bounded.Regexp(from, maxInstructions); err != nil {
 			return r, err
 		}
 		for _, group := range groups.FindAllStringSubmatch(to, -1) {

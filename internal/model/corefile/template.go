@@ -10,6 +10,8 @@ import (
 	"text/template"
 
 	"github.com/miekg/dns"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // maxRecord bounds the text of a record that a template produces.
@@ -92,14 +94,14 @@ func (t *Template) readLine(words []string) error {
 	}
 	for _, arg := range args {
 		if words[0] == "match" {
-			pattern, err := regexp.Compile(arg)
+			pattern, err := bounded.Regexp(arg, maxInstructions)
 			if err != nil {
 				return err
 			}
 			t.patterns = append(t.patterns, pattern)
 			continue
 		}
-		made, err := template.New(words[0]).Funcs(template.FuncMap{"parseInt": strconv.ParseUint}).Parse(arg)
+		made, err := bounded.Template(words[0], arg, template.FuncMap{"parseInt": strconv.ParseUint})
 		if err != nil {
 			return err
 		}
@@ -199,16 +201,16 @@ func records(made []*template.Template, d data) ([]dns.RR, error) {
 }
 
 func record(made *template.Template, d data) (string, error) {
-	out := bounded{}
+	out := recordText{}
 	if err := made.Execute(&out, d); err != nil {
 		return "", err
 	}
 	return out.String(), nil
 }
 
-type bounded struct{ strings.Builder }
+type recordText struct{ strings.Builder }
 
-func (b *bounded) Write(p []byte) (int, error) {
+func (b *recordText) Write(p []byte) (int, error) {
 	if b.Len()+len(p) > maxRecord {
 		return 0, fmt.Errorf("a record must not exceed %d bytes", maxRecord)
 	}

@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // Annotations of Services that need feature level 5.
@@ -88,9 +90,7 @@ func NetworksOf(service *corev1.Service) (networks []Network, err error) {
 	case !json.Valid([]byte(text)):
 		return nil, errors.New("must be a JSON array of networks")
 	}
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&networks); err != nil {
+	if err := bounded.UnmarshalJSONStrict([]byte(text), &networks); err != nil {
 		return nil, fmt.Errorf("must be a JSON array of networks: %s", short(err.Error()))
 	}
 	count := 0

@@ -2,13 +2,12 @@ package dockercompat
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"reflect"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // Options are the settings of one container for which a pod has no field.
@@ -116,13 +115,8 @@ func decode[T any](annotations map[string]string, key string) (byContainer map[s
 	if len(text) > maxOptions {
 		return nil, fmt.Errorf("it exceeds %d KiB", maxOptions>>10)
 	}
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&byContainer); err != nil {
+	if err := bounded.UnmarshalJSONStrict([]byte(text), &byContainer); err != nil {
 		return nil, err
-	}
-	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("text follows the object")
 	}
 	return byContainer, nil
 }

@@ -10,6 +10,8 @@ import (
 	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // Annotation lists an event's findings in JSON, from feature level 5. The list is empty if the message has no cause
@@ -155,7 +157,7 @@ func decode(text string) (findings []Finding, ok bool) {
 	if text == "" || len(text) > maxAnnotation {
 		return nil, false
 	}
-	if err := json.Unmarshal([]byte(text), &findings); err != nil {
+	if err := bounded.UnmarshalJSON([]byte(text), &findings); err != nil {
 		return nil, false
 	}
 	return findings, true

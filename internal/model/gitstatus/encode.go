@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/text/clip"
 )
 
@@ -27,7 +28,7 @@ func Of(configMap *corev1.ConfigMap) Status {
 	if configMap == nil {
 		return s
 	}
-	if err := json.Unmarshal([]byte(configMap.Data[statusKey]), &s); err != nil {
+	if err := bounded.UnmarshalJSON([]byte(configMap.Data[statusKey]), &s); err != nil {
 		return Status{}
 	}
 	return s

@@ -5,7 +5,6 @@
 package imagevolume
 
 import (
-	"encoding/json"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/poddata"
 )
 
@@ -122,7 +122,7 @@ func Handovers(pod *corev1.Pod) (handovers []Handover, err error) {
 	if !ok {
 		return nil, nil
 	}
-	if err := json.Unmarshal([]byte(text), &handovers); err != nil {
+	if err := bounded.UnmarshalJSON([]byte(text), &handovers); err != nil {
 		return nil, fmt.Errorf("read the annotation %s: %w", HandoverAnnotation, err)
 	}
 	for _, h := range handovers {

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/finding"
 )
 
@@ -89,7 +90,7 @@ func SetPlacement(pv *corev1.PersistentVolume, p Placement) { encode(pv, Annotat
 
 func decode(pv *corev1.PersistentVolume, annotation string, into any) bool {
 	text := pv.Annotations[annotation]
-	return text != "" && json.Unmarshal([]byte(text), into) == nil
+	return text != "" && bounded.UnmarshalJSON([]byte(text), into) == nil
 }
 
 func encode(pv *corev1.PersistentVolume, annotation string, value any) {

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"regexp/syntax"
 	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/internal/bounded"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 )
 
@@ -43,11 +43,11 @@ func Compile(q *logsv1.Query) (*Query, error) {
 	}
 	out := &Query{Query: q}
 	var err error
-	if out.Selector, err = labels.Parse(q.GetLabelSelector()); err != nil {
+	if out.Selector, err = bounded.LabelSelector(q.GetLabelSelector()); err != nil {
 		return nil, fmt.Errorf("invalid label selector: %w", err)
 	}
 	if q.GetPattern() != "" {
-		if out.Regexp, err = compilePattern(q.GetPattern()); err != nil {
+		if out.Regexp, err = bounded.Regexp(q.GetPattern(), maxProgram); err != nil {
 			return nil, fmt.Errorf("invalid pattern: %w", err)
 		}
 	}
@@ -73,32 +73,6 @@ func check(q *logsv1.Query) error {
 		return errors.New("since must be earlier than until")
 	}
 	return nil
-}
-
-func compilePattern(pattern string) (*regexp.Regexp, error) {
-	parsed, err := syntax.Parse(pattern, syntax.Perl)
-	if err != nil {
-		return nil, err
-	}
-	if Instructions(parsed) > maxProgram {
-		return nil, fmt.Errorf("it exceeds the limit of %d instructions; use smaller repetition counts", maxProgram)
-	}
-	return regexp.Compile(pattern)
-}
-
-// Instructions estimates the size of a compiled expression. Compiling first could allocate 128 MB.
-func Instructions(r *syntax.Regexp) int {
-	n := 1
-	if r.Op == syntax.OpLiteral {
-		n = len(r.Rune)
-	}
-	for _, sub := range r.Sub {
-		n += Instructions(sub)
-	}
-	if r.Op == syntax.OpRepeat {
-		n *= max(r.Min, r.Max, 1)
-	}
-	return n
 }
 
 // Size estimates the bytes of a line in a response.

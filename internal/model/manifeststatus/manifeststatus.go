@@ -7,6 +7,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // Namespace contains the ConfigMaps.
@@ -45,7 +47,7 @@ func (s Status) Data() (map[string]string, error) {
 
 // Of reads a ConfigMap. The status has no files if the ConfigMap is nil or malformed.
 func Of(configMap *corev1.ConfigMap) (s Status) {
-	if configMap == nil || yaml.Unmarshal([]byte(configMap.Data[filesKey]), &s.Files) != nil {
+	if configMap == nil || bounded.UnmarshalYAML([]byte(configMap.Data[filesKey]), &s.Files) != nil {
 		return Status{}
 	}
 	s.Directory = configMap.Data[directoryKey]

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // AnnotationExpected lists Expected values in JSON. The restore of a cluster sets it on Namespaces, pods and
@@ -23,7 +25,7 @@ type Expected struct {
 func ExpectedBy(obj metav1.Object) []Expected {
 	var all []Expected
 	if value := obj.GetAnnotations()[AnnotationExpected]; value != "" {
-		_ = json.Unmarshal([]byte(value), &all) // Only Muster writes a valid value.
+		_ = bounded.UnmarshalJSON([]byte(value), &all) // Only Muster writes a valid value.
 	}
 	return all
 }

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"strconv"
@@ -10,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // Label describes the state in a few words, such as "Canary 10%".
@@ -102,7 +103,7 @@ func Has(revision metav1.Object, template *corev1.PodTemplateSpec) bool {
 	case *appsv1.ReplicaSet:
 		stored.Spec = r.Spec
 	case *appsv1.ControllerRevision:
-		_ = json.Unmarshal(r.Data.Raw, &stored) // The data is a patch of spec.template. What is unreadable is zero.
+		_ = bounded.UnmarshalJSON(r.Data.Raw, &stored) // The data is a patch of spec.template. What is unreadable is zero.
 	}
 	return equality.Semantic.DeepEqual(withoutHash(stored.Spec.Template), withoutHash(*template))
 }

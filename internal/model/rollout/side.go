@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 const (
@@ -47,7 +49,7 @@ func SideOf(slice metav1.Object) SliceSide {
 		return SliceSide{}
 	}
 	side := SliceSide{New: label == newSide}
-	if err := json.Unmarshal([]byte(text), &side); err != nil || side.Revision == "" {
+	if err := bounded.UnmarshalJSON([]byte(text), &side); err != nil || side.Revision == "" {
 		return SliceSide{}
 	}
 	return side

@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/compat/rollouttext"
 )
 
@@ -234,7 +235,7 @@ func decode(revision metav1.Object) *State {
 		return nil
 	}
 	var state State
-	if err := json.Unmarshal([]byte(text), &state); err != nil {
+	if err := bounded.UnmarshalJSON([]byte(text), &state); err != nil {
 		return nil
 	}
 	return &state

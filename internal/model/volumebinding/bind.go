@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/csimigration"
 )
 
@@ -34,7 +34,7 @@ func Bind(claim *corev1.PersistentVolumeClaim, volume *corev1.PersistentVolume) 
 	if claim.Status.Phase != corev1.ClaimBound { // Later the capacities may differ, during an expansion.
 		claim.Status.Phase = corev1.ClaimBound
 		claim.Status.Capacity = maps.Clone(volume.Spec.Capacity)
-		if size, err := resource.ParseQuantity(volume.Annotations[preResizeCapacity]); err == nil {
+		if size, err := bounded.Quantity(volume.Annotations[preResizeCapacity]); err == nil {
 			claim.Status.Capacity = corev1.ResourceList{corev1.ResourceStorage: size}
 		}
 		claim.Status.CurrentVolumeAttributesClassName = volume.Spec.VolumeAttributesClassName

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
 
@@ -73,7 +74,7 @@ func (d *decision) selects() (err error) {
 	if d.Scale.Status.Selector == "" {
 		return refuse("SelectorRequired", "InvalidSelector", "selector is required", "the HPA target's scale is missing a selector")
 	}
-	if d.selector, err = labels.Parse(d.Scale.Status.Selector); err != nil {
+	if d.selector, err = bounded.LabelSelector(d.Scale.Status.Selector); err != nil {
 		message := fmt.Sprintf("couldn't convert selector into a corresponding internal selector object: %v", err)
 		return refuse("InvalidSelector", "InvalidSelector", message, message)
 	}

@@ -2,7 +2,6 @@ package horizontalpodautoscaler
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/compat/kubemessage"
 	"github.com/musterhq/muster/internal/model/custommetric"
 )
@@ -147,7 +147,7 @@ func decodeReading(response *http.Response) (Reading, error) {
 	var body metricsResponse
 	data, err := io.ReadAll(io.LimitReader(response.Body, maxMetricsBody)) // Only a drained connection is reused.
 	if err == nil {
-		err = json.Unmarshal(data, &body)
+		err = bounded.UnmarshalJSON(data, &body)
 	}
 	switch failed := response.StatusCode != http.StatusOK; {
 	case response.StatusCode == http.StatusNotFound && (body.Message == "" || kubemessage.IsUnknownPath(body.Message)):

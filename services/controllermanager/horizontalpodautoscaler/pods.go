@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
@@ -71,7 +72,7 @@ func noSelection() selection { return selection{selector: labels.Nothing()} }
 
 // selection returns the selection of a target's pods.
 func (p targetPods) selection(typ string, scale *autoscalingv1.Scale) selection {
-	selector, err := labels.Parse(scale.Status.Selector)
+	selector, err := bounded.LabelSelector(scale.Status.Selector)
 	if err != nil || selector.Empty() {
 		selector = labels.Nothing()
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
 
@@ -37,7 +38,7 @@ func newCertificateCheck(want *ingressconfig.ClientCertificate) (check, error) {
 		return nil, errors.New("no CA certificate is configured")
 	}
 	var err error
-	c.subject, err = regexp.Compile(want.Subject)
+	c.subject, err = bounded.Regexp(want.Subject, bounded.MaxInstructions)
 	return c.check, err
 }
 

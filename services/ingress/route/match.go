@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
 
@@ -25,7 +26,7 @@ func newPattern(t ingressconfig.Text) (pattern, error) {
 	case ingressconfig.Prefix:
 		return pattern{kind: t.Kind, value: strings.TrimRight(t.Value, "/")}, nil
 	case ingressconfig.Regex:
-		regex, err := regexp.Compile(t.Value)
+		regex, err := bounded.Regexp(t.Value, bounded.MaxInstructions)
 		if err != nil {
 			return pattern{}, err
 		}

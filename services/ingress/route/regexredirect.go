@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"regexp"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
 
@@ -21,7 +22,7 @@ func newRegexRedirects(specs []ingressconfig.RegexRedirect) (redirects []regexRe
 		return nil, err
 	}
 	for _, spec := range specs {
-		regex, err := regexp.Compile(spec.Regex)
+		regex, err := bounded.Regexp(spec.Regex, bounded.MaxInstructions)
 		if err != nil {
 			return nil, err
 		}

@@ -3,7 +3,6 @@ package registry
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 	"github.com/containerd/errdefs"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/transport/minrate"
 )
 
@@ -113,7 +113,7 @@ func checkManifest(from io.ReadCloser) (io.ReadCloser, error) {
 		return nil, err
 	}
 	var manifest struct{ Config ocispec.Descriptor }
-	if err := json.Unmarshal(content, &manifest); err != nil {
+	if err := bounded.UnmarshalJSON(content, &manifest); err != nil {
 		return nil, fmt.Errorf("read manifest: %w", err)
 	}
 	if err := checkMetadata(manifest.Config); err != nil {

@@ -6,10 +6,10 @@ import (
 	"errors"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/fetch"
 	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 	"github.com/musterhq/muster/sdk"
@@ -86,7 +86,7 @@ func (a *addition) previewSettings() {
 
 func visibleSettings(s settings.Settings) (fields objectdiff.Object) {
 	s.URL = fetch.Redact(s.URL)
-	_ = yaml.Unmarshal([]byte(s.Encode()), &fields) // Encode returns a YAML mapping.
+	_ = bounded.UnmarshalYAML([]byte(s.Encode()), &fields) // Encode returns a YAML mapping.
 	return fields
 }
 

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/bounded/promquery"
 	"github.com/musterhq/muster/internal/model/configrestart"
 	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/internal/model/podsleep"
@@ -177,7 +178,7 @@ func queryProblem(query string) string {
 	if query == "" {
 		return ""
 	}
-	expr, err := parser.NewParser(parser.Options{}).ParseExpr(query)
+	expr, err := promquery.Parse(query, promquery.MaxInstructions)
 	if err != nil {
 		return err.Error()
 	}

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 	"github.com/musterhq/muster/services/apiserver/internal/wire"
@@ -53,7 +54,7 @@ func isSystem(l poddata.Location) bool { return l.Kind == poddata.HostPath && po
 func OriginalPaths(namespace metav1.Object) []OwnedPath {
 	var paths []OwnedPath
 	if value := namespace.GetAnnotations()[AnnotationOriginal]; value != "" {
-		_ = json.Unmarshal([]byte(value), &paths) // An invalid value has the effect of a removed one.
+		_ = bounded.UnmarshalJSON([]byte(value), &paths) // An invalid value has the effect of a removed one.
 	}
 	return paths
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/poddata"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -54,7 +55,7 @@ func PoliciesIn(view state.View) Policies {
 	var all Policies
 	for e := range view.List(Table, "") {
 		var p Policy
-		if json.Unmarshal(e.Value(), &p) == nil {
+		if bounded.UnmarshalJSON(e.Value(), &p) == nil {
 			all = append(all, p)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/selection"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -50,11 +51,11 @@ func (s *Service) selector(ctx context.Context, k *registry.Kind, labelText, fie
 }
 
 func parseSelector(k *registry.Kind, labelText, fieldText string) (*selector, error) {
-	l, err := labels.Parse(labelText)
+	l, err := bounded.LabelSelector(labelText)
 	if err != nil {
 		return nil, apierrors.NewBadRequest(err.Error())
 	}
-	f, err := fields.ParseSelector(fieldText)
+	f, err := bounded.FieldSelector(fieldText)
 	if err != nil {
 		return nil, apierrors.NewBadRequest(err.Error())
 	}

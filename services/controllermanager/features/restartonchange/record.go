@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/configrestart"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/internal/replacement"
@@ -77,7 +78,7 @@ func (c *Controller) loadRecord(ctx context.Context, w *workload, s *session) er
 		return fmt.Errorf("secret %s is not of type %s: delete or rename it", secret.Name, configrestart.SecretType)
 	}
 	s.stored = secret
-	if err := json.Unmarshal(secret.Data[recordKey], &s.record); err != nil {
+	if err := bounded.UnmarshalJSON(secret.Data[recordKey], &s.record); err != nil {
 		s.record = record{}
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/podtemplate"
 )
@@ -153,7 +154,7 @@ func Template(r *appsv1.ControllerRevision) (*corev1.PodTemplateSpec, error) {
 			Template corev1.PodTemplateSpec `json:"template"`
 		} `json:"spec"`
 	}
-	if err := json.Unmarshal(r.Data.Raw, &set); err != nil {
+	if err := bounded.UnmarshalJSON(r.Data.Raw, &set); err != nil {
 		return nil, fmt.Errorf("read revision %s/%s: %w", r.Namespace, r.Name, err)
 	}
 	return &set.Spec.Template, nil

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/model"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -83,7 +84,7 @@ func (c *Cluster) query(ctx context.Context, namespace, query string) (string, e
 		return "", errors.New("the result is not an instant vector: compare a series with a limit, as in an alerting rule")
 	}
 	var vector model.Vector
-	if err := json.Unmarshal(response.Data.Result, &vector); err != nil || len(vector) == 0 {
+	if err := bounded.UnmarshalJSON(response.Data.Result, &vector); err != nil || len(vector) == 0 {
 		return "", err
 	}
 	return printable(fmt.Sprintf("%.4g for %s", float64(vector[0].Value), vector[0].Metric)), nil
@@ -111,7 +112,7 @@ func (c *Cluster) get(ctx context.Context, timeout time.Duration, path string, p
 		return err
 	}
 	defer func() { _ = response.Body.Close() }()
-	body := json.NewDecoder(io.LimitReader(response.Body, maxBody))
+	body := json.NewDecoder(io.LimitReader(response.Body, maxBody)) //nolint:forbidigo // The API server wrote the response.
 	if response.StatusCode == http.StatusOK {
 		return body.Decode(into)
 	}

@@ -12,6 +12,8 @@ import (
 	"k8s.io/dynamic-resource-allocation/cel"
 	"k8s.io/dynamic-resource-allocation/structured"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/bounded/celenv"
 )
 
 // These errors end a scheduling attempt, but a later attempt may succeed without any change in the cluster.
@@ -213,6 +215,7 @@ func (s *search) compile(ctx context.Context) error {
 // run calls f within the limiter's time limit.
 func (s *search) run(node *corev1.Node, f func(context.Context) error) (err error) {
 	if s.compiled == nil {
+		celenv.Install()
 		s.compiled = cel.NewCache(maxExpressions, cel.Features{EnableConsumableCapacity: true})
 	}
 	s.limiter.Run(s.namespace, func(ctx context.Context) {

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 )
 
@@ -36,7 +37,7 @@ type Confirmation struct {
 // RequestsOf reads the requests.
 func RequestsOf(configMap *corev1.ConfigMap) (Requests, error) {
 	var r Requests
-	if err := yaml.UnmarshalStrict([]byte(configMap.Data[RequestsKey]), &r); err != nil {
+	if err := bounded.UnmarshalYAMLStrict([]byte(configMap.Data[RequestsKey]), &r); err != nil {
 		return Requests{}, fmt.Errorf("read key %s of ConfigMap %s: %w", RequestsKey, configMap.Name, err)
 	}
 	return r, nil

@@ -14,6 +14,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // The keys of the ConfigMap. They are separate, so that applying a source's manifest again keeps the requests.
@@ -76,7 +78,7 @@ type Compose struct {
 // Of reads and validates the settings. An unknown field is an error, because an older runner must not ignore it.
 func Of(configMap *corev1.ConfigMap) (Settings, error) {
 	var s Settings
-	if err := yaml.UnmarshalStrict([]byte(configMap.Data[Key]), &s); err != nil {
+	if err := bounded.UnmarshalYAMLStrict([]byte(configMap.Data[Key]), &s); err != nil {
 		return Settings{}, fmt.Errorf("read key %s of ConfigMap %s: %w", Key, configMap.Name, err)
 	}
 	return s, s.Validate()

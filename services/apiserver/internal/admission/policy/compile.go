@@ -9,6 +9,7 @@ import (
 	"k8s.io/apiserver/pkg/admission/plugin/webhook/matchconditions"
 	"k8s.io/apiserver/pkg/cel/environment"
 
+	"github.com/musterhq/muster/internal/bounded/celenv"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/admissionrule"
 )
 
@@ -16,7 +17,7 @@ import (
 var plain = sync.OnceValues(composed)
 
 func composed() (*plugincel.CompositedCompiler, error) {
-	c, err := plugincel.NewCompositedCompiler(environment.MustBaseEnvSet(environment.DefaultCompatibilityVersion()))
+	c, err := plugincel.NewCompositedCompiler(celenv.Base())
 	if err != nil {
 		return nil, fmt.Errorf("create CEL compiler: %w", err)
 	}

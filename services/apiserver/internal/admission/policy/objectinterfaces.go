@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	k8s "k8s.io/apiserver/pkg/admission"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -53,7 +54,7 @@ func (s objectInterfaces) toTyped(changed runtime.Object) (runtime.Object, error
 		if err != nil {
 			return nil, err
 		}
-		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, obj); err != nil {
+		if err := bounded.FromUnstructured(u.Object, obj); err != nil {
 			return nil, fmt.Errorf("decode mutated %s: %w", s.gvk.Kind, err)
 		}
 		changed = obj

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apiserver/pkg/cel/environment"
 	"k8s.io/apiserver/pkg/cel/library"
 
+	"github.com/musterhq/muster/internal/bounded/celenv"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/admissionrule"
 )
@@ -114,7 +115,7 @@ func newCompiler(policy *admissionregistrationv1.ValidatingAdmissionPolicy, obje
 	if policy.Spec.ParamKind != nil {
 		declare(params, plugincel.ParamsVarName)
 	}
-	environments, err := environment.MustBaseEnvSet(environment.DefaultCompatibilityVersion()).Extend(environment.VersionedOptions{
+	environments, err := celenv.Base().Extend(environment.VersionedOptions{
 		IntroducedVersion: version.MajorMinor(1, 0), EnvOptions: options, DeclTypes: types,
 	})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -40,6 +41,9 @@ func patched(before registry.Object, operations codec.JSONPatch) (registry.Objec
 		return nil, err
 	}
 	after := registry.Empty(before)
+	if err := bounded.CheckJSON(document, after); err != nil {
+		return nil, err
+	}
 	_, err = codec.Ignore.Read(document, after)
 	return after, err
 }

@@ -16,6 +16,7 @@ import (
 	utilwebhook "k8s.io/apiserver/pkg/util/webhook"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/bounded/celenv"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 	"github.com/musterhq/muster/services/apiserver/internal/webhookclient"
@@ -163,7 +164,7 @@ func clientOf(w *admissionregistrationv1.ValidatingWebhook) utilwebhook.ClientCo
 
 // compiler is shared by all webhooks, because it is slow to create.
 var compiler = sync.OnceValue(func() plugincel.ConditionCompiler {
-	return plugincel.NewConditionCompiler(environment.MustBaseEnvSet(environment.DefaultCompatibilityVersion()))
+	return plugincel.NewConditionCompiler(celenv.Base())
 })
 
 func compile(w *admissionregistrationv1.ValidatingWebhook, mutating bool) matchconditions.Matcher {

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -35,7 +36,7 @@ func selected(s *authorizationv1.FieldSelectorAttributes) fields.Selector {
 	if s == nil {
 		return nil
 	}
-	if selector, err := fields.ParseSelector(s.RawSelector); s.RawSelector != "" && err == nil {
+	if selector, err := bounded.FieldSelector(s.RawSelector); s.RawSelector != "" && err == nil {
 		return selector
 	}
 	set := fields.Set{}

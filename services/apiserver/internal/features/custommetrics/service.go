@@ -16,9 +16,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/custommetric"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/podsleep"
@@ -81,7 +81,7 @@ func (s *Service) read(ctx context.Context, q query, object registry.Object) (re
 	if len(q.series) > maxSelector {
 		return result{}, apierrors.NewBadRequest(fmt.Sprintf("the metric selector exceeds the limit of %d bytes", maxSelector))
 	}
-	if _, err := labels.Parse(q.series); err != nil {
+	if _, err := bounded.LabelSelector(q.series); err != nil {
 		return result{}, apierrors.NewBadRequest("invalid metric selector: " + err.Error())
 	}
 	pods, err := s.podsOf(ctx, q, object)

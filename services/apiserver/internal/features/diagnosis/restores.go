@@ -1,13 +1,13 @@
 package diagnosis
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -75,7 +75,7 @@ func (s *volumeRules) secondCopies() {
 		record := ref{storageCapacities, metav1.NamespaceSystem, volumebinding.CapacityName(node.Name)}
 		capacity := lookUp(s.scan, record)
 		var orphans localvolume.OrphanList
-		if capacity == nil || json.Unmarshal([]byte(capacity.GetAnnotations()[localvolume.AnnotationOrphans]), &orphans) != nil {
+		if capacity == nil || bounded.UnmarshalJSON([]byte(capacity.GetAnnotations()[localvolume.AnnotationOrphans]), &orphans) != nil {
 			continue
 		}
 		for _, handle := range orphans.Handles {

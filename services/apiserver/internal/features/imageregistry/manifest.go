@@ -3,7 +3,6 @@ package imageregistry
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	"net/http"
@@ -13,6 +12,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // maxManifest is the manifest size that the distribution specification asks registries to support.
@@ -51,7 +52,7 @@ func newManifest(content []byte, mediaType string, want digest.Digest) (manifest
 		return manifest{}, newError(http.StatusRequestEntityTooLarge, "SIZE_INVALID", "the manifest exceeds the limit of %d bytes", maxManifest)
 	}
 	refs := references{}
-	if err := json.Unmarshal(content, &refs); err != nil || refs.SchemaVersion != 2 {
+	if err := bounded.UnmarshalJSON(content, &refs); err != nil || refs.SchemaVersion != 2 {
 		return manifest{}, newError(http.StatusBadRequest, "MANIFEST_INVALID", "not a manifest of schema version 2")
 	}
 	mediaType = cmp.Or(refs.MediaType, mediaType)
@@ -71,7 +72,7 @@ func newManifest(content []byte, mediaType string, want digest.Digest) (manifest
 
 // references parses a validated manifest.
 func (m manifest) references() (refs references) {
-	_ = json.Unmarshal(m.content, &refs)
+	_ = bounded.UnmarshalJSON(m.content, &refs)
 	return refs
 }
 

@@ -12,10 +12,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -120,7 +120,7 @@ func (i *importer) findOrCreate(ctx context.Context) (*claim, error) {
 	if i.start.GetSize() == "" {
 		return nil, status.Errorf(codes.NotFound, "PVC %s does not exist in namespace %s: to create it, add --size", name, namespace)
 	}
-	size, err := resource.ParseQuantity(i.start.GetSize()[:min(len(i.start.GetSize()), 32)])
+	size, err := bounded.Quantity(i.start.GetSize())
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, "size must be a quantity, such as 10Gi")
 	}

@@ -34,7 +34,7 @@ func hostsOf(routes []route) (hosts []string) {
 
 // hosts returns the cell with the hostnames of a workload.
 func (f *routeFinder) hosts(workload *item) string {
-	return bounded(strings.Join(firstDistinct(hostsOf(f.of(workload))), ","))
+	return clipped(strings.Join(firstDistinct(hostsOf(f.of(workload))), ","))
 }
 
 // summary returns the cell with the hostnames and published ports of an application.
@@ -47,7 +47,7 @@ func (f *routeFinder) summary(workloads []*item) string {
 			ports = append(ports, fmt.Sprintf(":%d", p.PublishedPort))
 		}
 	}
-	return bounded(strings.Join(append(firstDistinct(hosts), firstDistinct(ports)...), ", "))
+	return clipped(strings.Join(append(firstDistinct(hosts), firstDistinct(ports)...), ", "))
 }
 
 // portsOf returns the ports that a pod of the workload publishes on a node, whose address may be unknown.
@@ -78,7 +78,7 @@ func (f *routeFinder) addresses(workload *item) (addresses []*viewv1.Address) {
 		}
 	}
 	for _, url := range firstDistinct(urls) {
-		address := &viewv1.Address{Text: bounded(url)}
+		address := &viewv1.Address{Text: clipped(url)}
 		if address.Text == url && !strings.ContainsAny(url, `*([\$`) { // A pattern is not a link.
 			address.Url = url
 		}

@@ -58,7 +58,7 @@ func newItem(kind *registry.Kind, e *state.Entry) *item {
 	it := &item{entry: e, kind: kind, namespace: e.Key.Namespace, name: e.Key.Name}
 	obj := it.outline()
 	it.health, it.status = health.Of(obj)
-	it.status = bounded(it.status)
+	it.status = clipped(it.status)
 	it.created = obj.GetCreationTimestamp().Unix()
 	it.labels = obj.GetLabels()
 	if owner := metav1.GetControllerOfNoCopy(obj); owner != nil {
@@ -161,5 +161,5 @@ func lazily[T any](p *atomic.Pointer[T], compute func() T) T {
 	return value
 }
 
-// bounded limits a text that a response includes.
-func bounded(text string) string { return clip.Ellipsis(text, maxText) }
+// clipped limits a text that a response includes.
+func clipped(text string) string { return clip.Ellipsis(text, maxText) }

@@ -7,8 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/resource"
-
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -39,9 +38,9 @@ func (l layout) cells(it *item, now time.Time) []string {
 		switch value := c.Value(obj, now).(type) {
 		case nil:
 		case string:
-			cells[i] = bounded(value)
+			cells[i] = clipped(value)
 		default:
-			cells[i] = bounded(fmt.Sprint(value))
+			cells[i] = clipped(fmt.Sprint(value))
 		}
 	}
 	return cells
@@ -84,7 +83,7 @@ func sortKey(c registry.Column, cell string, now time.Time) string {
 		}
 		return strconv.FormatInt(1<<40+seconds(cell)-now.Unix(), 10) // the age at a fixed time in the future
 	case c.Name == "Capacity" && len(cell) > 1 && len(cell) < 24:
-		if size, err := resource.ParseQuantity(strings.ReplaceAll(strings.ToUpper(cell), "I", "i")); err == nil {
+		if size, err := bounded.Quantity(strings.ReplaceAll(strings.ToUpper(cell), "I", "i")); err == nil {
 			return strconv.FormatInt(size.Value(), 10)
 		}
 	}

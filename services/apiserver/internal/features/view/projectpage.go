@@ -30,7 +30,7 @@ func (s *Service) WatchProject(request *viewv1.WatchProjectRequest, stream viewv
 	needs := map[project.Kind][]string{project.Compose: workloadResources(), project.Git: {"configmaps"}, project.Helm: {"secrets"}}
 	switch {
 	case needs[key.Kind] == nil:
-		return rpc.Refused(apierrors.NewBadRequest(fmt.Sprintf("unknown kind of project %q: use compose, git or helm", bounded(request.Kind))))
+		return rpc.Refused(apierrors.NewBadRequest(fmt.Sprintf("unknown kind of project %q: use compose, git or helm", clipped(request.Kind))))
 	case key.Namespace == "" || key.Name == "" || max(len(key.Namespace), len(key.Name)) > maxText:
 		return rpc.Refused(apierrors.NewBadRequest(fmt.Sprintf("a project needs a namespace and a name of at most %d bytes", maxText)))
 	}

@@ -190,11 +190,11 @@ func (s *Service) awaitChange(ctx context.Context, c call, revision uint64) {
 
 // audit records a call that reads one resource as a watch of that resource, and other calls as views.muster.io.
 func (s *Service) audit(ctx context.Context, c call) *audit.Entry {
-	request := auth.Request{Verb: "watch", Resource: schema.GroupResource{Group: "muster.io", Resource: "views"}, Namespace: bounded(c.namespace)}
+	request := auth.Request{Verb: "watch", Resource: schema.GroupResource{Group: "muster.io", Resource: "views"}, Namespace: clipped(c.namespace)}
 	if c.interval == 0 {
 		request.Verb = "list"
 	} else if len(c.resources) == 1 {
-		request.Resource = schema.ParseGroupResource(bounded(c.resources[0]))
+		request.Resource = schema.ParseGroupResource(clipped(c.resources[0]))
 	}
 	return s.config.Audit.BeginRPC(ctx, audit.Call{Request: request, URI: c.method})
 }

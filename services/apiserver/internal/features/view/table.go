@@ -109,7 +109,7 @@ func (s *Service) WatchTable(request *viewv1.WatchTableRequest, stream viewv1.Vi
 
 func notServed(resource string) error {
 	err := apierrors.NewNotFound(schema.GroupResource{}, "")
-	err.ErrStatus.Message = fmt.Sprintf("the server does not store the resource %q", bounded(resource))
+	err.ErrStatus.Message = fmt.Sprintf("the server does not store the resource %q", clipped(resource))
 	return err
 }
 

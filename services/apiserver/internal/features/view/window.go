@@ -31,7 +31,7 @@ func sortColumn(sort string, columns []*viewv1.Column) (int, error) {
 	}
 	i := slices.IndexFunc(columns, func(c *viewv1.Column) bool { return c.Name == sort })
 	if i < 0 {
-		return 0, apierrors.NewBadRequest(fmt.Sprintf("cannot sort by %q: use name, namespace, age, health or the name of a column", bounded(sort)))
+		return 0, apierrors.NewBadRequest(fmt.Sprintf("cannot sort by %q: use name, namespace, age, health or the name of a column", clipped(sort)))
 	}
 	return i, nil
 }

@@ -82,7 +82,7 @@ func readWorkload(obj registry.Object) *workloadFacts {
 	template, ready := describeWorkload(obj)
 	facts := &workloadFacts{ready: ready, podLabels: template.Labels, hostPorts: ports.OfPod(&corev1.Pod{Spec: template.Spec})}
 	for _, c := range template.Spec.Containers[:min(len(template.Spec.Containers), maxListed)] {
-		facts.images = append(facts.images, bounded(c.Image))
+		facts.images = append(facts.images, clipped(c.Image))
 	}
 	for _, volume := range template.Spec.Volumes {
 		if volume.PersistentVolumeClaim != nil {

@@ -9,8 +9,8 @@ import (
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	plugincel "k8s.io/apiserver/pkg/admission/plugin/cel"
-	"k8s.io/apiserver/pkg/cel/environment"
 
+	"github.com/musterhq/muster/internal/bounded/celenv"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/admissionrule"
 )
 
@@ -25,7 +25,7 @@ type expressions struct {
 func newExpressions(known admissionrule.Known, params, composed bool) (*expressions, error) {
 	e := &expressions{compiler: admissionrule.Compiler(), known: known, params: params}
 	if composed {
-		compiler, err := plugincel.NewCompositedCompiler(environment.MustBaseEnvSet(environment.DefaultCompatibilityVersion()))
+		compiler, err := plugincel.NewCompositedCompiler(celenv.Base())
 		if err != nil {
 			return nil, fmt.Errorf("create CEL compiler: %w", err)
 		}

@@ -11,8 +11,8 @@ import (
 	metav1validation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
-	"k8s.io/client-go/util/jsonpath"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/admissionrule"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
@@ -187,7 +187,7 @@ func validateFieldRef(ref string, path *field.Path) field.ErrorList {
 	if ref == "" {
 		return field.ErrorList{field.Required(path, "")}
 	}
-	if err := jsonpath.New("spec").Parse("{" + ref + "}"); err != nil {
+	if _, err := bounded.JSONPath("spec", ref); err != nil {
 		return field.ErrorList{field.Invalid(path, ref, fmt.Sprintf("invalid JSONPath: %v", err))}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apiserver/pkg/cel"
 	"k8s.io/apiserver/pkg/cel/environment"
 
+	"github.com/musterhq/muster/internal/bounded/celenv"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
@@ -60,7 +61,7 @@ func Variable(v admissionregistrationv1.Variable) *Expression {
 // Compiler returns the compiler for expressions without variables. It is shared, because it is slow to
 // create.
 var Compiler = sync.OnceValue(func() plugincel.Compiler {
-	return plugincel.NewCompiler(environment.MustBaseEnvSet(environment.DefaultCompatibilityVersion()))
+	return plugincel.NewCompiler(celenv.Base())
 })
 
 // Known holds the expressions that an object had before an update. They may use every CEL feature of this

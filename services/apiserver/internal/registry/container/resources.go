@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	resourcehelper "k8s.io/component-helpers/resource"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/resourcelist"
 )
 
@@ -87,6 +88,6 @@ func validatePodResourceName(name corev1.ResourceName, path *field.Path) field.E
 }
 
 func wholePages(name corev1.ResourceName, amount resource.Quantity) bool {
-	size, err := resource.ParseQuantity(strings.TrimPrefix(string(name), corev1.ResourceHugePagesPrefix))
+	size, err := bounded.Quantity(strings.TrimPrefix(string(name), corev1.ResourceHugePagesPrefix))
 	return err == nil && size.Value() > 0 && size.MilliValue()%1000 == 0 && amount.Value()%size.Value() == 0
 }

@@ -2,13 +2,13 @@ package core
 
 import (
 	"crypto/tls"
-	"encoding/json"
 
 	corev1 "k8s.io/api/core/v1"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
@@ -65,7 +65,7 @@ func validateSecretType(obj *corev1.Secret, data *field.Path) field.ErrorList {
 	requireJSON := func(key string) {
 		require(key)
 		if value, ok := obj.Data[key]; ok {
-			if err := json.Unmarshal(value, &map[string]any{}); err != nil {
+			if err := bounded.UnmarshalJSON(value, &map[string]any{}); err != nil {
 				errs = append(errs, field.Invalid(data.Key(key), "<secret contents redacted>", err.Error()))
 			}
 		}

@@ -12,13 +12,25 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/client-go/util/jsonpath"
 
+	"github.com/musterhq/muster/internal/bounded"
+	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
-// find compiles a JSONPath. The returned function yields nil if the path is missing.
+const (
+	// MaxColumns limits the printer columns of a version, and maxCell the bytes of a cell. Each column can repeat the whole object.
+	MaxColumns = 100
+	maxCell    = 16 << 10
+)
+
+// find compiles a JSONPath. The returned function yields nil if the path is missing. It always does so for a stored path
+// that exceeds a limit, so that the CRD is still served.
 func find(name, path string) (func(obj registry.Object) any, *jsonpath.JSONPath, error) {
-	parsed := jsonpath.New(name)
-	if err := parsed.Parse("{" + path + "}"); err != nil {
+	parsed, err := bounded.JSONPath(name, path)
+	if bounded.IsLimit(err) {
+		return func(registry.Object) any { return nil }, nil, nil
+	}
+	if err != nil {
 		return nil, nil, fmt.Errorf("parse JSONPath %q: %w", path, err)
 	}
 	parsed.AllowMissingKeys(true)
@@ -42,6 +54,7 @@ func columns(defined []apiextensionsv1.CustomResourceColumnDefinition) ([]regist
 		age.Type = "date"
 		return []registry.Column{age}, nil
 	}
+	defined = defined[:min(len(defined), MaxColumns)]
 	out := make([]registry.Column, 0, len(defined))
 	for _, c := range defined {
 		value, path, err := find(c.Name, c.JSONPath)
@@ -71,7 +84,7 @@ func cell(columnType string, value any, path *jsonpath.JSONPath) any {
 		if err := path.PrintResults(&out, []reflect.Value{reflect.ValueOf(value)}); err != nil {
 			return nil
 		}
-		return out.String()
+		return clip.Ellipsis(out.String(), maxCell)
 	case "integer":
 		switch n := value.(type) {
 		case int64:

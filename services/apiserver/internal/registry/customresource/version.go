@@ -16,6 +16,7 @@ import (
 	celconfig "k8s.io/apiserver/pkg/apis/cel"
 	"k8s.io/kube-openapi/pkg/validation/spec"
 
+	"github.com/musterhq/muster/internal/bounded/celenv"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -78,6 +79,7 @@ func newVersion(def *apiextensionsv1.CustomResourceDefinition, v *apiextensionsv
 		if err != nil {
 			return nil, fmt.Errorf("compile the schema of %s: %w", out.gvk, err)
 		}
+		celenv.Install()
 		found := &checks{schema: compiled, values: values, rules: cel.NewValidator(out.schema(), true, celconfig.PerCallLimit)}
 		if status, ok := properties.Properties["status"]; ok && out.status {
 			if found.status, _, err = validation.NewSchemaValidator(&status); err != nil {

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/bounded/celenv"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/customresource"
 )
@@ -109,6 +110,11 @@ func validateInternal(obj, old *apiextensionsv1.CustomResourceDefinition, valida
 		}
 	}
 	spec := &both[0].Spec
+	// A stored CRD that exceeds a limit can still be changed and deleted.
+	if errs := checkLimits(spec); errs != nil && (old == nil || checkLimits(&both[1].Spec) == nil) {
+		return errs
+	}
+	celenv.Install()
 	errs := requireSchema(&spec.SelectableFields, spec.Validation, field.NewPath("spec"))
 	for i := range spec.Versions {
 		v := &spec.Versions[i]

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apiserver/pkg/cel/environment"
 	dracel "k8s.io/dynamic-resource-allocation/cel"
 
+	"github.com/musterhq/muster/internal/bounded/celenv"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/resourcelist"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/supportedfields"
@@ -69,6 +70,7 @@ func validateExpression(expression string, path *field.Path) field.ErrorList {
 	if errs := validateLength(expression, resourcev1.CELSelectorExpressionMaxLength, path); errs != nil {
 		return errs
 	}
+	celenv.Install()
 	// The library caches one compiler per process, so these features must equal the scheduler's.
 	compiler := dracel.GetCompiler(dracel.Features{EnableConsumableCapacity: true})
 	switch result := compiler.CompileCELExpression(expression, dracel.Options{EnvType: new(environment.NewExpressions)}); {

@@ -2,7 +2,6 @@
 package dra
 
 import (
-	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/podspec"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
@@ -135,7 +135,7 @@ func validateObject(raw []byte, limit int, path *field.Path) field.ErrorList {
 		return field.ErrorList{field.TooLong(path, "", limit)}
 	}
 	var value any
-	if err := json.Unmarshal(raw, &value); err != nil && len(raw) > 0 {
+	if err := bounded.UnmarshalJSON(raw, &value); err != nil && len(raw) > 0 {
 		return field.ErrorList{field.Invalid(path, omitted, "error parsing data as JSON: "+err.Error())}
 	}
 	switch value.(type) {

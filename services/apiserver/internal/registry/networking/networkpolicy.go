@@ -21,6 +21,7 @@ func NetworkPolicy() *registry.Kind {
 
 		Default:         defaultNetworkPolicy,
 		Validate:        validateNetworkPolicy,
+		Ratcheted:       validateSelectorSizes,
 		Warnings:        networkPolicyWarnings,
 		NeedsController: true, // not every pod network enforces policies
 
@@ -53,6 +54,24 @@ func defaultPolicyPorts(ports []networkingv1.NetworkPolicyPort) {
 	for i := range ports {
 		registry.OrDefault(&ports[i].Protocol, corev1.ProtocolTCP)
 	}
+}
+
+func validateSelectorSizes(obj *networkingv1.NetworkPolicy) field.ErrorList {
+	path := field.NewPath("spec")
+	errs := validators.SelectorSize(&obj.Spec.PodSelector, path.Child("podSelector"))
+	check := func(peers []networkingv1.NetworkPolicyPeer, path *field.Path) {
+		for i, peer := range peers {
+			errs = append(errs, validators.SelectorSize(peer.PodSelector, path.Index(i).Child("podSelector"))...)
+			errs = append(errs, validators.SelectorSize(peer.NamespaceSelector, path.Index(i).Child("namespaceSelector"))...)
+		}
+	}
+	for i, rule := range obj.Spec.Ingress {
+		check(rule.From, path.Child("ingress").Index(i).Child("from"))
+	}
+	for i, rule := range obj.Spec.Egress {
+		check(rule.To, path.Child("egress").Index(i).Child("to"))
+	}
+	return errs
 }
 
 func validateNetworkPolicy(obj *networkingv1.NetworkPolicy) field.ErrorList {

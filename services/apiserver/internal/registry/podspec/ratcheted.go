@@ -10,11 +10,13 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/registry/volume"
 )
 
-// ValidateRatcheted checks the rules that release 324d21b did not enforce.
+// ValidateRatcheted checks the rules that an earlier release did not enforce.
 func ValidateRatcheted(spec *corev1.PodSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	for _, s := range podSelectors(spec, path) {
 		errs = append(errs, s.validateLabelKeys()...)
+		errs = append(errs, validators.SelectorSize(s.selector, s.path.Child("labelSelector"))...)
+		errs = append(errs, validators.SelectorSize(s.namespaces, s.path.Child("namespaceSelector"))...)
 	}
 	if a := spec.Affinity; a != nil && a.NodeAffinity != nil {
 		errs = append(errs, ValidateNodeSelectorValues(a.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution,

@@ -20,6 +20,9 @@ func PodDisruptionBudget() *registry.Kind {
 		Validate:       validateBudget,
 		ValidateName:   validators.PathSegmentName,
 		ValidateLevel2: validators.SubdomainName[*policyv1.PodDisruptionBudget],
+		Ratcheted: func(obj *policyv1.PodDisruptionBudget) field.ErrorList {
+			return validators.SelectorSize(obj.Spec.Selector, field.NewPath("spec", "selector"))
+		},
 		ValidateStatusUpdate: func(obj, _ *policyv1.PodDisruptionBudget) field.ErrorList {
 			return validateBudgetStatus(&obj.Status, field.NewPath("status"))
 		},

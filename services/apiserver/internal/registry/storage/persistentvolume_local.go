@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -116,7 +116,7 @@ func isCounter(s string) bool {
 
 func sourceProblem(text string) string {
 	var s localvolume.Source
-	if err := json.Unmarshal([]byte(text), &s); err != nil {
+	if err := bounded.UnmarshalJSON([]byte(text), &s); err != nil {
 		return err.Error()
 	}
 	set := slices.DeleteFunc([]bool{s.Snapshot != "", s.Volume != "", s.Backup, s.Trash != ""}, func(b bool) bool { return !b })
@@ -125,7 +125,7 @@ func sourceProblem(text string) string {
 
 func placementProblem(text, primary string) string {
 	var p localvolume.Placement
-	if err := json.Unmarshal([]byte(text), &p); err != nil {
+	if err := bounded.UnmarshalJSON([]byte(text), &p); err != nil {
 		return err.Error()
 	}
 	other := func(host string) bool { return isHost(host) && host != primary }

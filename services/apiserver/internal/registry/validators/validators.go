@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // Among returns NotSupported unless value is one of values, even if value is empty.
@@ -27,6 +29,14 @@ func Among[T ~string](path *field.Path, value T, values ...T) field.ErrorList {
 // LabelSelector checks a selector, which may be nil.
 func LabelSelector(selector *metav1.LabelSelector, path *field.Path) field.ErrorList {
 	return metav1validation.ValidateLabelSelector(selector, metav1validation.LabelSelectorValidationOptions{}, path)
+}
+
+// SelectorSize limits a selector, which may be nil, that is evaluated whenever a pod changes. It is a ratcheted rule.
+func SelectorSize(selector *metav1.LabelSelector, path *field.Path) field.ErrorList {
+	if err := bounded.CheckLabelSelector(selector); err != nil {
+		return field.ErrorList{field.Forbidden(path, err.Error())}
+	}
+	return nil
 }
 
 // APIGroup checks the group of a reference, which may be nil.

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
@@ -118,7 +119,7 @@ func validateLegacy(v *corev1.Volume, path *field.Path) field.ErrorList {
 	var source corev1.PersistentVolumeSource
 	data, err := json.Marshal(v.VolumeSource)
 	if err == nil {
-		err = json.Unmarshal(data, &source)
+		err = bounded.UnmarshalJSON(data, &source)
 	}
 	if err != nil {
 		return field.ErrorList{field.InternalError(path, err)}

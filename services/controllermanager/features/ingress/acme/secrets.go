@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
@@ -76,7 +77,7 @@ func requestingNamespace(s *corev1.Secret) []string {
 
 // readRecord treats a missing or corrupt record as empty. That is safe, because a record only delays orders.
 func readRecord(s *corev1.Secret) (r schedule.Record) {
-	if s == nil || json.Unmarshal(s.Data[recordKey], &r) != nil {
+	if s == nil || bounded.UnmarshalJSON(s.Data[recordKey], &r) != nil {
 		return schedule.Record{}
 	}
 	return r

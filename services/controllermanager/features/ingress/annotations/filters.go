@@ -1,13 +1,13 @@
 package annotations
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
 
@@ -32,7 +32,7 @@ func requestHeaders(s *Settings, reference string) error {
 
 func responseHeaders(s *Settings, text string) error {
 	var headers map[string]string
-	if err := json.Unmarshal([]byte(text), &headers); err != nil {
+	if err := bounded.UnmarshalJSON([]byte(text), &headers); err != nil {
 		return errors.New(`use a JSON object of strings, such as {"X-Frame-Options": "DENY"}`)
 	}
 	return addHeaderChanges(&s.Route.Filters.ResponseHeaders, headers)
@@ -55,10 +55,7 @@ func addHeaderChanges[T string | []byte](changes *ingressconfig.HeaderChanges, h
 }
 
 func regexRedirects(s *Settings, text string) error {
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.DisallowUnknownFields()
-	err := decoder.Decode(&s.Route.RegexRedirects)
-	if err != nil || decoder.More() {
+	if err := bounded.UnmarshalJSONStrict([]byte(text), &s.Route.RegexRedirects); err != nil {
 		return errors.New(`use a JSON list such as [{"regex": "/old/(.*)", "replacement": "/new/$1", "permanent": true}]`)
 	}
 	return ingressconfig.CheckRegexRedirects(s.Route.RegexRedirects)

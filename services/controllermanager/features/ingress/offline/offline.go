@@ -3,7 +3,6 @@ package offline
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 )
@@ -50,11 +50,11 @@ var kinds = map[metav1.TypeMeta]func() metav1.Object{
 // Add adds an object in JSON, with namespace as its default namespace. It returns nil for an irrelevant kind.
 func (c *Cluster) Add(manifest []byte, namespace string) (metav1.Object, error) {
 	var kind metav1.TypeMeta
-	if err := json.Unmarshal(manifest, &kind); err != nil || kinds[kind] == nil {
+	if err := bounded.UnmarshalJSON(manifest, &kind); err != nil || kinds[kind] == nil {
 		return nil, err
 	}
 	obj := kinds[kind]()
-	if err := json.Unmarshal(manifest, obj); err != nil {
+	if err := bounded.UnmarshalJSON(manifest, obj); err != nil {
 		return nil, fmt.Errorf("read %s: %w", kind.Kind, err)
 	}
 	obj.SetNamespace(cmp.Or(obj.GetNamespace(), namespace))

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/sdk"
@@ -33,7 +34,7 @@ const (
 
 // portMapIn reads the port map. A missing or corrupt map is rebuilt from the Services.
 func portMapIn(configMap *corev1.ConfigMap) (l PortMap) {
-	if configMap != nil && json.Unmarshal([]byte(configMap.Data[portMapKey]), &l) != nil {
+	if configMap != nil && bounded.UnmarshalJSON([]byte(configMap.Data[portMapKey]), &l) != nil {
 		return PortMap{}
 	}
 	return l

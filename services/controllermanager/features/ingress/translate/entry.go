@@ -9,6 +9,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
 
@@ -103,7 +104,7 @@ func (h *host) setRegex(e *entry) {
 	}
 	err := ingressconfig.CheckRegex(e.path)
 	if err == nil {
-		_, err = regexp.Compile(e.match.Value)
+		err = bounded.CheckRegexp(e.match.Value, bounded.MaxInstructions)
 	}
 	if err == nil {
 		return

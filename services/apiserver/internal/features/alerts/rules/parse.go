@@ -2,7 +2,6 @@
 package rules
 
 import (
-	"bytes"
 	"cmp"
 	_ "embed"
 	"errors"
@@ -18,8 +17,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/rulefmt"
 	"github.com/prometheus/prometheus/promql/parser"
-	"go.yaml.in/yaml/v3"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/promapi"
 )
@@ -104,7 +103,7 @@ func Parse(source Source, file, text string) (rules []Rule, err error) {
 		}
 	}
 	// Prometheus' own checks come last, because the limits above bound their work.
-	promql := parser.NewParser(parser.Options{})
+	promql := parser.NewParser(parser.Options{}) //nolint:forbidigo // Every query has passed ParseRule.
 	if _, errs := rulefmt.Parse([]byte(text), false, model.LegacyValidation, promql, slog.New(slog.DiscardHandler)); len(errs) > 0 {
 		return nil, errs[0]
 	}
@@ -112,7 +111,10 @@ func Parse(source Source, file, text string) (rules []Rule, err error) {
 }
 
 func decode(text []byte) ([]rulefmt.RuleGroup, error) {
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	decoder, err := bounded.YAMLDecoder(text)
+	if err != nil {
+		return nil, err
+	}
 	decoder.KnownFields(true)
 	var file rulefmt.RuleGroups
 	if err := decoder.Decode(&file); err != nil && !errors.Is(err, io.EOF) {

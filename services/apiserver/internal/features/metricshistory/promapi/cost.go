@@ -4,16 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp/syntax"
 	"strings"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/storage"
-	"github.com/prometheus/prometheus/util/strutil"
 
-	"github.com/musterhq/muster/internal/model/logquery"
+	"github.com/musterhq/muster/internal/bounded/promquery"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/fanout"
 )
 
@@ -21,10 +19,6 @@ import (
 const (
 	// maxSubqueryPoints allows a one-minute step over the whole retention period.
 	maxSubqueryPoints = 50_000
-	// maxDepth bounds the nesting for format_query, which takes cubic time in it.
-	maxDepth = 256
-	// maxInstructions bounds a request's compiled regular expressions. Any query without repetition counts fits.
-	maxInstructions = 50_000
 	// maxLabelText and maxLabelGrowth bound the label values that label_replace and label_join build.
 	maxLabelText   = 256
 	maxLabelGrowth = 64
@@ -33,52 +27,8 @@ const (
 	maxLabelSteps = 500_000_000
 )
 
-var (
-	errDepth     = fmt.Errorf("the query exceeds the limit of %d levels of nesting", maxDepth)
-	errLabelWork = fmt.Errorf("label_replace and label_join exceed the limit of %d MiB of labels or %d matching steps; select fewer series",
-		maxLabelBytes>>20, maxLabelSteps)
-)
-
-// checkPatterns must precede parsing, which compiles the regular expressions.
-func checkPatterns(texts ...string) error { return checkPatternsWithin(maxInstructions, texts...) }
-
-func checkPatternsWithin(limit int, texts ...string) error {
-	total := 0
-	for _, text := range texts {
-		var item parser.Item
-		for lexer := parser.Lex(text); item.Typ != parser.EOF && item.Typ != parser.ERROR; {
-			if lexer.NextItem(&item); item.Typ == parser.STRING {
-				pattern, _ := strutil.Unquote(item.Val) // The parser reports errors.
-				total += instructions(pattern)
-			}
-		}
-	}
-	if total > limit {
-		return fmt.Errorf("the regular expressions exceed the limit of %d instructions; use smaller repetition counts", limit)
-	}
-	return nil
-}
-
-// instructions returns 0 for a text that is not a regular expression.
-func instructions(pattern string) int {
-	parsed, err := syntax.Parse(pattern, syntax.Perl)
-	if err != nil {
-		parsed, err = syntax.Parse("^(?s:"+pattern+")$", syntax.Perl) // label_replace parses only this form.
-	}
-	if err != nil {
-		return 0
-	}
-	return logquery.Instructions(parsed)
-}
-
-func tooDeep(node parser.Node, depth int) bool {
-	for child := range parser.ChildrenIter(node) {
-		if depth >= maxDepth || tooDeep(child, depth+1) {
-			return true
-		}
-	}
-	return false
-}
+var errLabelWork = fmt.Errorf("label_replace and label_join exceed the limit of %d MiB of labels or %d matching steps; select fewer series",
+	maxLabelBytes>>20, maxLabelSteps)
 
 // labelCost is what nested calls of label_replace and label_join can do to a series.
 type labelCost struct {
@@ -96,7 +46,7 @@ func (c labelCost) around(call *parser.Call) labelCost {
 	text := literal(call.Args[2]) // the replacement or separator
 	growth, steps := max(len(call.Args)-3, 1), 0
 	if call.Func.Name == "label_replace" {
-		growth, steps = max(strings.Count(text, "$"), 1), instructions(literal(call.Args[4]))
+		growth, steps = max(strings.Count(text, "$"), 1), promquery.Instructions(literal(call.Args[4]))
 	}
 	if len(text) > maxLabelText {
 		growth = maxLabelGrowth + 1

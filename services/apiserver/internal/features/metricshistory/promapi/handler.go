@@ -23,12 +23,11 @@ const prefix = "/prometheus/"
 
 // The limits of one request.
 const (
-	maxQueryLength = 16 << 10 // bytes
-	maxBodySize    = 64 << 10 // bytes
-	maxSamples     = 5_000_000
-	maxPoints      = 11_000
-	maxSelectors   = 100
-	maxDuration    = 30 * time.Second
+	maxBodySize  = 64 << 10 // bytes
+	maxSamples   = 5_000_000
+	maxPoints    = 11_000
+	maxSelectors = 100
+	maxDuration  = 30 * time.Second
 )
 
 // prometheusVersion is the Prometheus release of the query engine. Clients choose features by it.
@@ -37,7 +36,6 @@ const prometheusVersion = "3.16.0"
 // Handler serves the API to the user in each request's context.
 type Handler struct {
 	source func(user access.User, namespace string) (storage.Queryable, error)
-	parser parser.Parser
 	engine func() *promql.Engine // created by the first query
 	// Rollouts and alerting rules have dedicated queues, so that users cannot delay them.
 	users, rollouts, rules *queue
@@ -48,7 +46,7 @@ type Handler struct {
 
 // New returns a Handler. source returns the series that a user may read, or an Error.
 func New(source func(user access.User, namespace string) (storage.Queryable, error)) *Handler {
-	p := parser.NewParser(parser.Options{})
+	p := parser.NewParser(parser.Options{}) //nolint:forbidigo // The engine gets only queries that promquery has checked.
 	engine := sync.OnceValue(func() *promql.Engine {
 		return promql.NewEngine(promql.EngineOpts{
 			Parser: p, MaxSamples: maxSamples, Timeout: maxDuration, EnableAtModifier: true, EnableNegativeOffset: true,
@@ -57,7 +55,7 @@ func New(source func(user access.User, namespace string) (storage.Queryable, err
 		})
 	})
 	return &Handler{
-		source: source, parser: p, engine: engine,
+		source: source, engine: engine,
 		users:    newQueue("user", userSpare, userCores, userCredit),
 		rollouts: newQueue("namespace", rolloutSpare, rolloutCores, rolloutCredit),
 		rules:    newQueue("namespace", ruleSpare, ruleCores, ruleCredit),

@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/musterhq/muster/internal/bounded/promquery"
 )
 
 // lastSecond ends the year 9999. Times are clamped to it and to 1970, so that arithmetic cannot overflow.
@@ -74,9 +76,7 @@ func (c *call) count(name string) int {
 
 func (c *call) expression() string {
 	text := c.r.Form.Get("query")
-	if len(text) > maxQueryLength {
-		c.invalid("query", fmt.Errorf("the query exceeds the limit of %d KiB", maxQueryLength>>10))
-	} else if err := checkPatterns(text); err != nil {
+	if err := promquery.Check(text, promquery.MaxInstructions); err != nil {
 		c.invalid("query", err)
 	}
 	return text
@@ -84,16 +84,7 @@ func (c *call) expression() string {
 
 // selectors parses the match[] parameters.
 func (c *call) selectors() [][]*labels.Matcher {
-	texts := c.r.Form["match[]"]
-	if len(texts) > maxSelectors || len(strings.Join(texts, "")) > maxQueryLength {
-		c.invalid("match[]", fmt.Errorf("the selectors exceed the limit of %d selectors or %d KiB", maxSelectors, maxQueryLength>>10))
-		return nil
-	}
-	if err := checkPatterns(texts...); err != nil {
-		c.invalid("match[]", err)
-		return nil
-	}
-	all, err := c.parser.ParseMetricSelectors(texts)
+	all, err := promquery.Selectors(c.r.Form["match[]"], maxSelectors)
 	if err != nil {
 		c.invalid("match[]", err)
 		return nil

@@ -8,6 +8,9 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/storage"
+
+	"github.com/musterhq/muster/internal/bounded"
+	"github.com/musterhq/muster/internal/bounded/promquery"
 )
 
 const (
@@ -87,13 +90,13 @@ func (c *call) formatQuery(context.Context) error {
 	if c.err != nil {
 		return c.err
 	}
-	expr, err := c.parser.ParseExpr(text)
+	expr, err := promquery.Parse(text, promquery.MaxInstructions)
+	if bounded.IsLimit(err) {
+		return err
+	}
 	if err != nil {
 		c.invalid("query", err)
 		return c.err
-	}
-	if tooDeep(expr, 1) {
-		return errDepth
 	}
 	return c.respond(expr.Pretty(0), nil)
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/musterhq/muster/internal/bounded/promquery"
 )
 
 func TestCPUBudget(t *testing.T) {
@@ -34,7 +36,9 @@ func TestCPUBudget(t *testing.T) {
 func TestWorkIsCharged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue("user", 1, 1, 0)
-		err := q.run(t.Context(), "a", func(context.Context) error { return checkPatterns(strings.Repeat(`"a+" `, 3000)) })
+		err := q.run(t.Context(), "a", func(context.Context) error {
+			return promquery.Check(strings.Repeat(`"a+" `, 3000), promquery.MaxInstructions)
+		})
 		if err != nil || q.cpu.Allows("a") {
 			t.Errorf("the work was free: %v", err)
 		}

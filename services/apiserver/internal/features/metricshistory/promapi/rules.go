@@ -11,11 +11,12 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/util/annotations"
 
+	"github.com/musterhq/muster/internal/bounded/promquery"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/fanout"
 )
 
-// maxRuleInstructions is lower than maxInstructions, because one write can hold hundreds of rules.
+// maxRuleInstructions is lower than the limit of a request, because one write can hold hundreds of rules.
 const maxRuleInstructions = 4000
 
 // Alerting returns the field "data" of two endpoints, with what a user may see. A namespace that is not empty narrows
@@ -44,18 +45,10 @@ func (c *call) alertingData(user access.User, namespace, path string) any {
 
 // ParseRule parses the expression of an alerting rule, and rejects what would exceed a limit with any series.
 func ParseRule(text string) (parser.Expr, error) {
-	if len(text) > maxQueryLength {
-		return nil, fmt.Errorf("the query exceeds the limit of %d KiB", maxQueryLength>>10)
-	}
-	if err := checkPatternsWithin(maxRuleInstructions, text); err != nil {
-		return nil, err
-	}
-	expr, err := parser.NewParser(parser.Options{}).ParseExpr(text)
+	expr, err := promquery.Parse(text, maxRuleInstructions)
 	switch {
 	case err != nil:
 		return nil, err
-	case tooDeep(expr, 1):
-		return nil, errDepth
 	case expr.Type() != parser.ValueTypeVector && expr.Type() != parser.ValueTypeScalar:
 		return nil, fmt.Errorf("the result is a %s, but must be an instant vector", parser.DocumentedType(expr.Type()))
 	}

@@ -1,7 +1,6 @@
 package controlplane
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/membership/upgrading"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
@@ -45,7 +45,7 @@ func upgrade(view state.View, members []*clusterv1.Member) *viewv1.Upgrade {
 		p      progress
 	)
 	if !read(view, state.Key{Resource: "configmaps", Namespace: upgrading.Namespace, Name: upgrading.Name}, &board) ||
-		json.Unmarshal([]byte(board.Data["order"]), &signed) != nil || json.Unmarshal([]byte(board.Data["progress"]), &p) != nil {
+		bounded.UnmarshalJSON([]byte(board.Data["order"]), &signed) != nil || bounded.UnmarshalJSON([]byte(board.Data["progress"]), &p) != nil {
 		return nil
 	}
 	order := signed.Order

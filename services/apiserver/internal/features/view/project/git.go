@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/internal/model/inventorymeta"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
@@ -25,7 +25,7 @@ type Settings struct {
 // SettingsOf reads the ConfigMap of a source.
 func SettingsOf(configMap *corev1.ConfigMap) (s Settings) {
 	for _, key := range []string{"settings", "requests"} {
-		_ = yaml.Unmarshal([]byte(configMap.Data[key]), &s) // The runner reports invalid settings.
+		_ = bounded.UnmarshalYAML([]byte(configMap.Data[key]), &s) // The runner reports invalid settings.
 	}
 	s.URL = message(withoutCredentials(s.URL))
 	s.Ref = word(s.Ref)

@@ -2,7 +2,6 @@ package project
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/base64"
 	"encoding/json"
 	"io"
@@ -11,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/text/clip"
 )
 
@@ -79,11 +79,11 @@ type Chart struct {
 
 // ChartOf reads a release's Secret. The result is zero if the release is malformed or exceeds the limit.
 func ChartOf(secret *corev1.Secret) Chart {
-	release, err := gzip.NewReader(base64.NewDecoder(base64.StdEncoding, bytes.NewReader(secret.Data["release"])))
+	release, err := bounded.Gzip(base64.NewDecoder(base64.StdEncoding, bytes.NewReader(secret.Data["release"])), maxRelease)
 	if err != nil {
 		return Chart{}
 	}
-	decoder := json.NewDecoder(io.LimitReader(release, maxRelease))
+	decoder := json.NewDecoder(release) //nolint:forbidigo // It reads three strings from a bounded stream.
 	for _, key := range []string{"chart", "metadata"} {
 		if err := seek(decoder, key); err != nil {
 			return Chart{}

@@ -14,6 +14,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // DefaultCPUUtilization is the default target, in percent.
@@ -162,7 +164,7 @@ func withoutRoundTripAnnotations(annotations map[string]string) map[string]strin
 // annotated decodes an annotation.
 func annotated[T any](annotations map[string]string, name string) T {
 	var out, none T
-	if text, ok := annotations[name]; !ok || json.Unmarshal([]byte(text), &out) != nil {
+	if text, ok := annotations[name]; !ok || bounded.UnmarshalJSON([]byte(text), &out) != nil {
 		return none
 	}
 	return out
