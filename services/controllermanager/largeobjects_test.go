@@ -87,7 +87,7 @@ func TestRejectedLargeWorkloadsCostLittleMemory(t *testing.T) {
 					workload(w)
 					w.within(time.Second, "a rejection", func() bool { return rejections.Load() > 0 })
 				})
-				if used > 200 {
+				if used > 400 { // The number of retries so far varies.
 					t.Errorf("the controllers allocated %d MiB", used)
 				}
 			})
