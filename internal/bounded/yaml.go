@@ -16,8 +16,6 @@ const (
 	// maxBodyNodes bounds the nodes of a request body. The nodes of a text inside an object, which is parsed again by
 	// every reader, have the lower bound maxTextNodes.
 	maxBodyNodes, maxTextNodes = 500_000, 100_000
-	// nodeBytes and textBytes are the peak memory of a conversion to JSON, for each node and each byte of text.
-	nodeBytes, textBytes = 400, 20
 )
 
 // YAMLToJSON converts a request body to JSON. It returns JSON unchanged, because the YAML parser rejects valid escapes
@@ -36,17 +34,12 @@ func YAMLToJSON(data []byte) ([]byte, error) {
 // also return a syntax error.
 func CheckYAML(data []byte) error { return checkYAML(data, maxBodyNodes) }
 
-// YAMLCost estimates the peak memory, in bytes, of converting a request body to JSON. It does not parse the body.
-func YAMLCost(data []byte) int {
-	nodes, size := countNodes(data), len(data)
-	if size > maxYAML || nodes > maxBodyNodes {
-		return size // CheckYAML rejects the body without parsing it.
-	}
+// ExpandedSize returns an upper bound of a request body's size with its YAML aliases expanded. It does not parse the body.
+func ExpandedSize(data []byte) int {
 	if mayHaveAliases(data) {
-		nodes += maxAliasedNodes
-		size = maxYAML
+		return max(len(data), maxYAML)
 	}
-	return nodes*nodeBytes + size*textBytes
+	return len(data)
 }
 
 // UnmarshalYAML decodes the first document of a text inside an object, by the JSON names of into's fields.

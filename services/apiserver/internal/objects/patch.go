@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
@@ -53,7 +54,7 @@ type Patch struct {
 func (p Patch) Work() int {
 	switch {
 	case p.Type == types.ApplyYAMLPatchType:
-		return codec.ExpandedSize(p.Data) * account.WorkPerByte
+		return bounded.ExpandedSize(p.Data) * account.WorkPerByte
 	case p.Type == types.JSONPatchType && (bytes.Contains(p.Data, []byte(`"copy"`)) || bytes.Contains(p.Data, []byte(`\u`))):
 		return account.MaxWork
 	}

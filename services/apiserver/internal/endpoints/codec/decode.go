@@ -29,7 +29,10 @@ var protobufMagic = []byte("k8s\x00")
 
 // DecodeYAML reads YAML, as DecodeJSON does.
 func DecodeYAML(data []byte, into runtime.Object, gvk schema.GroupVersionKind, v Validation) ([]string, error) {
-	if err := bounded.CheckYAML(data); err != nil && !json.Valid(data) {
+	if err := bounded.CheckYAML(data); err != nil {
+		if json.Valid(data) {
+			return DecodeJSON(data, into, gvk, v)
+		}
 		return nil, unrecognized(gvk, err, data)
 	}
 	var found []error

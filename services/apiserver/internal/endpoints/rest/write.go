@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
@@ -172,7 +173,7 @@ func (h *Handler) readObject(w http.ResponseWriter, r *http.Request, t objects.T
 	}
 	size := len(sent.body)
 	if sent.media == typeYAML {
-		size = codec.ExpandedSize(sent.body)
+		size = bounded.ExpandedSize(sent.body)
 	}
 	sent.work = (size + stored) * account.WorkPerByte
 	return sent, nil
