@@ -10,7 +10,7 @@ import (
 // objectKeys lists the log keys that identify an object.
 var objectKeys = strings.Fields(`address auditID bridge caller cidr client container definition device endpoint event file frontend
 	group host identity image issuer KUBECONFIG leader lease log member name network node path peer place pod policy port
-	promoted seeds server servers service table token topic type uid user version volume webhook`)
+	promoted seeds series server servers service table token topic type uid user version volume webhook`)
 
 // bound lists loggers that add an identifying key to every line: the files that use the logger, the
 // key, and the file that adds it.
