@@ -104,11 +104,15 @@ var conflictingScopes = [][2]corev1.ResourceQuotaScope{
 
 func validateScopes(spec *corev1.ResourceQuotaSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
+	checked := map[corev1.ResourceQuotaScope]bool{}
 	for _, scope := range spec.Scopes {
 		if _, ok := scopedResources[scope]; !ok {
 			errs = append(errs, field.Invalid(path, spec.Scopes, "unsupported scope"))
 		}
-		errs = append(errs, validateScoped(spec, scope, spec.Scopes, path)...)
+		if !checked[scope] {
+			errs = append(errs, validateScoped(spec, scope, spec.Scopes, path)...)
+		}
+		checked[scope] = true
 	}
 	return append(errs, validateConflicts(spec.Scopes, spec.Scopes, path)...)
 }
@@ -141,12 +145,16 @@ func validateConflicts(scopes []corev1.ResourceQuotaScope, shown any, path *fiel
 func validateScopeSelector(spec *corev1.ResourceQuotaSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	var scopes []corev1.ResourceQuotaScope
+	checked := map[corev1.ResourceQuotaScope]bool{}
 	for _, req := range spec.ScopeSelector.MatchExpressions {
 		scopes = append(scopes, req.ScopeName)
 		if _, ok := scopedResources[req.ScopeName]; !ok {
 			errs = append(errs, field.Invalid(path.Child("scopeName"), req.ScopeName, "unsupported scope"))
 		}
-		errs = append(errs, validateScoped(spec, req.ScopeName, spec.ScopeSelector, path)...)
+		if !checked[req.ScopeName] {
+			errs = append(errs, validateScoped(spec, req.ScopeName, spec.ScopeSelector, path)...)
+		}
+		checked[req.ScopeName] = true
 		if slices.Contains(plainScopes, req.ScopeName) && req.Operator != corev1.ScopeSelectorOpExists {
 			errs = append(errs, field.Invalid(path.Child("operator"), req.Operator, "must be 'Exist' when scope is any of ResourceQuotaScopeTerminating, "+
 				"ResourceQuotaScopeNotTerminating, ResourceQuotaScopeBestEffort, ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity"))
