@@ -20,6 +20,9 @@ compose-check: compose-engine images ## Start the Compose cluster, inject faults
 test-differential: setup-cluster build ## Send the same requests to Kubernetes and to Muster, and compare; needs root and micromamba
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/differential -- -tags long -count 1 -timeout 60m $(ARGS)
 
+test-limits: setup-cluster build ## Store the largest valid objects of every kind, and check the server's memory; ARGS='-run /Deployment'; needs root
+	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/limits -- -tags long -count 1 -timeout 60m $(ARGS)
+
 test-git: setup images ## Deploy from real Git servers: the tests that are too slow for CI; needs root
 	@EXCEPT='git/random/' $(call E2E_LONG,integration/e2e/git)
 

@@ -56,6 +56,7 @@ func Suites() []Suite {
 		goTests("test-git", "Deployments from Git"),
 		goTests("test-git-sequences", "Random commits and failures of a Git source"),
 		goTests("test-kernel-long", "Disk faults and long simulations"),
+		goTests("test-limits", "The largest objects of every kind"),
 		goTests("test-random", "Property tests with random seeds"),
 		goTests("race", "Tests with the race detector"),
 		goTests("crash-points", "Servers killed at every failpoint"),

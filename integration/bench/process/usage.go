@@ -40,6 +40,16 @@ func (p *Process) Anonymous() (int64, error) {
 // Anonymous returns RssAnon of a process, in bytes.
 func Anonymous(pid int) (int64, error) { return memory(pid, "RssAnon:") }
 
+// TakePeak returns the highest value of Resident since the process started, or since the previous call.
+func TakePeak(pid int) (int64, error) {
+	peak, err := memory(pid, "VmHWM:")
+	if err != nil {
+		return 0, err
+	}
+	const resetPeak = "5" // See proc_pid_clear_refs(5).
+	return peak, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte(resetPeak), 0)
+}
+
 func memory(pid int, field string) (int64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
