@@ -22,6 +22,26 @@ type upstream struct {
 
 	mu    sync.Mutex
 	asked []string
+	seen  map[transmission]bool
+}
+
+// transmission is the same for a query and its retransmissions, which a slow machine causes.
+type transmission struct {
+	network, from string
+	id            uint16
+}
+
+func (u *upstream) record(from net.Addr, query *dns.Msg) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.seen == nil {
+		u.seen = map[transmission]bool{}
+	}
+	key := transmission{from.Network(), from.String(), query.Id}
+	if !u.seen[key] {
+		u.seen[key] = true
+		u.asked = append(u.asked, query.Question[0].Name)
+	}
 }
 
 func (u *upstream) names() []string {
@@ -60,9 +80,7 @@ func (u *upstream) run(t testing.TB, server *dns.Server) {
 
 func (u *upstream) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	name := query.Question[0].Name
-	u.mu.Lock()
-	u.asked = append(u.asked, name)
-	u.mu.Unlock()
+	u.record(w.RemoteAddr(), query)
 	reply := new(dns.Msg).SetReply(query)
 	answers := 1
 	switch {
