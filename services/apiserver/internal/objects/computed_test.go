@@ -18,11 +18,11 @@ import (
 func TestComponentStatuses(t *testing.T) {
 	s, _ := objectstest.New(t)
 	create(t, s, "Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system"}})
-	for name, age := range map[string]time.Duration{"kube-scheduler": 0, "kube-controller-manager": time.Minute} {
+	for name, age := range map[string]time.Duration{"kube-scheduler": 0, "kube-controller-manager": 2 * time.Hour} {
 		at := metav1.NewMicroTime(time.Now().Add(-age))
 		lease := &coordinationv1.Lease{
 			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "kube-system"},
-			Spec:       coordinationv1.LeaseSpec{HolderIdentity: ptr("a"), LeaseDurationSeconds: ptr(int32(5)), RenewTime: &at},
+			Spec:       coordinationv1.LeaseSpec{HolderIdentity: ptr("a"), LeaseDurationSeconds: ptr(int32(3600)), RenewTime: &at},
 		}
 		to := target(t, s, "Lease", "")
 		to.Namespace = "kube-system"
