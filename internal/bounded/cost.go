@@ -1,6 +1,9 @@
 package bounded
 
-import "reflect"
+import (
+	"math"
+	"reflect"
+)
 
 // MaxNesting bounds the sum of each value's path length and its size times its depth. Errors copy the path, and merge
 // patches and indentation process a value once per level.
@@ -47,6 +50,14 @@ func limitsOf(into any) cost {
 	}
 	if isDefinition(into) {
 		limits[decoded] *= 2 // Each property of a schema takes 700 bytes, and etcd can hold a CRD with 80,000 of them.
+	}
+	return limits
+}
+
+// unlimited returns limits for measuring a whole object.
+func unlimited() (limits cost) {
+	for d := range limits {
+		limits[d] = math.MaxInt / managedPercent
 	}
 	return limits
 }

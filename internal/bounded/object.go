@@ -2,7 +2,6 @@ package bounded
 
 import (
 	"bytes"
-	"math"
 )
 
 // cheapSize is the size up to which only an exponent or nesting can make an object expensive.
@@ -44,7 +43,7 @@ func CheckProtobuf(data []byte, into any) error {
 // CountItems returns the number of an encoded object's list items, up to their limit, for a caller that decodes many objects at once.
 func CountItems(data []byte, into any) (int, error) {
 	m := meter{limits: limitsOf(into)}
-	m.limits[width] = math.MaxInt / managedPercent
+	m.limits[width] = unlimited()[width]
 	err := m.protobuf(data, into)
 	return m.used[items] + m.used[untyped], err
 }
@@ -75,6 +74,13 @@ func (e Encoded) CheckStored(previous []byte) error {
 	return ratchet(e.limits(), previous, e.Value, e.walk)
 }
 
+// Memory estimates the bytes that the object takes when it is decoded.
+func (e Encoded) Memory() int {
+	m := meter{limits: unlimited()}
+	_ = e.walk(&m, e.Value) // The decoder also stops at malformed input.
+	return m.used[decoded] + len(e.Value)
+}
+
 func (e Encoded) walk(m *meter, data []byte) error { return m.protobuf(data, e.Object) }
 
 func (e Encoded) limits() cost {
@@ -90,10 +96,7 @@ func ratchet(limits cost, before, after []byte, walk func(*meter, []byte) error)
 	if err == nil || before == nil {
 		return err
 	}
-	var old meter
-	for d := range old.limits {
-		old.limits[d] = math.MaxInt / managedPercent
-	}
+	old := meter{limits: unlimited()}
 	if walk(&old, before) != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ func plugins(o Options) Plugins {
 		{name: "NodeDeclaredFeatureValidator", admit: admitBindingFeatures, check: checkNodeFeatures},
 		{name: "DashboardPort", templates: true, check: o.DashboardPort.check},
 		{name: "WorkloadAnnotations", templates: true, admit: inheritExpected, check: checkAnnotations},
+		{name: "LargePods", check: checkLargePods},
 		{name: "RestoredCopy", check: checkRestoredCopy},
 		{name: "PolicyParameters", check: parameters{o.Authorizer}.check},
 	}

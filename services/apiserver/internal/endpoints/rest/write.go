@@ -1,16 +1,11 @@
 package rest
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -122,28 +117,6 @@ func (h *Handler) put(w http.ResponseWriter, r *http.Request, f form, t objects.
 		code = http.StatusCreated
 	}
 	return h.writeStored(w, r, f, code, t, result.object)
-}
-
-// readBody charges the body and a response with the stored object, and reads the body.
-func readBody(w http.ResponseWriter, r *http.Request, stored int) ([]byte, error) {
-	length := int(min(r.ContentLength, bodyLimit))
-	capacity := max(length, 0)
-	if length < 0 {
-		length = bodyLimit
-	}
-	if err := writerOf(w).chargeRequest(r.Context(), length+stored); err != nil {
-		return nil, err
-	}
-	body := bytes.NewBuffer(make([]byte, 0, capacity+bytes.MinRead))
-	_, err := body.ReadFrom(r.Body)
-	var large *http.MaxBytesError
-	switch {
-	case err == nil:
-		return body.Bytes(), nil
-	case errors.As(err, &large), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return nil, fmt.Errorf("read request body: %w", err)
-	}
-	return nil, apierrors.NewBadRequest("read request body: " + err.Error())
 }
 
 // sentObject is the encoded object of a create or update.

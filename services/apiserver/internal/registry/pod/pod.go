@@ -32,7 +32,7 @@ func Pod() *registry.Kind {
 		Status: true, Generation: true, StatusFromNodes: true,
 
 		Admission: []string{"LimitRanger", "ServiceAccount", "PodSecurity", "Priority", "DashboardPort",
-			"DefaultTolerationSeconds", "RuntimeClass", "PodTopologyLabels", "NodeDeclaredFeatureValidator", "WorkloadAnnotations", "RestoredCopy"},
+			"DefaultTolerationSeconds", "RuntimeClass", "PodTopologyLabels", "NodeDeclaredFeatureValidator", "WorkloadAnnotations", "LargePods", "RestoredCopy"},
 
 		Default:             defaultPod,
 		PrepareCreate:       prepare,
