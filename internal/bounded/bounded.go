@@ -1,4 +1,5 @@
-// Package bounded parses text that an API user controls, within limits on memory and CPU time.
+// Package bounded parses text that an API user controls, within limits on memory and CPU time. It also measures
+// encoded objects against the limits on objects (object.go, cost.go), which apply to requests, stored objects and JSON text.
 //
 // A request's size limit does not protect the code that later parses an annotation, a resource name or the data of a
 // ConfigMap. Servers and agents parse such text only through this package, which the linter enforces. Every limit is

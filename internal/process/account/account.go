@@ -1,7 +1,8 @@
 // Package account limits the memory that one user's API requests take on a server.
 //
 // Concurrency seats count requests, and assume that all requests are small. A request that is large, or that continues
-// without a seat, is charged to its user's account in bytes. Only that user's large requests then wait or fail.
+// without a seat, is charged to its user's account in bytes. That user's large requests then wait or fail. The Work of
+// all users also shares one limit, which one user cannot fill.
 //
 // A request takes its charges in the order Streams, Buffers, Work. It never waits for a charge while it holds the same or
 // a later one, so requests cannot wait for each other.

@@ -28,7 +28,8 @@ func CheckStored(object bounded.Encoded, previous []byte) error {
 // CheckProtobuf is CheckJSON for the protobuf encoding.
 func CheckProtobuf(data []byte, into any) error { return apiError(bounded.CheckProtobuf(data, into)) }
 
-// CountItems is CheckProtobuf, and also returns the number of list items, for a caller that decodes many objects at once.
+// CountItems returns the number of an encoded object's list items, for a caller that decodes many objects at once. It
+// does not replace CheckProtobuf, because it omits the limit on long lists of objects.
 func CountItems(data []byte, into any) (int, error) {
 	items, err := bounded.CountItems(data, into)
 	return items, apiError(err)
