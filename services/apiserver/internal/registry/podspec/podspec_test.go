@@ -181,3 +181,12 @@ func TestNodeSelectorTermsAreBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestContainersAreBounded(t *testing.T) {
+	for containers, want := range map[int]int{499: 0, 500: 1} {
+		spec := corev1.PodSpec{InitContainers: make([]corev1.Container, 1), Containers: make([]corev1.Container, containers)}
+		if errs := podspec.ValidateRatcheted(&spec, nil); len(errs) != want {
+			t.Errorf("%d containers and an init container: got %v, want %d errors", containers, errs, want)
+		}
+	}
+}

@@ -1,6 +1,8 @@
 package podspec
 
 import (
+	"fmt"
+
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -10,9 +12,16 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/registry/volume"
 )
 
+// maxContainers bounds the containers of a pod. A container of 30 bytes decodes to more than 1 KiB, in each replica and each cache.
+const maxContainers = 500
+
 // ValidateRatcheted checks the rules that an earlier release did not enforce.
 func ValidateRatcheted(spec *corev1.PodSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
+	if len(spec.InitContainers)+len(spec.Containers) > maxContainers {
+		// Without the actual count, the error stays the same while a stored template shrinks.
+		errs = append(errs, field.Forbidden(path.Child("containers"), fmt.Sprintf("a pod may have at most %d containers and init containers", maxContainers)))
+	}
 	for _, s := range podSelectors(spec, path) {
 		errs = append(errs, s.validateLabelKeys()...)
 		errs = append(errs, validators.SelectorSize(s.selector, s.path.Child("labelSelector"))...)
