@@ -222,7 +222,11 @@ func (s *server) accepts(t *testing.T, path string, obj object) bool {
 func (s *server) remove(t *testing.T, k kind, obj object) {
 	t.Helper()
 	s.admin.must(t, http.MethodPatch, k.path(obj), object{"metadata": object{"finalizers": nil}})
-	s.admin.must(t, http.MethodDelete, k.path(obj), object{"gracePeriodSeconds": 0, "propagationPolicy": "Background"})
+	options := object{"gracePeriodSeconds": 0, "propagationPolicy": "Background"}
+	code, _, err := s.admin.do(t.Context(), http.MethodDelete, k.path(obj), jsonType, options)
+	if code != http.StatusNotFound { // A controller may have deleted the object, such as Endpoints without a Service.
+		harness.Must(t, err)
+	}
 	poll.True(t, k.path(obj)+" is deleted", func() bool {
 		code, _, _ := s.admin.do(t.Context(), http.MethodGet, k.path(obj), tableType, nil)
 		return code == http.StatusNotFound
