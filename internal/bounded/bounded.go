@@ -9,6 +9,7 @@ package bounded
 import (
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // LimitError reports that input exceeds a limit. Its text names the limit and its value.
@@ -17,9 +18,24 @@ type LimitError struct {
 	OutOfRange bool
 
 	message string
+	// field is the path at which the limit was reached, if that is known.
+	field string
 }
 
-func (e *LimitError) Error() string { return e.message }
+func (e *LimitError) Error() string {
+	if e.field == "" {
+		return e.message
+	}
+	return fmt.Sprintf("%.100s: %s", e.field, e.message)
+}
+
+// within adds a parent to the field of a LimitError, and returns any other error unchanged.
+func within(parent []byte, err error) error {
+	if limit, ok := errors.AsType[*LimitError](err); ok {
+		limit.field = strings.TrimSuffix(fmt.Sprintf("%.100s.%.100s", parent, limit.field), ".")
+	}
+	return err
+}
 
 // IsLimit reports whether err is or wraps a LimitError.
 func IsLimit(err error) bool {
@@ -27,10 +43,8 @@ func IsLimit(err error) bool {
 	return ok
 }
 
-// Exceeded returns a LimitError for the parsers in subpackages.
-func Exceeded(format string, args ...any) error { return tooLarge(format, args...) }
-
-func tooLarge(format string, args ...any) error {
+// Exceeded returns a LimitError for input that is too large.
+func Exceeded(format string, args ...any) error {
 	return &LimitError{message: fmt.Sprintf(format, args...)}
 }
 

@@ -87,7 +87,7 @@ func TestLimits(t *testing.T) {
 		"JSON quantity":        {json, limit("limits", "1e3"), limit("limits", "1e-9999"), "999"},
 		"JSON folded key":      {json, limit("LIMITſ", "1e3"), limit("LIMITſ", "1e-9999"), "999"},
 		"JSON untagged field":  {json, `{"others": [{"cpu": 1}]}`, `{"others": [{"cpu": 1e-9999}]}`, "999"},
-		"JSON list":            {decodeInto[[]corev1.Container](bounded.UnmarshalJSONStrict), "[{}]", "[" + repeat("{},", 50_000) + "{}]", "50000 list items"},
+		"JSON list":            {decodeInto[[]corev1.Container](bounded.UnmarshalJSONStrict), "[{}]", "[" + repeat("{},", 50_000) + "{}]", "25000 list items"},
 		"quantity exponent":    {errorOf(bounded.Quantity), "1Ei", "1e-9999", "999"},
 		"quantity length":      {errorOf(bounded.Quantity), "0.5", repeat("1", 1001), "1000 characters"},
 		"label requirements":   {labels, repeat("a in (b,c),", 499) + "a", repeat("a,", 500) + "a", "500 requirements"},

@@ -1,6 +1,7 @@
 package bounded
 
 import (
+	"errors"
 	"math"
 	"reflect"
 )
@@ -80,20 +81,21 @@ func (c cost) atLeast(other cost) cost {
 
 // exceeded returns the error for a dimension's limit.
 func (d dimension) exceeded(limit int) error {
+	const split = "split the object, or store the data as one string"
 	switch d {
 	case items, untyped:
-		return tooLarge("the object has more than %d list items", limit)
+		return Exceeded("the object has more than %d list items; %s", limit, split)
 	case keys:
-		return tooLarge("the object has a map with more than %d keys", limit)
+		return Exceeded("the object has a map with more than %d keys; %s", limit, split)
 	case width:
-		return tooLarge("the object's lists and maps are too long: together they may cost as much as one list with %d list items "+
-			"that are objects, or one map with %d keys", maxObjects, maxKeys)
+		return Exceeded("the object's lists and maps are too long: the limit is %d list items that are objects, or %d keys, "+
+			"and is lower if several lists or maps are large; %s", maxObjects, maxKeys, split)
 	case depth:
-		return tooLarge("the object is nested too deeply: it has more than %d levels", limit)
+		return Exceeded("the object is nested too deeply: it has more than %d levels; store the deep part as one string", limit)
 	case nesting:
-		return tooLarge("the object is nested too deeply for its size: the sizes of its values, times their depths, exceed %d bytes", limit)
+		return Exceeded("the object is nested too deeply for its size: the sizes of its values, times their depths, exceed %d MiB; %s", limit>>20, split)
 	}
-	return tooLarge("the object has too many fields and items: it would take more than %d MiB of memory", limit>>20)
+	return Exceeded("the object has too many fields and items: it would take more than %d MiB of memory; %s", limit>>20, split)
 }
 
 // The approximate bytes of a decoded struct that a field points to, of a map with its first eight slots, and of a key or an
@@ -164,8 +166,8 @@ func (m *meter) managedFields(walk func() error) error {
 	m.limits[depth] = object.limits[depth] + 1 // A field is a map.
 	err := walk()
 	m.used, m.limits, m.managed = object.used, object.limits, m.used
-	if limit, ok := err.(*LimitError); ok { //nolint:errorlint // The walk does not wrap errors.
-		return tooLarge("metadata.managedFields is too large: %s", limit.message)
+	if limit, ok := errors.AsType[*LimitError](err); ok {
+		return Exceeded("metadata.managedFields is too large: %s", limit.message)
 	}
 	return err
 }

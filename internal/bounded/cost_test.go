@@ -75,7 +75,7 @@ func TestJSONThatHidesItsCost(t *testing.T) {
 	for name, test := range map[string]struct{ text, want string }{
 		"brackets in a string":   {`{"a":"\"` + strings.Repeat("]", 300) + `\\","b":` + nested(256) + `}`, "256 levels"},
 		"only in a string":       {`{"a":"\"` + strings.Repeat("[", 300) + `"}`, ""},
-		"an escaped field":       {`{"spec":{"\u006fverhead"` + quantity, "out of range"},
+		"an escaped field":       {`{"spec":{"\u006fverhead"` + quantity, "spec.overhead.cpu: quantity"},
 		"a field in upper case":  {`{"SPEC":{"Overhead"` + quantity, "out of range"},
 		"many small maps":        {`{"a":[` + strings.Repeat(`[{"a":{"b":0}}],`, 45_000) + `0]}`, "32 MiB of memory"},
 		"an unterminated string": {`{"a":"` + strings.Repeat("[", 300), ""},

@@ -23,7 +23,7 @@ func (r *limitedReader) Read(p []byte) (int, error) {
 	n, err := r.from.Read(p)
 	r.read += n
 	if r.read > r.limit {
-		return max(n-1, 0), tooLarge("the decompressed data has more than %d bytes", r.limit)
+		return max(n-1, 0), Exceeded("the decompressed data has more than %d bytes", r.limit)
 	}
 	return n, err
 }

@@ -14,7 +14,7 @@ const (
 // the object's size, and one path may be evaluated concurrently.
 func JSONPath(name, path string) (*jsonpath.JSONPath, error) {
 	if len(path) > maxPathBytes {
-		return nil, tooLarge("the JSONPath has more than %d bytes", maxPathBytes)
+		return nil, Exceeded("the JSONPath has more than %d bytes", maxPathBytes)
 	}
 	template := "{" + path + "}"
 	tree, err := jsonpath.Parse(name, template)
@@ -25,11 +25,11 @@ func JSONPath(name, path string) (*jsonpath.JSONPath, error) {
 	cost.add(tree.Root)
 	switch {
 	case cost.ranges:
-		return nil, tooLarge("the JSONPath uses range, which is not supported here")
+		return nil, Exceeded("the JSONPath uses range, which is not supported here")
 	case cost.descents > 1:
-		return nil, tooLarge("the JSONPath has more than 1 recursive descent (..)")
+		return nil, Exceeded("the JSONPath has more than 1 recursive descent (..)")
 	case cost.copies > maxPathCopies:
-		return nil, tooLarge("the unions of the JSONPath have more than %d combinations", maxPathCopies)
+		return nil, Exceeded("the unions of the JSONPath have more than %d combinations", maxPathCopies)
 	}
 	parsed := jsonpath.New(name)
 	return parsed, parsed.Parse(template)

@@ -25,7 +25,7 @@ func Regexp(pattern string, limit int) (*regexp.Regexp, error) {
 func CheckRegexp(pattern string, limit int) error {
 	size, err := Instructions(pattern)
 	if size > limit {
-		return tooLarge("the regular expression %.40q is too large: it exceeds the limit of %d instructions; "+
+		return Exceeded("the regular expression %.40q is too large: it exceeds the limit of %d instructions; "+
 			"use * or + instead of large repeat counts, or split it", pattern, limit)
 	}
 	return err
@@ -35,7 +35,7 @@ func CheckRegexp(pattern string, limit int) error {
 // could allocate 128 MB. The size is 0 after an error.
 func Instructions(pattern string) (int, error) {
 	if len(pattern) > maxPatternBytes {
-		return 0, tooLarge("the regular expression %.40q is too large: it has more than %d bytes", pattern, maxPatternBytes)
+		return 0, Exceeded("the regular expression %.40q is too large: it has more than %d bytes", pattern, maxPatternBytes)
 	}
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {

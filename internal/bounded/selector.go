@@ -18,7 +18,7 @@ const (
 // LabelSelector parses a label selector.
 func LabelSelector(text string) (labels.Selector, error) {
 	if len(text) > maxSelectorBytes {
-		return nil, tooLarge("the label selector has more than %d bytes", maxSelectorBytes)
+		return nil, Exceeded("the label selector has more than %d bytes", maxSelectorBytes)
 	}
 	requirements, values, inSet := 1, 0, false
 	for _, r := range text {
@@ -56,9 +56,9 @@ func CheckLabelSelector(selector *metav1.LabelSelector) error {
 func checkLabelCounts(requirements, values int) error {
 	switch {
 	case requirements > maxRequirements:
-		return tooLarge("the label selector has more than %d requirements", maxRequirements)
+		return Exceeded("the label selector has more than %d requirements", maxRequirements)
 	case values > maxValues:
-		return tooLarge("the label selector has more than %d values", maxValues)
+		return Exceeded("the label selector has more than %d values", maxValues)
 	}
 	return nil
 }
@@ -66,10 +66,10 @@ func checkLabelCounts(requirements, values int) error {
 // FieldSelector parses a field selector.
 func FieldSelector(text string) (fields.Selector, error) {
 	if len(text) > maxSelectorBytes {
-		return nil, tooLarge("the field selector has more than %d bytes", maxSelectorBytes)
+		return nil, Exceeded("the field selector has more than %d bytes", maxSelectorBytes)
 	}
 	if strings.Count(text, ",") >= maxRequirements {
-		return nil, tooLarge("the field selector has more than %d requirements", maxRequirements)
+		return nil, Exceeded("the field selector has more than %d requirements", maxRequirements)
 	}
 	return fields.ParseSelector(text)
 }

@@ -118,7 +118,7 @@ func isField(pipe *parse.PipeNode) bool {
 // TemplateResult returns the result of a template's function, unless the result is too long.
 func TemplateResult(text string) (string, error) {
 	if len(text) > maxTemplate {
-		return "", tooLarge("a text exceeds the limit of %d KiB", maxTemplate>>10)
+		return "", Exceeded("a text exceeds the limit of %d KiB", maxTemplate>>10)
 	}
 	return text, nil
 }
@@ -129,7 +129,7 @@ var wideVerb = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(
 // Printf replaces a template's printf.
 func Printf(format string, arguments ...any) (string, error) {
 	if wideVerb().MatchString(format) || strings.Count(format, "%") > maxVerbs {
-		return "", tooLarge("printf exceeds the limit of %d verbs, or of 99 for a width", maxVerbs)
+		return "", Exceeded("printf exceeds the limit of %d verbs, or of 99 for a width", maxVerbs)
 	}
 	return TemplateResult(fmt.Sprintf(format, arguments...))
 }

@@ -102,7 +102,10 @@ func (w *jsonWalk) member(t reflect.Type, n, level, path int) error {
 	if err != nil {
 		return err
 	}
-	return w.value(of, level, path+len(name)-1)
+	if err := w.value(of, level, path+len(name)-1); err != nil {
+		return within(keyOf(name), err)
+	}
+	return nil
 }
 
 // next skips white space and separators, and returns the next byte, or 0 at the end.

@@ -100,15 +100,15 @@ func checkYAML(data []byte, maxNodes int) error {
 // checkYAMLText checks what must be known before a parser builds its tree.
 func checkYAMLText(data []byte, maxNodes int) error {
 	if len(data) > maxYAML {
-		return tooLarge("yaml: the text has more than %d bytes", maxYAML)
+		return Exceeded("yaml: the text has more than %d bytes", maxYAML)
 	}
 	if countNodes(data) > maxNodes {
-		return tooLarge("yaml: the text may have more than %d nodes, estimated from its punctuation; use JSON, or split the text", maxNodes)
+		return Exceeded("yaml: the text may have more than %d nodes, estimated from its punctuation; use JSON, or split the text", maxNodes)
 	}
 	// The parser copies a directive's prefix into every tag that uses it.
 	tags := bytes.Count(data, []byte("!"))
 	if tags*len(data) > maxYAML && tagDirective().Match(data) {
-		return tooLarge("yaml: with its %%TAG directives, the text may expand to more than %d bytes", maxYAML)
+		return Exceeded("yaml: with its %%TAG directives, the text may expand to more than %d bytes", maxYAML)
 	}
 	return nil
 }

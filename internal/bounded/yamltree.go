@@ -94,11 +94,11 @@ func (w *yamlWalk) visit(node *goyaml.Node) (int, error) {
 func (w *yamlWalk) check(depth int) error {
 	switch {
 	case w.total.bytes > maxYAML:
-		return tooLarge("yaml: document contains excessive aliasing: it expands to more than %d bytes", maxYAML)
+		return Exceeded("yaml: document contains excessive aliasing: it expands to more than %d bytes", maxYAML)
 	case w.aliased > maxAliasedNodes:
-		return tooLarge("yaml: document contains excessive aliasing: its aliases expand to more than %d nodes", maxAliasedNodes)
+		return Exceeded("yaml: document contains excessive aliasing: its aliases expand to more than %d nodes", maxAliasedNodes)
 	case depth > maxYAMLDepth:
-		return tooLarge("yaml: the document has more than %d levels of nesting", maxYAMLDepth)
+		return Exceeded("yaml: the document has more than %d levels of nesting", maxYAMLDepth)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func (w *yamlWalk) check(depth int) error {
 // checkKeys stops at the first duplicate key. The decoder would build an error for every pair of duplicates.
 func checkKeys(mapping *goyaml.Node) error {
 	if len(mapping.Content) > 2*maxYAMLKeys {
-		return tooLarge("yaml: line %d: the mapping has more than %d keys", mapping.Line, maxYAMLKeys)
+		return Exceeded("yaml: line %d: the mapping has more than %d keys", mapping.Line, maxYAMLKeys)
 	}
 	lines := map[string]int{}
 	for i := 0; i < len(mapping.Content); i += 2 {

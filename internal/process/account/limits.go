@@ -25,8 +25,8 @@ const (
 const (
 	// StreamBytes is the charge for a request that holds no seat: its goroutine, connection and small buffers.
 	StreamBytes = 64 << 10
-	// WorkPerByte converts the size of an encoded object to Work. It is the worst case: two bytes of protobuf decode to a
-	// container of 400 bytes.
+	// WorkPerByte converts the size of an encoded object to Work. It is the worst case of a client's encoding, which may
+	// omit empty fields: two bytes of protobuf decode to a container of 400 bytes.
 	WorkPerByte = 256
 	// MaxWork is the largest charge of Work, which is that of a 256 KiB object. The limits on objects keep larger objects
 	// from costing much more.
@@ -94,8 +94,8 @@ func (l Limits) exceeded(k key) error {
 		message = fmt.Sprintf("%s reached the limit of %d watches and other long-running requests on this server: close some of them",
 			k.owner, limit/StreamBytes)
 	case k.use == Buffers:
-		message = fmt.Sprintf("%s reached the limit of %d MiB for request bodies and unread responses on this server: "+
-			"send fewer large requests at once, and read the responses", k.owner, limit>>20)
+		message = fmt.Sprintf("%s reached the limit of %d MiB for request bodies, selectors and unread responses on this server: "+
+			"send fewer large requests at once, shorten the selectors of watches, and read the responses", k.owner, limit>>20)
 	default:
 		message = fmt.Sprintf("%s reached the limit of %d MiB for processing large objects on this server: send fewer large requests at once",
 			k.owner, limit>>20)

@@ -88,7 +88,7 @@ func (r *Readers) Watch(srv any, stream grpc.ServerStream, info *grpc.StreamServ
 	s.guard.Stop()
 	defer s.guard.Stop()
 	if r.charged[info.FullMethod] {
-		s.next = &answer{call: stream.Context(), holder: holder{address, s}}
+		s.next = &response{call: stream.Context(), holder: holder{address, s}}
 		defer r.unread.closed(s.next.holder)
 	}
 	return handler(srv, s)
@@ -108,7 +108,7 @@ type readersStream struct {
 	grpc.ServerStream
 	limit time.Duration
 	guard *time.Timer
-	next  *answer // wraps each message; nil unless the messages are charged
+	next  *response // wraps each message; nil unless the messages are charged
 }
 
 func (s *readersStream) SendMsg(m any) error {

@@ -56,8 +56,8 @@ func (u *unread) closed(h holder) {
 	delete(u.charges, h)
 }
 
-// answer wraps a response for Codec.
-type answer struct {
+// response wraps a message for Codec.
+type response struct {
 	message any
 	call    context.Context
 	holder  holder
@@ -75,7 +75,7 @@ func (r *Readers) Unary(ctx context.Context, request any, _ *grpc.UnaryServerInf
 	if err != nil {
 		return nil, err
 	}
-	return &answer{message: message, call: ctx, holder: holder{address: p.Addr.String()}}, nil
+	return &response{message: message, call: ctx, holder: holder{address: p.Addr.String()}}, nil
 }
 
 // Codec wraps inner to detect when responses have been sent, which is when gRPC frees their buffers.
@@ -88,7 +88,7 @@ type responseCodec struct {
 
 // Marshal encodes v.
 func (c responseCodec) Marshal(v any) (mem.BufferSlice, error) {
-	a, ok := v.(*answer)
+	a, ok := v.(*response)
 	if !ok {
 		return c.CodecV2.Marshal(v)
 	}
@@ -102,7 +102,7 @@ func (c responseCodec) Marshal(v any) (mem.BufferSlice, error) {
 
 // watched wraps an encoded response, which is charged until it is sent. A unary call's client is disconnected unless
 // that happens in time. A stream has its own timer.
-func (r *Readers) watched(a *answer, encoded mem.Buffer) mem.Buffer {
+func (r *Readers) watched(a *response, encoded mem.Buffer) mem.Buffer {
 	h, charge := a.holder, new(r.accounts.Overdraw(a.call, account.Buffers, encoded.Len()))
 	r.unread.add(h, charge)
 	var guard *time.Timer

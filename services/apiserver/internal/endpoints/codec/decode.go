@@ -33,6 +33,9 @@ func DecodeYAML(data []byte, into runtime.Object, gvk schema.GroupVersionKind, v
 		if json.Valid(data) {
 			return DecodeJSON(data, into, gvk, v)
 		}
+		if bounded.IsLimit(err) {
+			return nil, apierrors.NewBadRequest(err.Error())
+		}
 		return nil, unrecognized(gvk, err, data)
 	}
 	var found []error

@@ -33,7 +33,8 @@ func DecodeJSONPatch(data []byte) (JSONPatch, error) {
 func (p JSONPatch) Apply(document []byte) (patched []byte, err error) {
 	// The library decodes and encodes a value once for each level that it opens, and recurses without a limit.
 	if p.maxDepth() > bounded.MaxNesting/p.maxSize(document) {
-		return nil, apierrors.NewRequestEntityTooLargeError("the JSON patch is nested too deeply for the object's size; split it into smaller patches")
+		return nil, apierrors.NewRequestEntityTooLargeError(fmt.Sprintf(
+			"the JSON patch is nested too deeply: its depth, times the object's size, exceeds %d MiB; split it into smaller patches", bounded.MaxNesting>>20))
 	}
 	if shifts := p.shifts(); shifts > 0 && p.maxItems(document) > maxShiftedItems/shifts {
 		return nil, apierrors.NewRequestEntityTooLargeError(fmt.Sprintf("the JSON patch's %d insertions and removals, times the object's values, "+

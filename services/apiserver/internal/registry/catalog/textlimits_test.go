@@ -38,7 +38,9 @@ func TestLimitsOnTextInObjects(t *testing.T) {
 		"device selector": {"deviceclasses.resource.k8s.io", `{metadata: {name: a}, spec: {selectors: [{cel: {expression: "'a'.matches('` + large + `')"}}]}}`,
 			"20000 instructions", false},
 		"page size": {"pods", `{metadata: {name: a}, spec: {containers: [{name: c, image: i,
-			resources: {limits: {memory: 1Mi, hugepages-1e-999999999: "1"}}}]}}`, "hugepages-1e-999999999", false},
+			resources: {limits: {memory: 1Mi, hugepages-1e-999999999: "1"}}}]}}`, "between -999 and 999", false},
+		"volume affinity": {"persistentvolumes", `{metadata: {name: a}, spec: {nodeAffinity: {required: {nodeSelectorTerms: [` + selector + `]}}}}`,
+			"at most 256", false},
 	} {
 		k := kindtest.Kind(t, c.resource)
 		stored := kindtest.Prepare(k, kindtest.Decode(t, k, c.object))

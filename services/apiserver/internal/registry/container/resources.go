@@ -74,8 +74,8 @@ func validateAmount(name corev1.ResourceName, amount resource.Quantity, path *fi
 	if resourcelist.Extended(name) && amount.MilliValue()%1000 != 0 {
 		errs = append(errs, field.Invalid(path, amount.String(), "must be an integer"))
 	}
-	if resourcelist.HugePages(name) && !wholePages(name, amount) {
-		errs = append(errs, field.Invalid(path, amount.String(), fmt.Sprintf("%s is not positive integer multiple of %s", amount.String(), name)))
+	if resourcelist.HugePages(name) {
+		errs = append(errs, validatePages(name, amount, path)...)
 	}
 	return errs
 }
@@ -87,7 +87,13 @@ func validatePodResourceName(name corev1.ResourceName, path *field.Path) field.E
 	return field.ErrorList{field.NotSupported(path, name, []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceHugePagesPrefix, corev1.ResourceMemory})}
 }
 
-func wholePages(name corev1.ResourceName, amount resource.Quantity) bool {
+func validatePages(name corev1.ResourceName, amount resource.Quantity, path *field.Path) field.ErrorList {
 	size, err := bounded.Quantity(strings.TrimPrefix(string(name), corev1.ResourceHugePagesPrefix))
-	return err == nil && size.Value() > 0 && size.MilliValue()%1000 == 0 && amount.Value()%size.Value() == 0
+	if bounded.IsLimit(err) {
+		return field.ErrorList{field.Invalid(path, name, err.Error())}
+	}
+	if err == nil && size.Value() > 0 && size.MilliValue()%1000 == 0 && amount.Value()%size.Value() == 0 {
+		return nil
+	}
+	return field.ErrorList{field.Invalid(path, amount.String(), fmt.Sprintf("%s is not positive integer multiple of %s", amount.String(), name))}
 }

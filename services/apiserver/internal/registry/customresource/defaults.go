@@ -35,7 +35,7 @@ func (v *version) validateDefaultsSize(content, before map[string]any) field.Err
 	if v.defaultsFit(content) || (before != nil && !v.defaultsFit(before)) {
 		return nil
 	}
-	return field.ErrorList{field.Forbidden(nil, fmt.Sprintf(
+	return field.ErrorList{field.Forbidden(field.NewPath("object"), fmt.Sprintf(
 		"the CRD's defaults would add more than %d MiB to the object: shorten its lists, or the defaults of their items", maxDefaultsSize>>20))}
 }
 

@@ -30,7 +30,10 @@ func ValidateRatcheted(spec *corev1.PodSpec, path *field.Path) field.ErrorList {
 	if a := spec.Affinity; a != nil && a.NodeAffinity != nil {
 		errs = append(errs, ValidateNodeSelectorValues(a.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution,
 			path.Child("affinity", "nodeAffinity", required))...)
-		errs = append(errs, validateTermSizes(a.NodeAffinity, path.Child("affinity", "nodeAffinity"))...)
+		for i := range a.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
+			term := &a.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution[i].Preference
+			errs = append(errs, validateTermSize(term, path.Child("affinity", "nodeAffinity", preferred).Index(i).Child("preference"))...)
+		}
 	}
 	for c, p := range containers(spec, path) {
 		for i := range c.Env {
@@ -48,25 +51,14 @@ func ValidateRatcheted(spec *corev1.PodSpec, path *field.Path) field.ErrorList {
 // maxExpressions bounds one node selector term. Kubernetes' parser sorts a term's expressions again for each one that it adds.
 const maxExpressions = 256
 
-func validateTermSizes(a *corev1.NodeAffinity, path *field.Path) field.ErrorList {
-	var errs field.ErrorList
-	check := func(t *corev1.NodeSelectorTerm, path *field.Path) {
-		if len(t.MatchExpressions) > maxExpressions {
-			errs = append(errs, field.TooMany(path.Child("matchExpressions"), len(t.MatchExpressions), maxExpressions))
-		}
+func validateTermSize(t *corev1.NodeSelectorTerm, path *field.Path) field.ErrorList {
+	if len(t.MatchExpressions) > maxExpressions {
+		return field.ErrorList{field.TooMany(path.Child("matchExpressions"), len(t.MatchExpressions), maxExpressions)}
 	}
-	if s := a.RequiredDuringSchedulingIgnoredDuringExecution; s != nil {
-		for i := range s.NodeSelectorTerms {
-			check(&s.NodeSelectorTerms[i], path.Child(required, "nodeSelectorTerms").Index(i))
-		}
-	}
-	for i := range a.PreferredDuringSchedulingIgnoredDuringExecution {
-		check(&a.PreferredDuringSchedulingIgnoredDuringExecution[i].Preference, path.Child(preferred).Index(i).Child("preference"))
-	}
-	return errs
+	return nil
 }
 
-// ValidateNodeSelectorValues checks that a selector, which may be nil, has valid label values.
+// ValidateNodeSelectorValues checks that a selector, which may be nil, has valid label values, and not too many expressions.
 func ValidateNodeSelectorValues(s *corev1.NodeSelector, path *field.Path) field.ErrorList {
 	if s == nil {
 		return nil
@@ -79,7 +71,7 @@ func ValidateNodeSelectorValues(s *corev1.NodeSelector, path *field.Path) field.
 }
 
 func validateTermValues(t *corev1.NodeSelectorTerm, path *field.Path) field.ErrorList {
-	var errs field.ErrorList
+	errs := validateTermSize(t, path)
 	for i, r := range t.MatchExpressions {
 		for j, value := range r.Values {
 			errs = append(errs, validators.Invalid(path.Child("matchExpressions").Index(i).Child("values").Index(j), value, content.IsLabelValue(value))...)
