@@ -49,7 +49,8 @@ func (s *Server) newRPCServer(
 	server *grpc.Server, guard *access.Guard, unary []grpc.UnaryServerInterceptor, stream []grpc.StreamServerInterceptor,
 ) rpcServer {
 	admit := []grpc.StreamServerInterceptor{panics.Stream(s.logger), guard.Stream()}
-	return rpcServer{server, jsonrpc.New(jsonrpc.Config{Verify: s.config.KeyPair.Verify, Admit: admit, Unary: unary, Stream: stream})}
+	config := jsonrpc.Config{Verify: s.config.KeyPair.Verify, Admit: admit, Accounts: s.charges, Unary: unary, Stream: stream}
+	return rpcServer{server, jsonrpc.New(config)}
 }
 
 // isRPCStream reports whether a path is a streaming JSON method, a download or the multiplexed streams.

@@ -55,8 +55,8 @@ func (c *Charge) Release() {
 	*c = Charge{}
 }
 
-// Empty reports whether nothing is charged.
-func (c *Charge) Empty() bool { return c.accounts == nil }
+// Bytes returns the size of the charge.
+func (c *Charge) Bytes() int { return c.bytes }
 
 // Try charges the user in ctx, or returns a TooManyRequests error if the account is full.
 func (a *Accounts) Try(ctx context.Context, use Use, bytes int) (Charge, error) {
@@ -71,12 +71,18 @@ func (a *Accounts) Overdraw(ctx context.Context, use Use, bytes int) Charge {
 
 // Take is Try, but waits for a full account. A request that is too small to count gets an empty charge.
 func (a *Accounts) Take(ctx context.Context, use Use, bytes int) (Charge, error) {
-	if !Counts(use, bytes) {
+	if !Counts(use, bytes) || ctx.Value(prepaidKey{}) != nil {
 		return Charge{}, nil
 	}
 	deadline := time.Now().Add(a.limits.Wait)
 	return a.charge(ctx, use, bytes, func(k key, bytes int) (*balance, error) { return a.take(ctx, k, bytes, deadline) })
 }
+
+type prepaidKey struct{}
+
+// Prepaid returns the context of a request that has taken all the Buffers and Work that it needs. Take then charges nothing,
+// because waiting for a charge while holding one could deadlock.
+func Prepaid(ctx context.Context) context.Context { return context.WithValue(ctx, prepaidKey{}, true) }
 
 // Raise replaces a charge with a larger one, as Take does. Call it only while the charge's memory is not in use.
 func (a *Accounts) Raise(ctx context.Context, charge *Charge, use Use, bytes int) (err error) {
@@ -99,7 +105,8 @@ func (a *Accounts) charge(ctx context.Context, use Use, bytes int, add func(key,
 		return Charge{}, err
 	}
 	charge := Charge{accounts: a, own: own, bytes: bytes}
-	if use != Work || user.Role() == accessv1.Role_ROLE_NODE { // Users must not delay a node's status updates.
+	// Users must not delay a node's status updates, or an administrator who deletes their objects.
+	if use != Work || user.Role() == accessv1.Role_ROLE_NODE || user.Role() == accessv1.Role_ROLE_ADMIN {
 		return charge, nil
 	}
 	if charge.server, err = add(key{use: use}, bytes); err != nil {

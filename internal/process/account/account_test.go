@@ -10,15 +10,16 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/process/account"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 )
 
-const wait = 15 * time.Second
+const longestWait = 15 * time.Second
 
 func newAccounts(waiting func(context.Context)) *account.Accounts {
 	return account.New(account.Limits{
-		Streams: 3 * account.StreamBytes, Buffers: 4 << 20, Work: 5 * account.MaxWork / 2, ServerWork: 7 * account.MaxWork / 2, Wait: wait,
+		Streams: 3 * account.StreamBytes, Buffers: 4 << 20, Work: 5 * account.MaxWork / 2, ServerWork: 7 * account.MaxWork / 2, Wait: longestWait,
 	}, waiting)
 }
 
@@ -48,7 +49,7 @@ func TestOnlyLargeRequestsOfAFullAccountWait(t *testing.T) {
 
 		begin := time.Now()
 		_, err := a.Take(eve, account.Work, account.MaxWork)
-		if _, retry := apierrors.SuggestsClientDelay(err); !retry || !strings.Contains(err.Error(), "user eve reached the limit of 160 MiB") || time.Since(begin) != wait {
+		if _, retry := apierrors.SuggestsClientDelay(err); !retry || !strings.Contains(err.Error(), "user eve reached the limit of 160 MiB") || time.Since(begin) != longestWait {
 			t.Errorf("a third large request: %v after %v", err, time.Since(begin))
 		}
 		time.AfterFunc(time.Second, first.Release)
@@ -106,6 +107,43 @@ func TestWaitingRequestsAreLimited(t *testing.T) {
 		synctest.Wait()
 		if _, err := a.Try(eve, account.Streams, 3*account.StreamBytes); err != nil {
 			t.Errorf("after the requests were cancelled: %v", err)
+		}
+	})
+}
+
+func TestMediumRequestsDoNotStarveALargeOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := account.New(account.DefaultLimits(), nil)
+		eve, stop := context.WithCancel(as(t, "eve"))
+		defer stop()
+		for i := range 30 {
+			go func() {
+				for eve.Err() == nil {
+					charge, _ := a.Take(eve, account.Work, 8<<20)
+					wait.Sleep(eve, time.Duration(100+i)*time.Millisecond)
+					charge.Release()
+				}
+			}()
+		}
+		time.Sleep(time.Second)
+		begin := time.Now()
+		if _, err := a.Take(eve, account.Work, account.MaxWork); err != nil || time.Since(begin) > 2*time.Second {
+			t.Errorf("got %v after %v", err, time.Since(begin))
+		}
+	})
+}
+
+func TestResponsesLeaveSpaceForRequestBodies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, eve := newAccounts(nil), as(t, "eve")
+		for range 3 {
+			take(t, a, eve, account.Buffers, 1<<20)
+		}
+		if _, err := a.Take(eve, account.Buffers, 1<<20); err == nil {
+			t.Error("a response took the last quarter")
+		}
+		if _, err := a.Try(eve, account.Buffers, 1<<20); err != nil {
+			t.Errorf("a request body: %v", err)
 		}
 	})
 }

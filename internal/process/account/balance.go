@@ -16,6 +16,7 @@ type balance struct {
 // waiter is a request that waits for a balance.
 type waiter struct {
 	bytes   int
+	since   time.Time
 	charged chan struct{}
 }
 
@@ -32,6 +33,30 @@ func (a *Accounts) balanceOf(k key) *balance {
 // fits is true for any charge on an empty balance, so that every request can run alone.
 func (b *balance) fits(bytes int) bool { return b.used == 0 || b.used+bytes <= b.limit }
 
+// fitsWaiter is fits for a request that could wait. It leaves a quarter of Buffers to request bodies, which cannot.
+func (b *balance) fitsWaiter(bytes int) bool {
+	if b.key.use == Buffers {
+		bytes += b.limit / 4
+	}
+	return b.fits(bytes)
+}
+
+// A charge of up to smallCharge may always pass the waiters. A larger one may until a waiter has waited for maxPassed.
+const smallCharge, maxPassed = 2 << 20, time.Second
+
+// pass charges a request without waiting, if the bytes fit and no waiter starves.
+func (a *Accounts) pass(k key, bytes int) (*balance, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	b := a.balanceOf(k)
+	starving := len(b.waiters) > 0 && time.Since(b.waiters[0].since) > maxPassed
+	if !b.fitsWaiter(bytes) || (starving && bytes > smallCharge) {
+		return nil, false
+	}
+	b.used += bytes
+	return b, true
+}
+
 func (a *Accounts) overdraw(k key, bytes int) *balance {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -40,7 +65,6 @@ func (a *Accounts) overdraw(k key, bytes int) *balance {
 	return b
 }
 
-// try passes the waiters, so that a small request does not queue behind large ones.
 func (a *Accounts) try(k key, bytes int) (*balance, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -54,7 +78,7 @@ func (a *Accounts) try(k key, bytes int) (*balance, error) {
 
 // take waits until the bytes fit.
 func (a *Accounts) take(ctx context.Context, k key, bytes int, deadline time.Time) (*balance, error) {
-	if b, err := a.try(k, bytes); err == nil {
+	if b, ok := a.pass(k, bytes); ok {
 		return b, nil
 	}
 	// A waiting request holds no seat, so the number of waiting requests needs its own limit.
@@ -87,7 +111,7 @@ func (a *Accounts) enqueue(k key, bytes int) (*balance, *waiter) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	b := a.balanceOf(k)
-	w := &waiter{bytes: bytes, charged: make(chan struct{})}
+	w := &waiter{bytes: bytes, since: time.Now(), charged: make(chan struct{})}
 	b.waiters = append(b.waiters, w)
 	b.admit()
 	return b, w
@@ -122,7 +146,7 @@ func (a *Accounts) release(b *balance, bytes int) {
 
 // admit charges the first waiters that fit.
 func (b *balance) admit() {
-	for len(b.waiters) > 0 && b.fits(b.waiters[0].bytes) {
+	for len(b.waiters) > 0 && b.fitsWaiter(b.waiters[0].bytes) {
 		b.used += b.waiters[0].bytes
 		close(b.waiters[0].charged)
 		b.waiters = b.waiters[1:]

@@ -30,7 +30,7 @@ func batchOf(items []Stored) int {
 // DeleteCollection deletes the selected objects and returns their last state. It works in batches, so an
 // error leaves later objects in place. It requires the deletecollection permission, but not list or delete.
 func (s *Service) DeleteCollection(ctx context.Context, t Target, lo ListOptions, o metav1.DeleteOptions) (Page, error) {
-	sel, err := s.selector(ctx, t.Kind, lo.LabelSelector, lo.FieldSelector)
+	sel, err := parseSelector(t.Kind, lo.LabelSelector, lo.FieldSelector) // CollectionWork covers the matching.
 	if err != nil {
 		return Page{}, err
 	}

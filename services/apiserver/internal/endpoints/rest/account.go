@@ -7,6 +7,9 @@ import (
 	"net/http"
 	"runtime/debug"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
@@ -33,6 +36,19 @@ func (h *Handler) chargeStream(w *responseWriter, r *http.Request) (err error) {
 		}
 	}
 	return w.chargeRequest(r.Context(), size)
+}
+
+// chargePod charges the pod that a stream keeps decoded, until ctx ends. The charge of the stream covers an ordinary pod.
+func (h *Handler) chargePod(ctx context.Context, pod objects.Stored) error {
+	memory := bounded.Encoded{Object: (*corev1.Pod)(nil), Value: pod.Value}.Memory()
+	if memory < responseBytes {
+		return nil
+	}
+	charge, err := h.objects.Accounts().Try(ctx, account.Buffers, memory)
+	if err == nil {
+		context.AfterFunc(ctx, charge.Release)
+	}
+	return err
 }
 
 // chargeRequest charges what the client has sent, or is about to send. It does not wait, because an unread body would

@@ -15,8 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/internal/process/account"
@@ -156,20 +154,21 @@ func withoutAges(text string) string {
 
 func TestLargeObjectAsYAML(t *testing.T) {
 	d := open(t)
-	value := strings.Repeat(",", 70_000) + "\x7f\u0085\u2028🚀: #\n"
-	body, err := json.Marshal(corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Data: map[string]string{"x": value}})
+	const revisions = "/apis/apps/v1/namespaces/default/controllerrevisions"
+	value, err := json.Marshal(strings.Repeat("a ", 50_000) + "\x7f\u0085\u2028🚀: #\n")
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.call(t, "POST", configMaps, string(body))
-	for _, path := range []string{configMaps, configMaps + "/a"} {
+	deep := strings.Repeat(`{"x":`, 200) + string(value) + strings.Repeat("}", 200)
+	d.call(t, "POST", revisions, `{"metadata":{"name":"a"},"revision":1,"data":`+deep+"}")
+	for _, path := range []string{revisions, revisions + "/a"} {
 		_, want := d.call(t, "GET", path, "")
 		_, text := d.call(t, "GET", path, "", "Accept: application/yaml")
 		var fromJSON, fromYAML any
 		if err := errors.Join(json.Unmarshal([]byte(want), &fromJSON), yaml.Unmarshal([]byte(text), &fromYAML)); err != nil {
 			t.Fatal(err)
 		}
-		if !reflect.DeepEqual(fromYAML, fromJSON) || !strings.Contains(text, `"x":",,,`) {
+		if !reflect.DeepEqual(fromYAML, fromJSON) || !strings.Contains(text, `"x":"a a a`) {
 			t.Errorf("%s: got %.300s", path, text)
 		}
 	}

@@ -51,13 +51,16 @@ func (h *Handler) authorizeConnect(r *http.Request, t objects.Target) (*corev1.P
 	return pod, h.admitStream(r, t)
 }
 
-// getPod reads the pod of an authorised request.
+// getPod reads the pod of an authorised request. A large pod is charged until ctx ends.
 func (h *Handler) getPod(ctx context.Context, t objects.Target) (*corev1.Pod, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	reading, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	t.Subresource = ""
-	stored, err := h.objects.Read(ctx, t)
+	stored, err := h.objects.Read(reading, t)
 	if err != nil {
+		return nil, err
+	}
+	if err := h.chargePod(ctx, stored); err != nil {
 		return nil, err
 	}
 	obj, err := stored.Decode()
@@ -142,6 +145,8 @@ func (h *Handler) portForward(w http.ResponseWriter, r *http.Request, t objects.
 
 // deleted reports whether the pod of an open connection no longer exists.
 func (h *Handler) deleted(ctx context.Context, t objects.Target, pod *corev1.Pod) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	now, err := h.getPod(ctx, t)
 	return apierrors.IsNotFound(err) || (err == nil && now.UID != pod.UID)
 }

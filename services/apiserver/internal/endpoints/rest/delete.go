@@ -84,6 +84,7 @@ func (h *Handler) deleteCollection(w http.ResponseWriter, r *http.Request, t obj
 		return err
 	}
 	warnDelete(w, t.Kind, o)
+	writerOf(w).changed = len(o.DryRun) == 0 // A dry run can be repeated, so its response pays for each object.
 	return h.writePage(writerOf(w), r, f, t, page)
 }
 

@@ -44,13 +44,13 @@ type responseWriter struct {
 	accounts                        *account.Accounts
 	stream, request, response, work account.Charge
 	changed                         bool // The request is a write, which has paid for its response.
-	// retained is the memory that the request needs apart from its charges. Its seat pays for that, or else unread.
+	// retained is the memory that the request needs in addition to what it writes.
 	retained int
 
 	mu          sync.Mutex      // guards the fields below
 	caller      context.Context // nil until the request is authenticated
 	unread      account.Charge
-	waiting     int  // retained, during the pending read or write
+	unpaid      int  // the memory of the pending read or write that no charge covers
 	abandoned   bool // The response no longer waits for the write, whose warnings and annotations are dropped.
 	seat        seats.Seat
 	guard       *time.Timer           // nil until the first blocking read or write
@@ -98,7 +98,7 @@ func (t *responseWriter) Write(p []byte) (int, error) {
 	written := 0
 	for {
 		part := p[written:min(len(p), written+writeSize)]
-		t.watch(t.control.SetWriteDeadline)
+		t.watch(t.control.SetWriteDeadline, len(p))
 		n, err := t.ResponseWriter.Write(part)
 		t.unwatch()
 		if written += n; err != nil || written == len(p) {
@@ -112,7 +112,7 @@ const writeSize = 64 << 10 // bytes
 
 // FlushError sends what was written.
 func (t *responseWriter) FlushError() error {
-	t.watch(t.control.SetWriteDeadline)
+	t.watch(t.control.SetWriteDeadline, 0)
 	defer t.unwatch()
 	return t.control.Flush()
 }
@@ -126,11 +126,12 @@ func (t *responseWriter) setLongRunning() {
 	}
 }
 
-// watch starts the stall timer, which runs until unwatch is called.
-func (t *responseWriter) watch(setDeadline func(time.Time) error) {
+// watch starts the stall timer, which runs until unwatch is called. pending is the size of what is being written.
+func (t *responseWriter) watch(setDeadline func(time.Time) error, pending int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.setDeadline, t.late, t.waiting = setDeadline, false, t.retained
+	t.setDeadline, t.late = setDeadline, false
+	t.unpaid = t.retained + pending - t.response.Bytes() - t.request.Bytes()
 	if t.guard == nil {
 		t.guard = time.AfterFunc(t.stall/seatShare, t.stalled)
 	} else {
@@ -163,11 +164,11 @@ func (t *responseWriter) stalled() {
 // chargeUnread charges a request that is about to lose its seat, and reports whether the account allows that. t.mu must
 // be held.
 func (t *responseWriter) chargeUnread() bool {
-	if t.caller == nil || !t.unread.Empty() {
+	if t.caller == nil || t.unpaid <= 0 || t.unread.Bytes() > 0 {
 		return true
 	}
 	var err error
-	t.unread, err = t.accounts.Try(t.caller, account.Buffers, t.waiting)
+	t.unread, err = t.accounts.Try(t.caller, account.Buffers, t.unpaid)
 	return err == nil
 }
 
@@ -203,7 +204,7 @@ func (b watchedBody) Read(p []byte) (int, error) {
 	if b.ctx.Err() != nil {
 		return 0, context.Cause(b.ctx)
 	}
-	b.t.watch(b.t.control.SetReadDeadline)
+	b.t.watch(b.t.control.SetReadDeadline, 0)
 	defer b.t.unwatch()
 	return b.ReadCloser.Read(p)
 }

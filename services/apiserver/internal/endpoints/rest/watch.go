@@ -140,6 +140,7 @@ var eventBufferPool = sync.Pool{New: func() any { return new(eventBuffers) }}
 // After a failed write HTTP/2 may still use the bytes, so the buffers are not reused then.
 func (s *watchStream) send(ctx context.Context, events []objects.Event) (err error) {
 	w, b := writerOf(s.w), eventBufferPool.Get().(*eventBuffers)
+	w.retained = len(events) * itemBytes
 	largest := 0
 	for i := range events {
 		largest = max(largest, events[i].Object.Size())
@@ -156,7 +157,6 @@ func (s *watchStream) send(ctx context.Context, events []objects.Event) (err err
 		}
 		b.frames = s.appendFrame(b.frames, e.Type, b.object)
 		if s.socket != nil || len(b.frames) >= writeSize/2 || i == len(events)-1 {
-			w.retained = len(events)*itemBytes + min(len(b.frames), responseBytes)
 			if err := s.write(b.frames); err != nil {
 				return err
 			}

@@ -47,6 +47,11 @@ func (s *Service) Apply(ctx context.Context, r *editv1.ApplyRequest) (*editv1.Ap
 	if err := checkRequest(r); err != nil {
 		return nil, rpc.Refused(err)
 	}
+	ctx, release, err := s.prepay(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	s.objects.CatchUp(ctx)
 	d := decoder{request: r, kinds: s.objects.Kinds(), defined: map[schema.GroupKind]apiextensionsv1.CustomResourceDefinitionSpec{}}
 	var manifests []manifest

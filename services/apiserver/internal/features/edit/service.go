@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/model/clientinfo"
+	"github.com/musterhq/muster/internal/process/account"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	editv1 "github.com/musterhq/muster/proto/muster/edit/v1"
 	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
@@ -37,6 +38,24 @@ func New(o *objects.Service, api *rpc.Service, planner undov1.UndoServiceServer)
 	return &Service{objects: o, api: api, planner: planner}
 }
 
+// prepay charges a call as the largest request, because the size of its objects is known only after they are decoded.
+func (s *Service) prepay(ctx context.Context) (prepaid context.Context, release func(), err error) {
+	accounts := s.objects.Accounts()
+	response, err := accounts.Take(ctx, account.Buffers, 2*maxStoredBytes)
+	if err != nil {
+		return nil, nil, rpc.Refused(err)
+	}
+	work, err := accounts.Take(ctx, account.Work, account.MaxWork)
+	if err != nil {
+		response.Release()
+		return nil, nil, rpc.Refused(err)
+	}
+	return account.Prepaid(ctx), func() {
+		work.Release()
+		response.Release()
+	}, nil
+}
+
 // call calls a method of ObjectService through the interceptors for auditing and API Priority and Fairness.
 func call[Request, Response any](ctx context.Context, api *rpc.Service, name string,
 	method func(context.Context, *Request) (*Response, error), request *Request,
@@ -59,6 +78,11 @@ func (s *Service) Undo(ctx context.Context, r *editv1.UndoRequest) (*editv1.Undo
 	if r.GetChange() == nil {
 		return nil, status.Error(codes.InvalidArgument, "change is required")
 	}
+	ctx, release, err := s.prepay(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	for attempt := 1; ; attempt++ {
 		plan, err := s.planner.Plan(ctx, r.GetChange())
 		if err != nil {

@@ -19,6 +19,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/process/account"
 )
 
 // Prefix is the path below which the methods are served, as SERVICE/METHOD.
@@ -30,6 +32,8 @@ type Config struct {
 	Verify func(*x509.Certificate) error
 	// Admit intercepts every call, also a unary one, before its request is read.
 	Admit []grpc.StreamServerInterceptor
+	// Accounts are then charged for large messages; nil charges nothing.
+	Accounts *account.Accounts
 	// Unary and Stream then intercept the calls of their type.
 	Unary  []grpc.UnaryServerInterceptor
 	Stream []grpc.StreamServerInterceptor
@@ -68,7 +72,7 @@ func (h *Handler) RegisterService(desc *grpc.ServiceDesc, service any) {
 			return
 		}
 		info := &grpc.StreamServerInfo{FullMethod: "/" + desc.ServiceName + "/" + name, IsServerStream: streams}
-		for _, intercept := range slices.Backward(slices.Concat(h.config.Admit, interceptors)) {
+		for _, intercept := range slices.Backward(slices.Concat(h.config.Admit, []grpc.StreamServerInterceptor{h.charge}, interceptors)) {
 			next := handler
 			handler = func(service any, s grpc.ServerStream) error { return intercept(service, s, info, next) }
 		}
@@ -152,7 +156,7 @@ func (h *Handler) contextOf(r *http.Request) (context.Context, error) {
 	}
 	address, _ := netip.ParseAddrPort(r.RemoteAddr) // It only appears in logs.
 	from := &peer.Peer{Addr: net.TCPAddrFromAddrPort(address), AuthInfo: info}
-	return peer.NewContext(metadata.NewIncomingContext(r.Context(), md), from), nil
+	return peer.NewContext(metadata.NewIncomingContext(withLength(r.Context(), r.ContentLength), md), from), nil
 }
 
 func failure(code int32, reason metav1.StatusReason, message string) error {
