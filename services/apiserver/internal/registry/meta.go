@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -32,7 +33,13 @@ func KeepServerFields(obj, old Object) {
 
 // ValidateMeta checks the metadata of a new object: name, namespace, labels,
 // annotations, owner references and finalizers.
-func (k *Kind) ValidateMeta(obj Object) field.ErrorList {
+func (k *Kind) ValidateMeta(obj Object) field.ErrorList { return k.validateMeta(obj, nil) }
+
+// validateMeta is ValidateMeta for an object that replaces old, which may be nil.
+func (k *Kind) validateMeta(obj, old metav1.Object) field.ErrorList {
+	if errs := validateMetaCounts(obj, old, nil); len(errs) > 0 {
+		return errs
+	}
 	return apivalidation.ValidateObjectMetaAccessor(obj, k.Namespaced, k.nameFunc(), field.NewPath("metadata"))
 }
 
@@ -42,11 +49,33 @@ func (k *Kind) ValidateMeta(obj Object) field.ErrorList {
 func (k *Kind) ValidateMetaUpdate(obj, old Object) field.ErrorList {
 	switch {
 	case !immutableMetaUnchanged(obj, old):
-		return append(k.ValidateMeta(obj), apivalidation.ValidateObjectMetaAccessorUpdate(obj, old, field.NewPath("metadata"))...)
+		return append(k.validateMeta(obj, old), apivalidation.ValidateObjectMetaAccessorUpdate(obj, old, field.NewPath("metadata"))...)
 	case !mutableMetaUnchanged(obj, old):
-		return k.ValidateMeta(obj)
+		return k.validateMeta(obj, old)
 	}
 	return nil
+}
+
+// maxMetaEntries bounds each map and list of the metadata. Several caches keep the decoded metadata of every object of
+// every kind, controllers copy it, and the garbage collector looks up each owner.
+const maxMetaEntries = 4096
+
+// validateMetaCounts checks the metadata below parent against maxMetaEntries. It accepts as many entries as old, which may be nil, has.
+func validateMetaCounts(obj, old metav1.Object, parent *field.Path) (errs field.ErrorList) {
+	counts := func(m metav1.Object) [4]int {
+		if m == nil {
+			return [4]int{}
+		}
+		return [4]int{len(m.GetLabels()), len(m.GetAnnotations()), len(m.GetFinalizers()), len(m.GetOwnerReferences())}
+	}
+	now, before := counts(obj), counts(old)
+	for i, name := range [4]string{"labels", "annotations", "finalizers", "ownerReferences"} {
+		if now[i] > max(maxMetaEntries, before[i]) {
+			// Without the actual count, the error of a ratcheted template stays the same while the template shrinks.
+			errs = append(errs, field.TooMany(parent.Child("metadata", name), -1, maxMetaEntries))
+		}
+	}
+	return errs
 }
 
 func (k *Kind) nameFunc() apivalidation.ValidateNameFunc {

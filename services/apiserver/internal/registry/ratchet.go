@@ -35,7 +35,8 @@ func (d *Definition[T]) addTemplateRules() {
 		}
 	}
 	d.Ratcheted = chain(d.Ratcheted, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
-		return append(podspec.ValidateRatcheted(&t.Spec, spec), dockercompat.ValidatePod(t.Annotations, &t.Spec, metadata.Child("annotations"))...)
+		errs := append(validateMetaCounts(t, nil, template), podspec.ValidateRatcheted(&t.Spec, spec)...)
+		return append(errs, dockercompat.ValidatePod(t.Annotations, &t.Spec, metadata.Child("annotations"))...)
 	}))
 	d.ValidateLevel2 = chain(d.ValidateLevel2, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
 		return append(podspec.ValidateLevel2(&t.Spec, spec), podspec.ValidateSleepLevel2(t.Annotations, metadata)...)
