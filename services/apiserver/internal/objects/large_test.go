@@ -145,12 +145,12 @@ func TestLargeCRD(t *testing.T) {
 	}
 }
 
-func labelPatch(first, count int, value string) objects.Patch {
-	labels := make([]string, count)
-	for i := range labels {
-		labels[i] = fmt.Sprintf(`"l%06d":%s`, first+i, value)
+func dataPatch(first, count int, value string) objects.Patch {
+	keys := make([]string, count)
+	for i := range keys {
+		keys[i] = fmt.Sprintf(`"l%06d":%s`, first+i, value)
 	}
-	return objects.Patch{Type: merge, Data: []byte(`{"metadata":{"labels":{` + strings.Join(labels, ",") + `}}}`)}
+	return objects.Patch{Type: merge, Data: []byte(`{"data":{` + strings.Join(keys, ",") + `}}`)}
 }
 
 // Only the control plane and earlier releases can store an object that exceeds the limits.
@@ -164,18 +164,18 @@ func TestPatchesCannotGrowAnObjectPastTheLimits(t *testing.T) {
 		_, err := s.Patch(ctx, on, patch, false)
 		return err
 	}
-	if err := patch(admin, labelPatch(0, 49_000, `""`)); err != nil {
+	if err := patch(admin, dataPatch(0, 49_000, `""`)); err != nil {
 		t.Fatal(err)
 	}
-	more := labelPatch(49_000, 2000, `""`)
+	more := dataPatch(49_000, 2000, `""`)
 	if err := patch(admin, more); !apierrors.IsRequestEntityTooLargeError(err) || !strings.Contains(err.Error(), "50000 keys") {
-		t.Fatalf("51,000 labels: %v", err)
+		t.Fatalf("51,000 keys: %v", err)
 	}
 	if err := patch(access.AsServer(t.Context(), "server", ""), more); err != nil {
 		t.Fatal(err)
 	}
-	if err := patch(admin, labelPatch(0, 1, "null")); err != nil {
-		t.Errorf("remove a label: %v", err)
+	if err := patch(admin, dataPatch(0, 1, "null")); err != nil {
+		t.Errorf("remove a key: %v", err)
 	}
 	if _, err := s.Delete(admin, on, metav1.DeleteOptions{}); err != nil {
 		t.Errorf("delete: %v", err)
