@@ -2,6 +2,7 @@ package view
 
 import (
 	"sync/atomic"
+	"weak"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -49,6 +50,7 @@ type item struct {
 
 	// These are computed on first use.
 	decoded    atomic.Pointer[registry.Object]
+	recent     atomic.Pointer[weak.Pointer[registry.Object]]
 	parsed     atomic.Pointer[any]
 	selectable atomic.Pointer[fields.Set]
 	digests    [2]atomic.Pointer[digest] // by layout.slot
@@ -124,8 +126,23 @@ func (it *item) outline() registry.Object {
 	return it.decode()
 }
 
-// object returns the object, which must not be modified, and keeps it in memory as long as the item.
-func (it *item) object() registry.Object { return lazily(&it.decoded, it.decode) }
+// maxKept is the encoded size of the largest object that stays decoded as long as its item, in bytes.
+const maxKept = 64 << 10
+
+// object returns the object, which must not be modified. A large object stays decoded only until the next garbage collection.
+func (it *item) object() registry.Object {
+	if it.entry.Size() <= maxKept {
+		return lazily(&it.decoded, it.decode)
+	}
+	if recent := it.recent.Load(); recent != nil {
+		if obj := recent.Value(); obj != nil {
+			return *obj
+		}
+	}
+	obj := new(it.decode())
+	it.recent.Store(new(weak.Make(obj)))
+	return *obj
+}
 
 // Has implements fields.Fields. Selectors are checked against the kind's fields when they are parsed.
 func (it *item) Has(string) bool { return true }

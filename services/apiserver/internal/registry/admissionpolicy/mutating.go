@@ -65,6 +65,9 @@ func MutatingAdmissionPolicyBinding() *registry.Kind {
 // validateMutating checks a policy. On create, old is an empty policy.
 func validateMutating(obj, old *admissionregistrationv1.MutatingAdmissionPolicy) field.ErrorList {
 	spec, path := &obj.Spec, field.NewPath("spec")
+	if errs := validateCount(len(spec.Variables)+len(spec.Mutations), len(old.Spec.Variables)+len(old.Spec.Mutations), path); errs != nil {
+		return errs
+	}
 	errs := validateFailurePolicy(spec.FailurePolicy, path.Child("failurePolicy"))
 	errs = append(errs, validateParamKind(spec.ParamKind, path.Child("paramKind"))...)
 	errs = append(errs, validateConstraints(spec.MatchConstraints, path.Child("matchConstraints"))...)

@@ -26,6 +26,9 @@ const (
 // validateValidating checks a policy. On create, old is an empty policy.
 func validateValidating(obj, old *admissionregistrationv1.ValidatingAdmissionPolicy) field.ErrorList {
 	spec, path := &obj.Spec, field.NewPath("spec")
+	if errs := validateCount(len(spec.Variables)+len(spec.Validations), len(old.Spec.Variables)+len(old.Spec.Validations), path); errs != nil {
+		return errs
+	}
 	errs := validateFailurePolicy(spec.FailurePolicy, path.Child("failurePolicy"))
 	errs = append(errs, validateParamKind(spec.ParamKind, path.Child("paramKind"))...)
 	errs = append(errs, validateConstraints(spec.MatchConstraints, path.Child("matchConstraints"))...)
@@ -47,6 +50,17 @@ func validateValidating(obj, old *admissionregistrationv1.ValidatingAdmissionPol
 		errs = append(errs, validateValidation(&spec.Validations[i], e, path.Child("validations").Index(i))...)
 	}
 	return append(errs, validateAudit(obj.Name, spec.AuditAnnotations, e, path.Child("auditAnnotations"))...)
+}
+
+// maxExpressions bounds a policy's variables, validations and mutations. Each keeps about 50 KiB when it is compiled.
+const maxExpressions = 1000
+
+// validateCount must precede the compilation. It accepts as many expressions as the stored policy has.
+func validateCount(count, stored int, path *field.Path) field.ErrorList {
+	if count <= max(maxExpressions, stored) {
+		return nil
+	}
+	return field.ErrorList{field.Forbidden(path, fmt.Sprintf("a policy may have at most %d variables, validations and mutations: split the policy", maxExpressions))}
 }
 
 func knownOfValidating(spec *admissionregistrationv1.ValidatingAdmissionPolicySpec) admissionrule.Known {

@@ -39,6 +39,8 @@ func TestLimitsOnTextInObjects(t *testing.T) {
 			"20000 instructions", false},
 		"page size": {"pods", `{metadata: {name: a}, spec: {containers: [{name: c, image: i,
 			resources: {limits: {memory: 1Mi, hugepages-1e-999999999: "1"}}}]}}`, "between -999 and 999", false},
+		"variables": {"validatingadmissionpolicies.admissionregistration.k8s.io",
+			`{metadata: {name: a}, spec: {variables: [` + strings.Repeat(`{name: a, expression: "1"},`, 1001) + `]}}`, "at most 1000", false},
 		"volume affinity": {"persistentvolumes", `{metadata: {name: a}, spec: {nodeAffinity: {required: {nodeSelectorTerms: [` + selector + `]}}}}`,
 			"at most 256", false},
 	} {
