@@ -113,3 +113,23 @@ func FuzzJSONWalk(f *testing.F) {
 		}
 	})
 }
+
+func TestStoredObjectPastALimitCanGetAnotherManager(t *testing.T) {
+	pod := &corev1.Pod{ObjectMeta: managed("{}"), Spec: corev1.PodSpec{Tolerations: make([]corev1.Toleration, 30_000)}}
+	stored := protobufOf(t, pod)
+	pod.ManagedFields = append(pod.ManagedFields, managed(`{"f:spec":{}}`).ManagedFields...)
+	if err := (bounded.Encoded{Object: pod, Value: protobufOf(t, pod)}).CheckStored(stored); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestStoredJSONHasOnlyTheLimitOnQuantities(t *testing.T) {
+	var spec corev1.PodSpec
+	long := `{"tolerations":[` + strings.Repeat("{},", 30_000) + `{}]}`
+	if err := bounded.UnmarshalStoredJSON([]byte(long), &spec); err != nil {
+		t.Error(err)
+	}
+	if err := bounded.UnmarshalStoredJSON([]byte(`{"overhead":{"cpu":"1e-999999999"}}`), &spec); !bounded.IsLimit(err) {
+		t.Errorf("a huge exponent: %v", err)
+	}
+}

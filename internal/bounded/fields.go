@@ -13,8 +13,9 @@ import (
 )
 
 var (
-	quantityType = reflect.TypeFor[resource.Quantity]()
-	managedType  = reflect.TypeFor[metav1.FieldsV1]()
+	quantityType       = reflect.TypeFor[resource.Quantity]()
+	managedType        = reflect.TypeFor[metav1.FieldsV1]()
+	managedEntriesType = reflect.TypeFor[[]metav1.ManagedFieldsEntry]()
 )
 
 // holdsJSON reports whether a message wraps arbitrary JSON. The types are known by name, so that agents need not link

@@ -17,6 +17,16 @@ func UnmarshalJSON(data []byte, into any) error {
 	return json.Unmarshal(data, into)
 }
 
+// UnmarshalStoredJSON is UnmarshalJSON for raw JSON that the limits of its stored object have covered, unless the object is
+// older than those limits. It checks only the quantities, which that object's type does not identify.
+func UnmarshalStoredJSON(data []byte, into any) error {
+	m := meter{limits: unlimited()}
+	if err := m.json(data, typeOf(into)); err != nil {
+		return err
+	}
+	return json.Unmarshal(data, into)
+}
+
 // FromUnstructured converts decoded JSON that no limit has covered to a Go type.
 func FromUnstructured(content map[string]any, into any) error {
 	data, err := json.Marshal(content)

@@ -123,11 +123,12 @@ func (w *jsonWalk) next() byte {
 // scalar reads a string with its quotes, or a literal. It returns nothing if there is neither.
 func (w *jsonWalk) scalar() []byte {
 	rest := w.data[w.at:]
-	length := 0
-	if len(rest) > 0 && rest[0] == '"' {
-		length = stringLength(rest)
-	} else if length = bytes.IndexAny(rest, " \t\r\n,:{}[]\""); length < 0 {
+	length := bytes.IndexAny(rest, " \t\r\n,:{}[]\"")
+	switch {
+	case length < 0:
 		length = len(rest)
+	case rest[0] == '"':
+		length = stringLength(rest)
 	}
 	w.at += length
 	return rest[:length]

@@ -44,6 +44,11 @@ func (m *meter) message(data []byte, t reflect.Type, isCustom bool, level int) e
 		case isCustom && number == customFields:
 			err = m.json(value, nil)
 		case field == nil:
+		case field == managedEntriesType:
+			if err := m.managedEntry(value); err != nil {
+				return err
+			}
+			continue
 		case field.Kind() == reflect.Slice && field.Elem().Kind() != reflect.Uint8:
 			sizes[number]++
 			item := child(field, nil)
@@ -68,9 +73,7 @@ func (m *meter) field(data []byte, t reflect.Type, level int) error {
 	case t == nil:
 	case t == quantityType:
 		return eachField(data, 1, func(text []byte) error { return checkQuantity(string(text)) })
-	case t == managedType:
-		return m.managedFields(func() error { return m.rawJSON(data) })
-	case holdsJSON(t):
+	case t == managedType, holdsJSON(t):
 		return m.rawJSON(data)
 	case t.Kind() == reflect.Map && child(t, nil).Kind() == reflect.Struct:
 		return eachField(data, 2, func(value []byte) error { return m.field(value, child(t, nil), level+1) })
@@ -80,6 +83,16 @@ func (m *meter) field(data []byte, t reflect.Type, level int) error {
 		return m.message(data, t, false, level)
 	}
 	return nil
+}
+
+// managedEntry reads an entry of the managed fields. A new manager does not make the object itself grow.
+func (m *meter) managedEntry(data []byte) error {
+	return m.managedFields(func() error {
+		if err := m.item(1, managedEntriesType.Elem(), false); err != nil {
+			return err
+		}
+		return m.message(data, managedEntriesType.Elem(), false, 1)
+	})
 }
 
 // rawJSON reads a message whose only field is JSON.
@@ -94,7 +107,8 @@ func eachField(data []byte, wanted protowire.Number, visit func(value []byte) er
 		if !ok || value == nil {
 			return errMalformed
 		}
-		if data = rest; number == wanted {
+		data = rest
+		if number == wanted {
 			if err := visit(value); err != nil {
 				return err
 			}

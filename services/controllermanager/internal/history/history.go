@@ -154,7 +154,7 @@ func Template(r *appsv1.ControllerRevision) (*corev1.PodTemplateSpec, error) {
 			Template corev1.PodTemplateSpec `json:"template"`
 		} `json:"spec"`
 	}
-	if err := bounded.UnmarshalJSON(r.Data.Raw, &set); err != nil {
+	if err := bounded.UnmarshalStoredJSON(r.Data.Raw, &set); err != nil {
 		return nil, fmt.Errorf("read revision %s/%s: %w", r.Namespace, r.Name, err)
 	}
 	return &set.Spec.Template, nil

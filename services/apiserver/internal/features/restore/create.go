@@ -65,7 +65,8 @@ func (n *namespace) restoreObject(ctx context.Context, step plan.Step, out *repo
 	}
 	obj := kind.New()
 	if _, err := codec.DecodeJSON(text, obj, kind.GVK, codec.Ignore); err != nil {
-		return true, err
+		// An object that an earlier release stored may exceed a limit, and cannot be fixed in the backup.
+		return kind.Resource == "persistentvolumeclaims" || kind.Resource == "namespaces", err
 	}
 	target := objects.Target{Kind: kind, Namespace: m.GetNamespace()}
 	switch o := obj.(type) {

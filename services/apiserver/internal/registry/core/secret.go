@@ -65,7 +65,8 @@ func validateSecretType(obj *corev1.Secret, data *field.Path) field.ErrorList {
 	requireJSON := func(key string) {
 		require(key)
 		if value, ok := obj.Data[key]; ok {
-			if err := bounded.UnmarshalJSON(value, &map[string]any{}); err != nil {
+			// A stored Secret that exceeds a limit must stay valid, or it could not be finalized. Nodes report the limit.
+			if err := bounded.UnmarshalJSON(value, &map[string]any{}); err != nil && !bounded.IsLimit(err) {
 				errs = append(errs, field.Invalid(data.Key(key), "<secret contents redacted>", err.Error()))
 			}
 		}

@@ -53,7 +53,8 @@ const maxExpressions = 256
 
 func validateTermSize(t *corev1.NodeSelectorTerm, path *field.Path) field.ErrorList {
 	if len(t.MatchExpressions) > maxExpressions {
-		return field.ErrorList{field.TooMany(path.Child("matchExpressions"), len(t.MatchExpressions), maxExpressions)}
+		// Without the actual count, the error stays the same while a stored term shrinks.
+		return field.ErrorList{field.TooMany(path.Child("matchExpressions"), -1, maxExpressions)}
 	}
 	return nil
 }
