@@ -13,7 +13,7 @@ import (
 func (s *Server) newViews(other func() []*viewv1.Problem) *view.Service {
 	return view.New(view.Config{
 		Objects: s.objects, Store: s.replica.Store(), Authorizer: s.authorizer, Audit: s.audit,
-		ControlPlane: s.controlPlaneProblems, ConnectNode: s.agents.BorrowNode, OtherProblems: other,
+		ControlPlane: s.controlPlaneProblems, ConnectNode: s.agents.BorrowNode, OtherProblems: other, Held: s.config.Hold.Warning,
 	})
 }
 

@@ -70,7 +70,8 @@ func checkMerge(object, patch map[string]any, typed registry.Object) error {
 	schema, err := strategicpatch.NewPatchMetaFromStruct(typed)
 	if err == nil && mergeCost(object, patch, schema) > maxMergeCost {
 		return apierrors.NewRequestEntityTooLargeError(fmt.Sprintf(
-			"a strategic merge patch can merge lists of up to %d items: use server-side apply or another patch type", maxMergedItems))
+			"a strategic merge patch can merge lists of up to %d items, counting the stored ones, and fewer if it also orders them: "+
+				"use server-side apply or another patch type", maxMergedItems))
 	}
 	return nil
 }

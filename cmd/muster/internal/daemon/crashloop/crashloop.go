@@ -72,7 +72,7 @@ func newGuard(dataDir string, observe func() machine) *Guard {
 	g := &Guard{State: previous.State, dataDir: dataDir, observe: observe}
 	cause := causeIn(output)
 	if cause == "" && observe().killedSince(previous.Machine) {
-		cause = "killed by the kernel's OOM killer"
+		cause = "probably killed by the kernel's OOM killer" // The count includes the machine's other processes.
 	}
 	if cause == "" {
 		return g

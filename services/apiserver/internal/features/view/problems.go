@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -35,6 +37,10 @@ const (
 
 // WatchProblems implements ViewService.
 func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grpc.ServerStreamingServer[viewv1.WatchProblemsResponse]) error {
+	// The search decodes the objects that may have crashed the server, and its result would omit the hold.
+	if s.config.Held != nil && s.config.Held() != "" {
+		return status.Error(codes.FailedPrecondition, s.config.Held())
+	}
 	ctx, namespace := stream.Context(), request.GetNamespace()
 	seeker, release := s.newSeeker(namespace)
 	defer release()

@@ -47,6 +47,8 @@ type Config struct {
 	// OtherProblems returns the problems that other features have found. It runs in every search, and must not block. A
 	// problem is shown to the callers who may list its subject, or read the control plane if it has none. It may be nil.
 	OtherProblems func() []*viewv1.Problem
+	// Held returns why the server holds back its controllers, or "". It may be nil.
+	Held func() string
 	// Audit may be nil.
 	Audit *audit.Log
 }
