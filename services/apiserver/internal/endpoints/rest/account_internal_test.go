@@ -5,14 +5,14 @@ import (
 	"errors"
 	"net/http/httptest"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/musterhq/muster/internal/process/account"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func TestChangeThatCannotBeInterruptedEndsAtItsDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		accounts := account.New(account.Limits{Work: account.MaxWork, ServerWork: account.MaxWork}, nil)
 		w := newResponseWriter(httptest.NewRecorder(), stallLimit, accounts)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)

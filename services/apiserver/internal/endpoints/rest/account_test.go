@@ -19,6 +19,7 @@ import (
 
 	"github.com/musterhq/muster/internal/process/account"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
@@ -48,7 +49,7 @@ func (d *impatient) requireEmptyAccount(t *testing.T) {
 func TestUnreadResponsesStayWithinTheAccount(t *testing.T) {
 	for name, path := range map[string]string{"get": "/large-0", "list": "", "indented list": "?pretty=true"} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				d := newImpatient(t, false, 1)
 				before := heap()
 				for range 120 {
@@ -69,7 +70,7 @@ func TestUnreadResponsesStayWithinTheAccount(t *testing.T) {
 }
 
 func TestWatchesWithLongSelectorsAreLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		d := newImpatient(t, true, 0)
 		path := configMaps + "?watch=1&labelSelector=a&padding=" + strings.Repeat("x", 500_000)
 		var open []*http.Response
@@ -88,7 +89,7 @@ func TestWatchesWithLongSelectorsAreLimited(t *testing.T) {
 }
 
 func TestLargeWritesWaitForTheAccount(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	randtest.Bubble(t, func(t *testing.T) {
 		d := newImpatient(t, true, 1)
 		for range 2 {
 			charge, err := d.objects.Accounts().Try(objectstest.As(pki.AdminIdentity()), account.Work, account.MaxWork)

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
+
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func createLarge(t *testing.T, client apiv1.ObjectServiceClient) {
@@ -33,7 +35,7 @@ func TestUnreadAnswersAreNotBuilt(t *testing.T) {
 	dryRun.GetDelete().DryRun = true
 	for name, call := range map[string]*apiv1.Call{"reads": getting("large", ""), "changes": doing(dryRun)} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			randtest.Bubble(t, func(t *testing.T) {
 				client := dial(t)
 				createLarge(t, client)
 				stream, before := exchange(t, client).stream, liveHeap()
