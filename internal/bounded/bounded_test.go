@@ -38,7 +38,7 @@ func decodeInto[T any](unmarshal func([]byte, any) error) func(string) error {
 func gunzip(text string) error {
 	var compressed bytes.Buffer
 	w := gzip.NewWriter(&compressed)
-	io.WriteString(w, text)
+	_, _ = io.WriteString(w, text) // A buffer does not fail.
 	w.Close()
 	r, err := bounded.Gzip(&compressed, 1000)
 	if err == nil {

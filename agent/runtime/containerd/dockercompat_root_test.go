@@ -20,12 +20,13 @@ func TestDockerOptionsApplyToExec(t *testing.T) {
 	check := &runtime.Healthcheck{Command: []string{strings.Repeat("x", 8<<10)}, Interval: time.Second}
 	c := run(t, r, "docker", runtime.ContainerConfig{
 		Command: []string{"serve"}, Healthcheck: check, User: &runtime.User{Name: "web", GroupNames: []string{"7"}, NonRoot: true},
-		Ulimits: map[string]dockercompat.Ulimit{"nofile": {Soft: 100, Hard: 200}, "memlock": {Soft: -1, Hard: -1}},
+		// Not nofile, which runc 1.1 sets in a race with the Go runtime (https://github.com/opencontainers/runc/issues/4195).
+		Ulimits: map[string]dockercompat.Ulimit{"core": {Soft: 100 * 512, Hard: 200 * 512}, "memlock": {Soft: -1, Hard: -1}},
 	})
 	if got := state(t, r, "docker", c.ID).Healthcheck; !reflect.DeepEqual(got, check) {
 		t.Errorf("the runtime returns the health check %.20v", got)
 	}
-	script := "echo $(id -u) $(id -G) $HOME $(ulimit -Sn) $(ulimit -Hn)"
+	script := "echo $(id -u) $(id -G) $HOME $(ulimit -Sc) $(ulimit -Hc)" // in blocks of 512 bytes
 	out, _, err := r.Exec(t.Context(), "docker", c.ID, []string{"sh", "-c", script}, time.Minute)
 	if want := "1000 1001 7 2000 / 100 200\n"; string(out) != want {
 		t.Errorf("got %q, %v, want %q", out, err, want)

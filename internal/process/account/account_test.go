@@ -97,7 +97,7 @@ func TestWaitingRequestsAreLimited(t *testing.T) {
 		take(t, a, eve, account.Buffers, 4<<20)
 		waiting, cancel := context.WithCancel(eve)
 		for range 3 {
-			go a.Take(waiting, account.Buffers, 1<<20)
+			go func() { _, _ = a.Take(waiting, account.Buffers, 1<<20) }()
 		}
 		synctest.Wait()
 		if _, err := a.Take(eve, account.Buffers, 1<<20); err == nil || !strings.Contains(err.Error(), "limit of 3 watches") {

@@ -116,7 +116,12 @@ func TestOtherEndsAreNotCrashes(t *testing.T) {
 	})
 }
 
-func overflow(depth int) int { return overflow(depth+1) + 1 }
+func overflow(depth int) int {
+	if depth < 0 {
+		return 0
+	}
+	return overflow(depth+1) + 1
+}
 
 // The runtime's output is not documented, so a child process produces it.
 func TestCausesInTheRuntimesOutput(t *testing.T) {
@@ -130,7 +135,7 @@ func TestCausesInTheRuntimesOutput(t *testing.T) {
 			go panic("a bug")
 		case "overflow":
 			debug.SetMaxStack(1 << 20)
-			overflow(0)
+			t.Log(overflow(0))
 		case "quit":
 			self, _ := os.FindProcess(os.Getpid())
 			_ = self.Signal(syscall.SIGQUIT)

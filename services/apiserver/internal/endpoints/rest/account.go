@@ -148,7 +148,7 @@ func (t *responseWriter) untilDeadline(ctx context.Context, run func() error) er
 	work, request := t.work, t.request
 	t.work, t.request = account.Charge{}, account.Charge{}
 	go func() {
-		<-done
+		_ = <-done // The client has had its response.
 		work.Release()
 		request.Release()
 	}()
