@@ -40,7 +40,7 @@ const (
 // for ten seconds. A call that panics returns the code Internal, and its stack is logged.
 func NewGRPCServer(logger *slog.Logger, creds credentials.TransportCredentials, guard *access.Guard, opts ...grpc.ServerOption) *grpc.Server {
 	return grpc.NewServer(append([]grpc.ServerOption{
-		grpc.Creds(creds),
+		grpc.Creds(limitIntake(creds, maxIntake, logger)),
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.ChainUnaryInterceptor(panics.Unary(logger), guard.Unary()),
 		grpc.ChainStreamInterceptor(panics.Stream(logger), guard.Stream()),

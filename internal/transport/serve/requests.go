@@ -1,0 +1,132 @@
+package serve
+
+import (
+	"encoding/binary"
+
+	"golang.org/x/net/http2"
+)
+
+const (
+	// prefixBytes is the size of a gRPC message's prefix: a compression flag, and the length.
+	prefixBytes = 5
+	// callBytes is the memory of a call whose request has not ended: its goroutine and its stream.
+	callBytes = 8 << 10
+	// maxCompression is the most that gzip can shrink a message.
+	maxCompression = 1032
+)
+
+// requests estimates the memory of one connection's gRPC requests from its frames. gRPC has no hook between the
+// first and the last byte of a message. It is not safe for concurrent use.
+type requests struct {
+	open map[uint32]*request // by stream
+	// newest is the highest stream that the client has opened.
+	newest uint32
+	bytes  int
+}
+
+// request is what a client has sent on a stream that is still open, or that has no response yet.
+type request struct {
+	// The previous message counts too, because a handler can hold it while gRPC receives the next one.
+	headers, previous, current int
+	ended                      bool
+
+	prefix [prefixBytes]byte
+	filled int
+	// left is the rest of the current message.
+	left int
+}
+
+func (r *request) bytes() int {
+	if r.ended {
+		return r.headers + r.previous + r.current
+	}
+	return callBytes + r.headers + r.previous + r.current
+}
+
+// receive follows the messages in the next bytes of the stream.
+func (r *request) receive(p []byte) {
+	for len(p) > 0 {
+		if r.left == 0 {
+			p = r.receivePrefix(p)
+			continue
+		}
+		n := min(r.left, len(p))
+		r.left -= n
+		p = p[n:]
+		if compressed := r.prefix[0] != 0; compressed {
+			n *= maxCompression
+		}
+		r.current = min(r.current+n, MaxMessageSize)
+	}
+}
+
+// receivePrefix consumes bytes of a message's prefix, and returns the rest.
+func (r *request) receivePrefix(p []byte) []byte {
+	n := copy(r.prefix[r.filled:], p)
+	r.filled += n
+	if r.filled == prefixBytes {
+		r.filled = 0
+		r.left = int(binary.BigEndian.Uint32(r.prefix[1:]))
+		r.previous, r.current = r.current, 0
+	}
+	return p[n:]
+}
+
+func (all *requests) forget(stream uint32) {
+	if r, ok := all.open[stream]; ok {
+		all.bytes -= r.bytes()
+		delete(all.open, stream)
+	}
+}
+
+// fromClient observes the frames that the client sends.
+type fromClient struct{ *requests }
+
+func (all fromClient) started(frame http2.FrameHeader) {
+	if frame.Type == http2.FrameHeaders && frame.StreamID > all.newest {
+		all.newest = frame.StreamID
+		all.open[frame.StreamID] = &request{}
+		all.bytes += callBytes
+	}
+	r, ok := all.open[frame.StreamID]
+	if !ok {
+		return
+	}
+	if frame.Type == http2.FrameRSTStream {
+		all.forget(frame.StreamID)
+		return
+	}
+	before := r.bytes()
+	if frame.Type == http2.FrameHeaders || frame.Type == http2.FrameContinuation {
+		r.headers += int(frame.Length)
+	}
+	if frame.Type == http2.FrameData && frame.Flags.Has(http2.FlagDataEndStream) {
+		r.ended = true
+	}
+	all.bytes += r.bytes() - before
+}
+
+func (all fromClient) data(stream uint32, part []byte) {
+	if r, ok := all.open[stream]; ok {
+		before := r.bytes()
+		r.receive(part)
+		all.bytes += r.bytes() - before
+	}
+}
+
+// fromServer observes the frames that the server sends.
+type fromServer struct{ *requests }
+
+// started forgets a request when its call ends. A watch's request is forgotten when the response begins.
+func (all fromServer) started(frame http2.FrameHeader) {
+	r, ok := all.open[frame.StreamID]
+	if !ok {
+		return
+	}
+	responds := frame.Type == http2.FrameHeaders || frame.Type == http2.FrameData
+	if frame.Type == http2.FrameRSTStream || responds && (r.ended || frame.Flags.Has(http2.FlagHeadersEndStream)) {
+		all.forget(frame.StreamID)
+	}
+}
+
+func (fromServer) data(uint32, []byte) {}
