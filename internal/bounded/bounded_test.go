@@ -123,14 +123,16 @@ func TestYAMLDecoderStopsAtADuplicateKey(t *testing.T) {
 
 func TestTemplates(t *testing.T) {
 	for text, want := range map[string]string{
-		`{{range .List}}{{printf "%02d" .}}{{end}}`:          "0102",
-		`{{range 1000}}{{end}}`:                              "range and template",
-		`{{with 1000}}{{range .}}{{end}}{{end}}`:             "range and template",
-		`{{range .List}}{{range .List}}{{end}}{{end}}`:       "range and template",
-		`{{define "a"}}{{end}}`:                              "define and block",
-		`{{js "a"}}`:                                         `the function "js"`,
-		`{{printf "%9999d" 1}}`:                              "99 for a width",
-		`{{$a := "a"}}` + repeat(`{{$a = print $a $a}}`, 20): "4 KiB",
+		`{{range .List}}{{printf "%02d" .}}{{end}}`:           "0102",
+		`{{range 1000}}{{end}}`:                               "range and template",
+		`{{with 1000}}{{range .}}{{end}}{{end}}`:              "range and template",
+		`{{range .List}}{{range .List}}{{end}}{{end}}`:        "range and template",
+		`{{define "a"}}{{end}}`:                               "define and block",
+		`{{call .List}}`:                                      `the function "call"`,
+		`{{js "<"}} {{html "<"}} {{urlquery "<"}}{{println}}`: "\\u003C &lt; %3C\n",
+		`{{$a := "<"}}` + repeat(`{{$a = js $a}}`, 20):        "4 KiB",
+		`{{printf "%9999d" 1}}`:                               "99 for a width",
+		`{{$a := "a"}}` + repeat(`{{$a = print $a $a}}`, 20):  "4 KiB",
 	} {
 		var out strings.Builder
 		parsed, err := bounded.Template("", text, nil)

@@ -34,21 +34,30 @@ type TemplateRules struct {
 	loops bool // allows range over a field, but not within another range
 }
 
-// Template parses a text/template that may loop over its data's fields, and call print and the given functions.
+// Template parses a text/template that may loop over its data's fields, and call the standard and the given functions.
 func Template(name, text string, functions template.FuncMap) (*template.Template, error) {
+	all := template.FuncMap{
+		"print":    boundedResult(fmt.Sprint),
+		"println":  boundedResult(fmt.Sprintln),
+		"html":     boundedResult(template.HTMLEscaper),
+		"js":       boundedResult(template.JSEscaper),
+		"urlquery": boundedResult(template.URLQueryEscaper),
+	}
+	maps.Copy(all, functions)
 	rules := TemplateRules{
-		Functions:      append(slices.Sorted(maps.Keys(functions)), "print"),
+		Functions:      slices.Sorted(maps.Keys(all)),
 		InsteadOfLoops: "the exception is a range over a field, outside any other range",
 		loops:          true,
 	}
 	if err := rules.Check(text); err != nil {
 		return nil, err
 	}
-	replaced := template.FuncMap{
-		"printf": Printf,
-		"print":  func(arguments ...any) (string, error) { return TemplateResult(fmt.Sprint(arguments...)) },
-	}
-	return template.New(name).Funcs(replaced).Funcs(functions).Parse(text)
+	all["printf"] = Printf
+	return template.New(name).Funcs(all).Parse(text)
+}
+
+func boundedResult(format func(...any) string) func(...any) (string, error) {
+	return func(arguments ...any) (string, error) { return TemplateResult(format(arguments...)) }
 }
 
 // Check returns an error if a template breaks the rules. It is for a template that another library executes.

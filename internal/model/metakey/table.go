@@ -93,6 +93,8 @@ func workloadKeys() []Key {
 			"Replace pods when their configuration changes", "how-to/restart-on-change.md"),
 		annotation("muster.io/sleep-after", pod, "A duration", "Stop the containers while the pod is idle", "how-to/sleep.md"),
 		annotation("muster.io/record-metrics", pod, "Metric names", "Record the pod's metrics", "how-to/autoscaling.md#chart-a-metric-of-your-pods"),
+		annotation("muster.io/large-pods-limit", namespace, "A quantity, such as `1Gi`", "The memory that large pods may take on a server",
+			"reference/api-limits.md#large-pods"),
 		annotation("muster.io/prune", nil, "`disabled`", "Keep the object when its manifest is removed", "how-to/apply-manifests.md#keep-an-object"),
 		annotation("muster.io/alert-rules", []string{"ConfigMap", "PrometheusRule.monitoring.coreos.com"}, "`true` or `false`",
 			"Evaluate the object's alerting rules", "how-to/alerts.md#add-custom-rules").asLabel(),

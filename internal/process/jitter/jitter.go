@@ -1,7 +1,7 @@
 // Package jitter is the source of random delays, and of the random order in which a component tries its peers.
 //
 // The top-level functions of math/rand/v2 cannot be seeded, so a test that they make fail cannot be reproduced.
-// The source is shared and takes a lock, so do not use it to balance individual requests or packets.
+// The source is shared and takes a lock, so do not use it on a data path, such as the ingress or the service proxy.
 package jitter
 
 import (

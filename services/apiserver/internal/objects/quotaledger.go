@@ -206,7 +206,7 @@ func (c contents) Each(resource string, each func(runtime.Object)) error {
 }
 
 // fence forces concurrent changes in the namespace to be replanned, because they were planned without the
-// quotaAccount that this plan adds.
+// account that this plan adds.
 func (p *plan) fence(namespace string) error {
 	key := state.Key{Resource: namespaces, Name: namespace}
 	e, ok := p.Get(key)
