@@ -32,14 +32,14 @@ linters:
       - {linters: [errcheck], path: _test\.go, text: Error return value is not checked}
       # The bounded parsers are for servers and agents. Commands read their own user's files, and the Git runner renders a
       # repository in a limited child process.
-      - {linters: [forbidigo], path-except: '^(agent|services|internal|cmd/muster/internal/(daemon|gitsource|projecttask))/'}
+      - {linters: [forbidigo], path-except: '^(agent|services|internal|cmd/muster/internal/(daemon|worker|application/(gitsource|projecttask)))/'}
       - {linters: [forbidigo], path: '_test\.go$|/[a-z]+test/|^internal/(bounded|doctest|testing|userfile)/|/gitsource/render/'}
       # The codec checks a request body with bounded before it decodes the body.
       - {linters: [forbidigo], path: ^services/apiserver/internal/endpoints/codec/, text: bounded\.UnmarshalYAML}
       # Most JSON is Muster's own records. The rule covers the code that reads annotations, ConfigMaps and Secrets.
       - linters: [forbidigo]
         text: bounded\.UnmarshalJSON
-        path-except: '^(internal/model|services/(controllermanager|scheduler|ingress|apiserver/internal/(admission|hostpaths|registry|features/(diagnosis|edit|undo|view))))/'
+        path-except: '^(internal/model|services/(controllermanager|scheduler|ingress|apiserver/internal/(admission|hostpaths|registry|features/(diagnosis|edit|recovery/(undo|plan)|view))))/'
       # Only the ingress controller writes a shard. A proxy that rejected one would serve its hosts from another tenant's wildcard.
       - {linters: [forbidigo], path: ^internal/model/ingressconfig/secret\.go, text: bounded\.UnmarshalJSON}
       # These packages decompress what Muster has written, or set the decoder's own limits.

@@ -11,7 +11,7 @@ COMMIT     ?= $(shell git rev-parse --short=8 HEAD 2>/dev/null || echo unknown)
 DATE       ?= $(shell TZ=UTC0 git log -1 --no-show-signature --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null || echo 1970-01-01T00:00:00Z)
 STAMP      := github.com/musterhq/muster/internal/version
 LDFLAGS    := -s -w -X $(STAMP).Version=$(VERSION) -X $(STAMP).Commit=$(COMMIT) -X $(STAMP).Date=$(DATE)
-RELEASE_URL = -X github.com/musterhq/muster/cmd/muster/internal/lifecycle/machine.ReleaseURL=$(URL)
+RELEASE_URL = -X github.com/musterhq/muster/cmd/muster/internal/machine.ReleaseURL=$(URL)
 # dev or release; see scripts/goflags. Benchmarks measure the build that ships.
 BUILD      := $(if $(filter bench%,$(MAKECMDGOALS)),release,$(or $(MUSTER_BUILD),dev))
 export MUSTER_BUILD := $(BUILD)
@@ -21,9 +21,9 @@ KUBECTL     = $(foreach m,component-base/version client-go/pkg/version,-X k8s.io
 TOOL       := scripts/tool
 ISOLATE    := -exec "'$(CURDIR)/scripts/isolate'"
 INPLACE    := $(foreach p,muster/store muster/api muster/cluster/v1/replica.proto muster/history/v1/journal.proto,--path proto/$p)
-GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/endpoints/openapi ./services/apiserver/internal/endpoints/descriptors ./cmd/muster/internal/{apply/gatewayapi,apply/snapshotapi,docgen} \
+GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/endpoints/openapi ./services/apiserver/internal/endpoints/descriptors ./cmd/muster/internal/{application/apply/gatewayapi,application/apply/snapshotapi,docgen} \
 	./services/apiserver/internal/features/dashboard/jsonrpc/typegen && scripts/dashboard run build
-GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/endpoints/openapi/markers.txt; echo services/apiserver/internal/endpoints/descriptors/kubernetes.binpb.gz; ls cmd/muster/internal/apply/{gatewayapi/standard,snapshotapi/crds}.yaml.gz; ls docs/reference/{annotations,commands,configuration}.md; \
+GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/endpoints/openapi/markers.txt; echo services/apiserver/internal/endpoints/descriptors/kubernetes.binpb.gz; ls cmd/muster/internal/application/apply/{gatewayapi/standard,snapshotapi/crds}.yaml.gz; ls docs/reference/{annotations,commands,configuration}.md; \
 	find dashboard/src/api/messages.ts services/apiserver/internal/features/dashboard/dist -type f; } | sort
 # The slowest packages come first, so that they do not run alone at the end.
 PACKAGES   := ./integration/sim ./cmd/muster/internal/cli ./integration/... ./...

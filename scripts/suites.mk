@@ -15,7 +15,7 @@ compose-down: ## Remove the Compose cluster and its data
 	@deploy/compose/down
 
 compose-check: compose-engine images ## Start the Compose cluster, inject faults and check that its removal leaves nothing; needs root
-	@scripts/go-test $@ long integration/compose -- -tags long $(ISOLATE) -count 1 -timeout 15m
+	@scripts/go-test $@ long integration/containers -- -tags long $(ISOLATE) -count 1 -timeout 15m
 
 test-differential: setup-cluster build ## Send the same requests to Kubernetes and to Muster, and compare; needs root and micromamba
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/differential -- -tags long -count 1 -timeout 60m $(ARGS)

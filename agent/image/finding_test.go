@@ -11,8 +11,8 @@ import (
 	"github.com/musterhq/muster/agent/image"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/runtime/fake"
-	"github.com/musterhq/muster/internal/compat/cause"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/message/cause"
 )
 
 // failingStore fails every pull.

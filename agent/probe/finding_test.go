@@ -14,8 +14,8 @@ import (
 
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
-	"github.com/musterhq/muster/internal/compat/cause"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/message/cause"
 )
 
 func TestFinding(t *testing.T) {

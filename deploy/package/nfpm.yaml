@@ -25,7 +25,7 @@ contents:
   - {src: deploy/package/muster.service, dst: /usr/lib/systemd/system/muster.service, file_info: {mode: 0644}}
   - {src: deploy/package/muster-server.service, dst: /usr/lib/systemd/system/muster-server.service, file_info: {mode: 0644}}
   - {src: deploy/package/muster-agent.service, dst: /usr/lib/systemd/system/muster-agent.service, file_info: {mode: 0644}}
-  - {src: cmd/muster/internal/upgrade/upgrader/muster-upgrade.service, dst: /usr/lib/systemd/system/muster-upgrade.service, file_info: {mode: 0644}}
+  - {src: cmd/muster/internal/host/upgrade/upgrader/muster-upgrade.service, dst: /usr/lib/systemd/system/muster-upgrade.service, file_info: {mode: 0644}}
   - {src: deploy/package/muster.network, dst: /usr/lib/systemd/network/10-muster.network, file_info: {mode: 0644}}
   - {src: deploy/package/networkmanager.conf, dst: /usr/lib/NetworkManager/conf.d/muster.conf, file_info: {mode: 0644}}
   - {src: "${STAGE}/man/*.gz", dst: /usr/share/man/man1/, expand: true, file_info: {mode: 0644}}

@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,7 +37,50 @@ func serviceRule(dir string) rule {
 	return rule{in: dir, deny: ours("services"), allow: ours(dir), why: "services communicate through the API, and do not import each other"}
 }
 
-var rules = []rule{
+// commandLayers are the directories of cmd/muster/internal, from the top. A directory imports only itself and lower layers.
+var commandLayers = [][]string{
+	{"docgen", "listflags"},
+	{"cli"},
+	{"dev", "machine", "testcluster"},
+	{"host"},
+	{"daemon"},
+	{"application", "identity"},
+	{"client", "reexec", "worker"},
+}
+
+const commands = "cmd/muster/internal/"
+
+func layerRules() (all []rule) {
+	var lower []string
+	for _, layer := range slices.Backward(commandLayers) {
+		below := slices.Clone(lower)
+		for _, dir := range layer {
+			own := module + commands + dir
+			all = append(all, rule{
+				in: commands + dir, deny: ours(commands), allow: append([]string{own}, below...),
+				why: "a directory of the binary imports only lower layers",
+			})
+			lower = append(lower, own)
+		}
+	}
+	return all
+}
+
+func TestEveryCommandDirectoryHasALayer(t *testing.T) {
+	entries, err := os.ReadDir("../../" + commands)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, entry := range entries {
+		if entry.IsDir() && !slices.Contains(slices.Concat(commandLayers...), entry.Name()) {
+			t.Errorf("%s%s has no layer: move it into a group, or add it to commandLayers", commands, entry.Name())
+		}
+	}
+}
+
+var rules = slices.Concat(componentRules, layerRules())
+
+var componentRules = []rule{
 	{in: "proto", deny: ours(""), allow: ours("proto"), why: "the gRPC contracts depend on no other part of Muster"},
 	{
 		in: "sdk", deny: ours(""),
@@ -147,6 +191,11 @@ func TestRulesRejectViolations(t *testing.T) {
 		file, imported string
 		rejected       bool
 	}{
+		{commands + "client/image/a.go", module + commands + "application/apply", true},
+		{commands + "application/apply/a.go", module + commands + "client/image", false},
+		{commands + "application/apply/a.go", module + commands + "identity/datadir", true},
+		{commands + "application/apply/a.go", module + commands + "cli/cmdline", true},
+		{commands + "daemon/node/a.go", module + commands + "host/firewall", true},
 		{"sdk/a.go", module + "internal/linux/durable", true},
 		{"sdk/a.go", module + "internal/process/wait", false},
 		{"internal/model/a.go", module + "sdk", true},
@@ -154,8 +203,8 @@ func TestRulesRejectViolations(t *testing.T) {
 		{"services/scheduler/a.go", module + "services/ingress/route", true},
 		{"services/scheduler/a.go", module + "services/scheduler/core", false},
 		{"services/scheduler/core/a.go", "net/http", true},
-		{"services/apiserver/server.go", module + "services/apiserver/internal/features/undo", true},
-		{"services/apiserver/features.go", module + "services/apiserver/internal/features/undo", false},
+		{"services/apiserver/server.go", module + "services/apiserver/internal/features/recovery/undo", true},
+		{"services/apiserver/features.go", module + "services/apiserver/internal/features/recovery/undo", false},
 		{"services/controllermanager/job/a.go", module + "services/controllermanager/features/ingress", true},
 		{"services/controllermanager/a.go", module + "services/controllermanager/features/ingress", false},
 		{"services/apiserver/internal/objects/a.go", "k8s.io/api/core/v1", true},

@@ -18,8 +18,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/musterhq/muster/internal/compat/cause"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/offline"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"

@@ -25,7 +25,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
-	"github.com/musterhq/muster/services/apiserver/internal/features/autobackup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry"
 	"github.com/musterhq/muster/services/apiserver/internal/features/journal"
@@ -33,11 +32,12 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/promapi"
 	"github.com/musterhq/muster/services/apiserver/internal/features/projectactions"
-	"github.com/musterhq/muster/services/apiserver/internal/features/recovery"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/autobackup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/points"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/restore"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/transfer"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/undo"
 	"github.com/musterhq/muster/services/apiserver/internal/features/resourcemetrics"
-	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
-	"github.com/musterhq/muster/services/apiserver/internal/features/transfer"
-	"github.com/musterhq/muster/services/apiserver/internal/features/undo"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -57,7 +57,7 @@ type features struct {
 	journal   *journal.Journal
 	meter     *resourcemetrics.Meter
 	trash     *transfer.Trash
-	recovery  *recovery.Service
+	recovery  *points.Service
 	projects  *projectactions.Service
 	dashboard dashboardState
 
@@ -116,7 +116,7 @@ func (s *Server) registerFeatures() {
 	transferv1.RegisterTransferServiceServer(s.grpc, transfers)
 	f.trash = transfer.NewTrash(transfers)
 	trashv1.RegisterTrashServiceServer(s.grpc, f.trash)
-	f.recovery = &recovery.Service{
+	f.recovery = &points.Service{
 		Name: s.config.Name, Replica: s.replica, IsLeader: s.replica.IsLeader, Objects: s.objects, Trash: f.trash, Backups: f.restores,
 		Audit: s.beginAudit, Logger: s.config.Logger.With("component", "recovery"),
 	}

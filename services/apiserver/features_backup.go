@@ -16,8 +16,8 @@ import (
 	"github.com/musterhq/muster/internal/restic/remote"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
-	"github.com/musterhq/muster/services/apiserver/internal/features/autobackup"
-	"github.com/musterhq/muster/services/apiserver/internal/features/restore"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/autobackup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
 

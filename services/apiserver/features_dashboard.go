@@ -27,7 +27,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/login"
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/streams"
 	"github.com/musterhq/muster/services/apiserver/internal/features/edit"
-	"github.com/musterhq/muster/services/apiserver/internal/features/undo"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/undo"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )

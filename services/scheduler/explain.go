@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/musterhq/muster/internal/compat/conditiontext"
+	"github.com/musterhq/muster/internal/model/message/conditiontext"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/podexplanation"

@@ -11,8 +11,8 @@ import (
 	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
-	"github.com/musterhq/muster/internal/compat/conditiontext"
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/message/conditiontext"
 )
 
 // maxHealthOutput is how many bytes of a check's output the condition has.

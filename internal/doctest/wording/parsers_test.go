@@ -95,7 +95,7 @@ func TestOnlyCompatParsesOwnMessages(t *testing.T) {
 	}
 	var missing []string
 	for _, p := range found {
-		if !listed[p] && !strings.HasPrefix(p.file, "internal/compat/") {
+		if !listed[p] && !strings.HasPrefix(p.file, "internal/compat/") && !strings.HasPrefix(p.file, "internal/model/message/") {
 			missing = append(missing, "| "+p.file+" | "+p.name+" | PROGRAM |")
 		}
 	}

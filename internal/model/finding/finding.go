@@ -1,7 +1,7 @@
 // Package finding describes the cause of a failure as data. The component that knows a cause attaches a Finding to its
 // message, and everything that shows or acts on the cause reads the Finding. The message can then be reworded freely.
 //
-// Below feature level 5, events may have no findings, so readers use package compat/cause, which falls back to the message.
+// Below feature level 5, events may have no findings, so readers use package message/cause, which falls back to the message.
 package finding
 
 import (

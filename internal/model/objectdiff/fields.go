@@ -9,7 +9,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"unicode"
+
+	"github.com/musterhq/muster/internal/text/printable"
 )
 
 // Object is a decoded JSON object. A nil Object does not exist.
@@ -166,7 +167,7 @@ func Summary(before, after Object) string {
 	if more := len(fields) - summaryFields; more > 0 {
 		parts = append(parts, fmt.Sprintf("and %d more", more))
 	}
-	return Printable(strings.Join(parts, ", "))
+	return printable.Escape(strings.Join(parts, ", "))
 }
 
 func (f Field) summary() string {
@@ -212,17 +213,4 @@ func short(value any) (string, bool) {
 		return "…" + string(runes[len(runes)-summaryValue:]), isText && !strings.ContainsAny(text, " \n")
 	}
 	return text, !strings.Contains(text, "\n")
-}
-
-// Printable escapes the characters that a terminal would interpret, including tabs and newlines.
-func Printable(text string) string {
-	var out strings.Builder
-	for _, r := range text {
-		if unicode.IsPrint(r) {
-			out.WriteRune(r)
-		} else {
-			out.WriteString(strings.Trim(fmt.Sprintf("%+q", r), "'"))
-		}
-	}
-	return out.String()
 }

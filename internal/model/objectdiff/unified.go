@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/musterhq/muster/internal/text/printable"
 )
 
 const (
@@ -32,7 +34,7 @@ func Unified(before, after Object) string {
 			out.WriteString("@@\n")
 		}
 		skipped = false
-		out.WriteString(Printable(line) + "\n")
+		out.WriteString(printable.Escape(line) + "\n")
 	}
 	return out.String()
 }

@@ -19,8 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/internal/bounded"
-	"github.com/musterhq/muster/internal/compat/kubemessage"
 	"github.com/musterhq/muster/internal/model/custommetric"
+	"github.com/musterhq/muster/internal/model/message/kubemessage"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/compat/conditiontext"
+	"github.com/musterhq/muster/internal/model/message/conditiontext"
 	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/nodelink"
 )

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/internal/text/printable"
 	"github.com/musterhq/muster/internal/userfile"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 )
@@ -239,7 +239,7 @@ func testReceivers(ctx context.Context, out io.Writer, service alertsv1.AlertSer
 			result = grpccall.Wrap(name, err).Error()
 			failed = append(failed, name)
 		}
-		_, _ = fmt.Fprintln(out, objectdiff.Printable(result))
+		_, _ = fmt.Fprintln(out, printable.Escape(result))
 	}
 	if len(failed) > 0 {
 		return errors.New("the test failed for " + strings.Join(failed, ", "))

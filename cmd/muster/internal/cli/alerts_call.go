@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/internal/text/printable"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -39,7 +39,7 @@ func (f *alertsFlags) call(
 	defer cancel()
 	err = access.CallUpgraded(client, func(client *sdk.Client) error { return do(ctx, alertsv1.NewAlertServiceClient(client.Conn())) })
 	if err != nil {
-		return errors.New(objectdiff.Printable(grpccall.Wrap(operation, err).Error()))
+		return errors.New(printable.Escape(grpccall.Wrap(operation, err).Error()))
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func (f *alertsFlags) connect(ctx context.Context, operation string) (kubeconfig
 	}
 	_ = client.Close() // No call is pending.
 	if err != nil {
-		return access, nil, errors.New(objectdiff.Printable(grpccall.Wrap(operation, err).Error()))
+		return access, nil, errors.New(printable.Escape(grpccall.Wrap(operation, err).Error()))
 	}
 	f.access.KeepServer = true
 	client, err = f.access.DialTo(access)

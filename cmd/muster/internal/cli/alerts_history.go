@@ -15,8 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/internal/text/printable"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 )
 
@@ -165,13 +165,13 @@ type incidentEvent struct {
 
 func describeIncident(i *alertsv1.Incident, now time.Time) string {
 	heading := fmt.Sprintf("%s %s, %s, %s", i.GetId(), i.GetName(), i.GetSeverity(), incidentDuration(i, now))
-	lines := []string{objectdiff.Printable(heading)}
+	lines := []string{printable.Escape(heading)}
 	victims := slices.Clone(i.GetVictims())
 	if more := int(i.GetVictimsTotal()) - len(victims); more > 0 {
 		victims = append(victims, fmt.Sprintf("and %d more", more))
 	}
 	if len(victims) > 0 {
-		lines = append(lines, "Affected: "+objectdiff.Printable(strings.Join(victims, ", ")))
+		lines = append(lines, "Affected: "+printable.Escape(strings.Join(victims, ", ")))
 	}
 	lines = append(lines, tableOf("TIME\tEVENT\tDETAIL", incidentEvents(i), func(e incidentEvent) []string {
 		return []string{incidentTime(e.at, now), e.what, e.detail}

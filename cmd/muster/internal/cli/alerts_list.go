@@ -14,8 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/internal/text/columns"
+	"github.com/musterhq/muster/internal/text/printable"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 )
 
@@ -108,12 +109,12 @@ func tableOf[T any](header string, items []T, cells func(T) []string) string {
 		return ""
 	}
 	var text strings.Builder
-	w := cmdline.NewTable(&text)
+	w := columns.NewWriter(&text)
 	_, _ = fmt.Fprint(w, header)
 	for _, item := range items {
 		row := cells(item)
 		for i, cell := range row {
-			row[i] = cmp.Or(objectdiff.Printable(cell), "-")
+			row[i] = cmp.Or(printable.Escape(cell), "-")
 		}
 		_, _ = fmt.Fprint(w, "\n"+strings.Join(row, "\t"))
 	}

@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/musterhq/muster/cmd/muster/internal/apply"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/kustomize"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
+	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
+	"github.com/musterhq/muster/cmd/muster/internal/application/apply/kustomize"
+	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
 	"github.com/musterhq/muster/sdk"
 )
 

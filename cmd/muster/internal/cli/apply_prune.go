@@ -8,10 +8,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/musterhq/muster/cmd/muster/internal/apply"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
+	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
 )
 
 // applyAndPrune implements --prune.

@@ -13,9 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/musterhq/muster/cmd/muster/internal/apply"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/inventory"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
+	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
+	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
+	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/sdk"
 )

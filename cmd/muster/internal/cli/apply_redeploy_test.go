@@ -10,9 +10,9 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/cmd/muster/internal/apply"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/readiness"
+	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
+	"github.com/musterhq/muster/cmd/muster/internal/application/readiness"
+	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/sdk"

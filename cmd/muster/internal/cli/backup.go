@@ -11,9 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/backupclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	"github.com/musterhq/muster/internal/text/bytesize"
+	"github.com/musterhq/muster/internal/text/columns"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 )
@@ -105,7 +106,7 @@ func printBackups(out io.Writer, s *backupv1.GetStatusResponse) error {
 		_, err := fmt.Fprintf(out, "Backups are inactive: %s.\n", s.GetInactive())
 		return err
 	}
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "DESTINATION\tSTATUS\tLAST\tTEST RESTORE\tNEXT\tEVERY\tKEPT")
 	for _, p := range s.GetPlaces() {
 		var last *backupv1.File
@@ -202,7 +203,7 @@ func (f *accessFlags) listBackups(ctx context.Context) ([]backupclient.Entry, er
 }
 
 func printBackupFiles(out io.Writer, listed []backupclient.Entry) error {
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "TAKEN\tSERVER\tSIZE\tVOLUMES\tTEST RESTORE\tFILE")
 	for _, f := range listed {
 		volumes := "-"

@@ -12,9 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/backupclient"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
 	"github.com/musterhq/muster/internal/model/poddata"
+	"github.com/musterhq/muster/internal/text/columns"
+	"github.com/musterhq/muster/internal/text/printable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 )
 
@@ -86,11 +87,11 @@ node daemons.`,
 }
 
 func printHostPaths(out io.Writer, paths []*backupv1.Volume) error {
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "NODE\tPATH\tSTATUS\tLAST BACKUP\tUSED BY")
 	for _, v := range paths {
 		users := cmp.Or(strings.Join(v.GetWorkloads(), ","), "-")
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", v.GetNode(), objectdiff.Printable(v.GetHostPath()), volumeState(v), backupTime(v.GetTaken()), objectdiff.Printable(users))
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", v.GetNode(), printable.Escape(v.GetHostPath()), volumeState(v), backupTime(v.GetTaken()), printable.Escape(users))
 	}
 	return w.Flush()
 }

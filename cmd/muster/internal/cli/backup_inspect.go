@@ -9,9 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/text/bytesize"
+	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/services/apiserver/backup"
 )
 
@@ -40,7 +41,7 @@ func newBackupInspect() *cobra.Command {
 
 // printBackupSummary prints a backup's summary. Internal tables come last.
 func printBackupSummary(out io.Writer, s *backup.Summary) error {
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	for _, line := range [][2]string{
 		{"Cluster", cmp.Or(s.Cluster, "unknown (the file is from a server's data directory)")},
 		{"Server", cmp.Or(s.Server, "unknown")},

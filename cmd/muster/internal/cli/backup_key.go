@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/backupclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
 	"github.com/musterhq/muster/internal/linux/durable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/internal/text/bytesize"
+	"github.com/musterhq/muster/internal/text/printable"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -123,7 +123,7 @@ func printRestore(out, steps io.Writer, request *volumev1.RestoreNamespaceReques
 		if r.GetMessage() != "" {
 			text += ": " + r.GetMessage()
 		}
-		if _, err := fmt.Fprintln(to, objectdiff.Printable(r.GetSubject()+" "+text)); err != nil {
+		if _, err := fmt.Fprintln(to, printable.Escape(r.GetSubject()+" "+text)); err != nil {
 			return err
 		}
 	}

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
-	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/internal/text/bytesize"
+	"github.com/musterhq/muster/internal/text/columns"
+	"github.com/musterhq/muster/internal/text/printable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 )
 
@@ -26,7 +26,7 @@ func printVolumeBackups(out io.Writer, s *backupv1.GetStatusResponse) error {
 		size += v.GetSize()
 		return true
 	})
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	if why := s.GetVolumesInactive(); why != "" {
 		_, _ = fmt.Fprintf(w, "\nVolumes are unprotected: %s.\n", why)
 	} else {
@@ -41,7 +41,7 @@ func printVolumeBackups(out io.Writer, s *backupv1.GetStatusResponse) error {
 			name = v.GetNamespace() + "/" + v.GetClaim()
 		}
 		if v.GetHostPath() != "" {
-			name = objectdiff.Printable(v.GetName())
+			name = printable.Escape(v.GetName())
 		}
 		if reason != "" && reason == s.GetVolumesInactive() { // The summary has the reason.
 			reason = "volume backups are inactive"

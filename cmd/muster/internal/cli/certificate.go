@@ -12,11 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/host/upgrade/layout"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/upgrade/layout"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/text/columns"
 )
 
 // certificateFlags select certificates: by default those of this machine's components and of the kubeconfig,
@@ -125,7 +126,7 @@ directory, but you must renew copies of that file yourself.`,
 }
 
 func printCertificates(out io.Writer, all []certificates.Certificate) error {
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "SUBJECT\tSTATUS\tEXPIRES\tLEFT\tFILE")
 	for _, c := range all {
 		expires, left := "-", "-"

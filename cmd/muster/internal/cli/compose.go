@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/musterhq/muster/cmd/muster/internal/apply"
+	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/compose"
-	"github.com/musterhq/muster/cmd/muster/internal/compose/project"
-	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 )
 
 func newCompose() *cobra.Command {

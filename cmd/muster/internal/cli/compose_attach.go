@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/musterhq/muster/cmd/muster/internal/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 )
 
 // attachFlags are the flags with which `muster compose up` stays attached.

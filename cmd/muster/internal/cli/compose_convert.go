@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
 )
 
 func newComposeConvert() *cobra.Command {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/compose"
-	"github.com/musterhq/muster/cmd/muster/internal/podcopy"
-	"github.com/musterhq/muster/cmd/muster/internal/podexec"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podcopy"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 )
 
 // composeCpFlags are the flags of `muster compose cp`.

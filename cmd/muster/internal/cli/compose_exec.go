@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/compose"
-	"github.com/musterhq/muster/cmd/muster/internal/podexec"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 )
 
 func addIndexFlag(c *cobra.Command, to *int) {

@@ -10,9 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/compose"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/internal/text/columns"
+	"github.com/musterhq/muster/internal/text/printable"
 )
 
 // composeListing prints the result of ls or images.
@@ -34,7 +35,7 @@ func (l *composeListing) add(c *cobra.Command, keys string, header ...string) {
 
 func (l *composeListing) addRow(key string, cells ...string) {
 	for i := range cells {
-		cells[i] = objectdiff.Printable(cells[i])
+		cells[i] = printable.Escape(cells[i])
 	}
 	l.rows = append(l.rows, cells)
 	if key != "" && !slices.Contains(l.keys, key) {
@@ -47,11 +48,11 @@ func (l *composeListing) print(c *cobra.Command, value any) error {
 		return err
 	}
 	return l.output.Print(c.OutOrStdout(), value, func(out io.Writer) error {
-		table := cmdline.NewTable(out)
+		table := columns.NewWriter(out)
 		switch {
 		case l.quiet:
 			for _, key := range l.keys {
-				_, _ = fmt.Fprintln(table, objectdiff.Printable(key))
+				_, _ = fmt.Fprintln(table, printable.Escape(key))
 			}
 		case l.format == "json":
 			return json.NewEncoder(out).Encode(value)

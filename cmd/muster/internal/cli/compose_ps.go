@@ -11,8 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/compose"
+	"github.com/musterhq/muster/internal/text/columns"
 )
 
 // composePsFlags are the flags of `muster compose ps`.
@@ -88,7 +89,7 @@ func (f *composePsFlags) run(c *cobra.Command, services []string) error {
 		}
 		return f.output.Print(c.OutOrStdout(), containers, func(out io.Writer) error {
 			if line == nil {
-				return compose.PrintContainers(cmdline.NewTable(out), containers)
+				return compose.PrintContainers(columns.NewWriter(out), containers)
 			}
 			for _, container := range containers {
 				if err := line.Execute(out, container); err != nil {

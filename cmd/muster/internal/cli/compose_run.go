@@ -17,9 +17,9 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/spf13/cobra"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/compose"
-	"github.com/musterhq/muster/cmd/muster/internal/podexec"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 )
 
 // composeRunFlags are the flags of `muster compose run`.

@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/musterhq/muster/cmd/muster/internal/apply"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/gatewayapi"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/manifest"
-	"github.com/musterhq/muster/cmd/muster/internal/apply/snapshotapi"
+	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
+	"github.com/musterhq/muster/cmd/muster/internal/application/apply/gatewayapi"
+	"github.com/musterhq/muster/cmd/muster/internal/application/apply/snapshotapi"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
 	"github.com/musterhq/muster/sdk"
 )
 

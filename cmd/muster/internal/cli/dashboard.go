@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
 	"github.com/musterhq/muster/sdk"
 )

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 )
 
 // dashboardProbeTimeout is how long each possible address of the dashboard has to respond.

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/internal/text/columns"
 	encryptionv1 "github.com/musterhq/muster/proto/muster/encryption/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -96,7 +96,7 @@ func diskState(d *encryptionv1.Disk) string {
 // printDisks prints each server's encryption state, followed by any recommended actions.
 func printDisks(out io.Writer, response *encryptionv1.ListDisksResponse) error {
 	var notes, off, bare []string
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "SERVER\tSTATE\tKEY\tKEY CREATED\tWRAPPED BY")
 	for _, d := range response.GetDisks() {
 		made := ""

@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/history"
+	"github.com/musterhq/muster/cmd/muster/internal/client/history"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 )
 

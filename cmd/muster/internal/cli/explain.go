@@ -12,8 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/explain/causes"
-	"github.com/musterhq/muster/cmd/muster/internal/explain/pod"
+	"github.com/musterhq/muster/cmd/muster/internal/client/explain/causes"
+	"github.com/musterhq/muster/cmd/muster/internal/client/explain/pod"
+	"github.com/musterhq/muster/internal/text/columns"
 	schedulerv1 "github.com/musterhq/muster/proto/muster/scheduler/v1"
 )
 
@@ -76,7 +77,7 @@ func printExplanation(out io.Writer, r *schedulerv1.ExplainResponse) error {
 	if len(r.GetNodes()) == 0 { // The cluster has no nodes, or the user may not list them.
 		return nil
 	}
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "NODE\tFITS\tSCORE\tWHY")
 	for _, n := range r.GetNodes() {
 		fits, score, why := "no", "-", strings.Join(n.GetReasons(), "; ")

@@ -14,8 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/explain/ingress"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/explain/ingress"
+	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -102,7 +103,7 @@ func printRouting(out io.Writer, e ingress.Explanation) error {
 			_, _ = fmt.Fprintf(out, "%s: %s.\n", line[0], line[1])
 		}
 	}
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	section(w, "LISTENER\tPORT\tHOST\tROUTES\tPROGRAMMED", e.Listeners, func(l ingress.Listener) string {
 		return fmt.Sprintf("%s\t%d/%s\t%s\t%d\t%t", l.Name, l.Port, l.Protocol, cmp.Or(l.Host, "*"), l.Routes, l.Programmed)
 	})

@@ -11,10 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/explain/service"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/explain/service"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/internal/model/published"
+	"github.com/musterhq/muster/internal/text/columns"
 )
 
 func newExplainService() *cobra.Command {
@@ -108,7 +109,7 @@ func printService(out io.Writer, e service.Explanation) error {
 	if len(e.Policies) > 0 {
 		_, _ = fmt.Fprintf(out, "NetworkPolicies of its pods: %s.\n", strings.Join(e.Policies, ", "))
 	}
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	if len(e.Ports) > 0 {
 		_, _ = fmt.Fprintln(w, "\nADDRESS\tPORT\tTARGET\tFORWARDED TO")
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/fetch"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource"
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource/fetch"
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
 )
 
 // gitAddFlags are the flags of `muster git add`.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource"
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
 	"github.com/musterhq/muster/internal/userfile"
 )
 

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/crypto/ssh"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/fetch"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
 	"github.com/musterhq/muster/cmd/muster/internal/cli"
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource/fetch"
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource"
 )
 
 func newGitPrune() *cobra.Command {

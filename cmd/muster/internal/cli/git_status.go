@@ -6,8 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource"
+	"github.com/musterhq/muster/internal/text/columns"
 )
 
 func newGitList() *cobra.Command {
@@ -24,7 +25,7 @@ func newGitList() *cobra.Command {
 					return err
 				}
 				return output.Print(c.OutOrStdout(), sources, func(out io.Writer) error {
-					table := cmdline.NewTable(out)
+					table := columns.NewWriter(out)
 					gitsource.PrintList(table, sources)
 					return table.Flush()
 				})
@@ -54,7 +55,7 @@ deployment in a script, use sync.`,
 					return err
 				}
 				return output.Print(c.OutOrStdout(), source, func(out io.Writer) error {
-					table := cmdline.NewTable(out)
+					table := columns.NewWriter(out)
 					source.Print(table)
 					return table.Flush()
 				})

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource"
 )
 
 func newGitSync() *cobra.Command {

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/sdk"
 )

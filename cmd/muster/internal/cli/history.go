@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/history"
+	"github.com/musterhq/muster/cmd/muster/internal/client/history"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 )
 

@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/musterhq/muster/cmd/muster/internal/history"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/history"
 	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver"

@@ -5,7 +5,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 )
 
 func hostCommands() map[string][]*cobra.Command { return linuxOnlyPlaceholders() }

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/image"
+	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 

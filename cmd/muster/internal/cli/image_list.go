@@ -8,10 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/image"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/image"
+	"github.com/musterhq/muster/internal/text/bytesize"
+	"github.com/musterhq/muster/internal/text/columns"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -68,7 +69,7 @@ terminal, the command asks for confirmation.`,
 }
 
 func printImages(out io.Writer, images []image.ListedImage) error {
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "IMAGE\tSIZE\tDIGEST")
 	for _, i := range images {
 		size := "-"

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/explain/ingresscheck"
+	"github.com/musterhq/muster/cmd/muster/internal/client/explain/ingresscheck"
 )
 
 func newIngressCheck() *cobra.Command {

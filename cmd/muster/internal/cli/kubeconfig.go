@@ -12,8 +12,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/endpoints"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/endpoints"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -28,7 +29,7 @@ func newKubeconfig() *cobra.Command {
 		Short:      "Add the cluster and all its servers to a kubeconfig",
 		Long: `Write a kubeconfig for the current user that lists all servers, so that muster commands
 can fail over between them. kubectl uses a single address. In ~/.kube/config on a
-node, that address is the local API proxy at ` + provision.Address("127.0.0.1", provision.LocalPort) + `, which forwards to a
+node, that address is the local API proxy at ` + memberaddr.Join("127.0.0.1", memberaddr.LocalPort) + `, which forwards to a
 healthy server. In any other file, it is the address of one server.
 
 Use --server to connect through a load balancer, a DNS name or a tunnel. That address
@@ -109,7 +110,7 @@ func writeAccess(c *cobra.Command, output, address string, access kubeconfig.Acc
 				"# If your load balancer routes by SNI, start all servers with --tls-san %s and run this command again.", host, access.ServerName, host)
 		}
 	case isDefaultKubeconfig(output) && endpoints.HasLocalProxy(c.Context(), access.KeyPair):
-		access.Server, access.ServerName = provision.LocalServer, ""
+		access.Server, access.ServerName = memberaddr.LocalServer, ""
 		note("kubectl will use the local API proxy at %s, which forwards to a healthy server. For a kubeconfig that also works on other machines, write to a different file.", access.Server)
 	}
 	if output == "-" {

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/endpoints"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/endpoints"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/internal/linux/durable"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/podlogs"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podlogs"
 	"github.com/musterhq/muster/internal/model/logquery"
 	logsv1 "github.com/musterhq/muster/proto/muster/logs/v1"
 )

@@ -7,7 +7,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/machine"
+	"github.com/musterhq/muster/cmd/muster/internal/machine"
 )
 
 const aboutMachines = `

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/machine"
+	"github.com/musterhq/muster/cmd/muster/internal/machine"
 )
 
 // machineFlags are the flags that `muster machine init` and `muster machine add` share.

@@ -12,9 +12,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/memberclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/memberclient"
+	"github.com/musterhq/muster/internal/text/columns"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -50,7 +51,7 @@ For feature levels, see ` + "`muster member raise-level --help`" + `.`,
 // printMembers prints the servers, followed by warnings about quorum and consistency.
 func printMembers(out io.Writer, response *clusterv1.ListMembersResponse) error {
 	led, voters, members := false, 0, response.GetMembers()
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "NAME\tROLE\tSTATE\tCONTACT\tLAG\tVERSION\tLEVEL\tSTATE HASH\tRAFT\tGRPC\tKUBERNETES")
 	for _, m := range members {
 		led = led || m.GetLeader()

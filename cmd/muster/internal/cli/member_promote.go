@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/memberclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/memberclient"
 	"github.com/musterhq/muster/internal/membership/quorum"
 )
 

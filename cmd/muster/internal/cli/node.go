@@ -10,11 +10,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/internal/model/nodestate"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/internal/text/columns"
+	"github.com/musterhq/muster/internal/text/printable"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -67,7 +67,7 @@ func summarizeNode(node *corev1.Node) listedNode {
 }
 
 func printNodes(out io.Writer, nodes []listedNode) error {
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "NAME\tSTATUS\tADDRESS\tVERSION\tAGE")
 	for _, n := range nodes {
 		status := "NotReady"
@@ -77,7 +77,7 @@ func printNodes(out io.Writer, nodes []listedNode) error {
 		if n.Unschedulable {
 			status += ",SchedulingDisabled"
 		}
-		address, version := objectdiff.Printable(n.Address), objectdiff.Printable(n.Version)
+		address, version := printable.Escape(n.Address), printable.Escape(n.Version)
 		age := duration.HumanDuration(max(time.Since(n.Created), 0))
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", n.Name, status, orDash(address), orDash(version), age)
 	}

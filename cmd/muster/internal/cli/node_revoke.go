@@ -11,9 +11,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/backupclient"
-	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	"github.com/musterhq/muster/sdk"

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/cmd/muster/internal/explain/pod"
+	"github.com/musterhq/muster/cmd/muster/internal/client/explain/pod"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/top"
+	"github.com/musterhq/muster/cmd/muster/internal/client/top"
 )
 
 const noSeries = "No series match. Check the metric's name, its labels, the time, and that you can read the namespace's metrics."

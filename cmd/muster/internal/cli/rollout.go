@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/rolloutclient"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/rolloutclient"
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/text/printable"
 )
 
 func newRollout() *cobra.Command {
@@ -151,7 +151,7 @@ func (f *rolloutFlags) run(c *cobra.Command, args []string, unfinished string, d
 	target.Namespace = cmp.Or(f.namespace, access.Namespace, "default")
 	return within(c.Context(), f.timeout, unfinished, func(ctx context.Context) error {
 		if err := do(ctx, rolloutclient.Client{API: client, Target: target}, f.printer(c.OutOrStdout())); err != nil {
-			return errors.New(objectdiff.Printable(err.Error()))
+			return errors.New(printable.Escape(err.Error()))
 		}
 		return nil
 	})

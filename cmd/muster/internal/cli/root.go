@@ -18,9 +18,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/notify"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/podexec"
 	"github.com/musterhq/muster/internal/process/logging"
 	"github.com/musterhq/muster/internal/version"
 )

@@ -12,9 +12,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/rotate"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/rotate"
 	"github.com/musterhq/muster/internal/security/pki"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 	"github.com/musterhq/muster/sdk"

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/internal/process/wait"
 	encryptionv1 "github.com/musterhq/muster/proto/muster/encryption/v1"
 )

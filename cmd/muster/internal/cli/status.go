@@ -15,10 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/backupclient"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
 	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/internal/text/printable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/sdk"
@@ -100,7 +100,7 @@ func (f *statusFlags) run(c *cobra.Command) error {
 	case f.watch && c.Context().Err() != nil:
 		return nil
 	case err != nil:
-		return errors.New(objectdiff.Printable(grpccall.Wrap("list problems", err).Error()))
+		return errors.New(printable.Escape(grpccall.Wrap("list problems", err).Error()))
 	case total == 1:
 		return errors.New("found 1 problem")
 	case total > 1:
@@ -167,7 +167,7 @@ func (f *statusFlags) follow(ctx context.Context, notices io.Writer, stream func
 func (f *statusFlags) print(out io.Writer, response *viewv1.WatchProblemsResponse, now time.Time) error {
 	var text strings.Builder
 	line := func(format string, arguments ...any) {
-		text.WriteString(objectdiff.Printable(fmt.Sprintf(format, arguments...)) + "\n")
+		text.WriteString(printable.Escape(fmt.Sprintf(format, arguments...)) + "\n")
 	}
 	if f.watch {
 		line("--- %s", now.Format(time.DateTime))
@@ -191,7 +191,7 @@ func (f *statusFlags) print(out io.Writer, response *viewv1.WatchProblemsRespons
 func describeProblem(p *viewv1.Problem, now time.Time) string {
 	var text strings.Builder
 	line := func(format string, arguments ...any) {
-		text.WriteString(objectdiff.Printable(fmt.Sprintf(format, arguments...)) + "\n")
+		text.WriteString(printable.Escape(fmt.Sprintf(format, arguments...)) + "\n")
 	}
 	var where []string
 	if namespace := p.GetSubject().GetNamespace(); namespace != "" {

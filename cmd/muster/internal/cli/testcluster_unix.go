@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/podexec"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 	"github.com/musterhq/muster/cmd/muster/internal/testcluster"
 	"github.com/musterhq/muster/internal/process/logging"
 	"github.com/musterhq/muster/internal/process/logging/liblog"

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/membership/join"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"

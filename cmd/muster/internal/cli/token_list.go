@@ -13,9 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/internal/userfile"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	"github.com/musterhq/muster/sdk"
@@ -155,7 +156,7 @@ func (f *accessFlags) credentials(ctx context.Context, operation string, do func
 }
 
 func printTokens(out io.Writer, tokens []*credentialv1.Token) error {
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "ID\tKIND\tFOR\tEXPIRES\tLEFT")
 	for _, t := range tokens {
 		end := t.GetExpires().AsTime()

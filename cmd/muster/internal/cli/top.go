@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/top"
+	"github.com/musterhq/muster/cmd/muster/internal/client/top"
 )
 
 // topSteps is the least number of steps in output that has no charts.

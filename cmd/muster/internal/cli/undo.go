@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/history"
+	"github.com/musterhq/muster/cmd/muster/internal/client/history"
 	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
 )
 

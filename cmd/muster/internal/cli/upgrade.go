@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/upgrade/order"
-	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgradeclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
+	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/upgradeclient"
 )
 
 const aboutUpgrade = `Perform a rolling upgrade of the cluster, one machine at a time: first the servers,

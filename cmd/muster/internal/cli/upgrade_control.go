@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgradeclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/upgradeclient"
+	"github.com/musterhq/muster/internal/text/columns"
 )
 
 func newUpgradeStatus() *cobra.Command {
@@ -44,7 +45,7 @@ and what the machine is waiting for or why it failed.`,
 }
 
 func printUpgrade(out io.Writer, v upgradeclient.Status) error {
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "MACHINE\tROLE\tHEALTHY\tVERSION\tON DISK\tUPGRADE")
 	for _, m := range v.Machines {
 		role, healthy := map[bool]string{true: "server", false: "node"}[m.Server], map[bool]string{true: "yes", false: "no"}[m.Healthy]

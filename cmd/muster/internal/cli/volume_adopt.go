@@ -17,13 +17,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/localvolume"
-	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/internal/text/columns"
+	"github.com/musterhq/muster/internal/text/printable"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -164,10 +165,10 @@ func printOrphans(out io.Writer, found []orphan) error {
 		_, err := fmt.Fprintln(out, "No node has reported an orphaned volume.")
 		return err
 	}
-	table := cmdline.NewTable(out)
+	table := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(table, "VOLUME\tNODE\tLAST PVC")
 	for _, o := range found {
-		handle, node, claim := objectdiff.Printable(o.Handle), objectdiff.Printable(o.Node), objectdiff.Printable(o.Claim)
+		handle, node, claim := printable.Escape(o.Handle), printable.Escape(o.Node), printable.Escape(o.Claim)
 		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\n", handle, node, orDash(claim))
 	}
 	return table.Flush()

@@ -10,9 +10,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/top"
-	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/top"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
+	"github.com/musterhq/muster/internal/text/printable"
 )
 
 type volumeListFlags struct {
@@ -82,7 +82,7 @@ func (f *volumeListFlags) run(c *cobra.Command, _ []string) error {
 			err = listing.Print(out)
 		}
 		for _, note := range listing.Notes {
-			_, _ = fmt.Fprintln(c.ErrOrStderr(), objectdiff.Printable(note))
+			_, _ = fmt.Fprintln(c.ErrOrStderr(), printable.Escape(note))
 		}
 		return err
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	"github.com/musterhq/muster/internal/model/localvolume"
 )
 

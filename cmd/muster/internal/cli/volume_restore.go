@@ -11,8 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
+	"github.com/musterhq/muster/internal/text/printable"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -39,7 +39,7 @@ Pass an ID to muster volume restore.`,
 				return err
 			}
 			for _, gap := range listed.GetGaps() {
-				c.PrintErrln("Note:", objectdiff.Printable(gap.GetMessage()))
+				c.PrintErrln("Note:", printable.Escape(gap.GetMessage()))
 			}
 			return f.output.Print(c.OutOrStdout(), listed, func(out io.Writer) error { return volumeclient.PrintPoints(out, listed.GetPoints()) })
 		},

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/volumesnapshot"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumesnapshot"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/text/printable"
 )
 
 type volumeSnapshotFlags struct {
@@ -86,7 +86,7 @@ func (f *volumeSnapshotFlags) run(c *cobra.Command, args []string) error {
 		pending := "the snapshots may still be taken: check them with `kubectl describe " + selected + "`"
 		err := within(c.Context(), f.timeout, pending, func(ctx context.Context) error {
 			if err := volumesnapshot.Wait(ctx, client, snapshots); err != nil {
-				return fmt.Errorf("%s\nDelete the snapshots with `kubectl delete %s`", objectdiff.Printable(err.Error()), selected)
+				return fmt.Errorf("%s\nDelete the snapshots with `kubectl delete %s`", printable.Escape(err.Error()), selected)
 			}
 			return nil
 		})

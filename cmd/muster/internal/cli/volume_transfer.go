@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/musterhq/muster/cmd/muster/internal/bytesize"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/compose"
-	"github.com/musterhq/muster/cmd/muster/internal/volumetransfer"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumetransfer"
+	"github.com/musterhq/muster/internal/text/bytesize"
+	"github.com/musterhq/muster/internal/text/printable"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -49,7 +49,7 @@ func (f *transferFlags) run(c *cobra.Command, verb, claim string, transfer trans
 		return result, fmt.Errorf("%s PVC %s/%s: %w", verb, f.namespace, claim, err)
 	}
 	for _, warning := range result.Warnings { // They are part of the result, so --quiet keeps them.
-		_, _ = fmt.Fprintln(c.Root().ErrOrStderr(), "Warning:", objectdiff.Printable(warning))
+		_, _ = fmt.Fprintln(c.Root().ErrOrStderr(), "Warning:", printable.Escape(warning))
 	}
 	return result, nil
 }
@@ -125,7 +125,7 @@ such as device files, is omitted with a warning.`,
 			}
 			if result.TrashID != "" {
 				c.PrintErrf("The former data is in the trash. To bring it back, run: muster volume trash restore %s -n %s --overwrite\n",
-					objectdiff.Printable(result.TrashID), result.Namespace)
+					printable.Escape(result.TrashID), result.Namespace)
 			}
 			where := fmt.Sprintf("into PVC %s/%s on node %s", result.Namespace, result.PVC, result.Node)
 			return f.print(c.OutOrStdout(), result, "imported", where)

@@ -16,11 +16,11 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/compose/translate"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/volumeclient"
-	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
+	"github.com/musterhq/muster/internal/text/printable"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -65,10 +65,10 @@ func (f *trashFlags) list(c *cobra.Command, client *sdk.Client, namespace, fallb
 		listed, err = volumeclient.ListTrash(c.Context(), client, fallback)
 	}
 	if silent := listed.GetSilentNodes(); len(silent) > 0 {
-		c.Root().PrintErrln("Warning: the trash of these nodes is missing, because they do not respond:", objectdiff.Printable(strings.Join(silent, ", ")))
+		c.Root().PrintErrln("Warning: the trash of these nodes is missing, because they do not respond:", printable.Escape(strings.Join(silent, ", ")))
 	}
 	if old := listed.GetOldNodes(); len(old) > 0 {
-		c.Root().PrintErrln("Warning: these nodes have no trash until you upgrade them:", objectdiff.Printable(strings.Join(old, ", ")))
+		c.Root().PrintErrln("Warning: these nodes have no trash until you upgrade them:", printable.Escape(strings.Join(old, ", ")))
 	}
 	return listed, err
 }
@@ -97,11 +97,11 @@ func (f *trashFlags) run(c *cobra.Command, names []string, choose chooseFunc, do
 	}
 	if skipped := selection.Unlabelled(listed.GetEntries()); len(skipped) > 0 {
 		c.Root().PrintErrf("Warning: --project skips the deleted PVCs whose project is unknown: %s. Name them, or use --all\n",
-			objectdiff.Printable(strings.Join(skipped, ", ")))
+			printable.Escape(strings.Join(skipped, ", ")))
 	}
 	if skipped := selection.Lasting(listed.GetEntries()); len(skipped) > 0 {
 		c.Root().PrintErrln("Warning: the PVCs also have orphaned or set-aside data, which may be newer. Only its ID selects it:",
-			objectdiff.Printable(strings.Join(skipped, ", ")))
+			printable.Escape(strings.Join(skipped, ", ")))
 	}
 	entries, err := choose(selection, listed.GetEntries())
 	if err != nil {
@@ -286,7 +286,7 @@ func (f *trashFlags) purge(c *cobra.Command, client *sdk.Client, entries []*tras
 	}
 	return errors.Join(append(errs, f.output.Print(c.OutOrStdout(), purged, func(out io.Writer) error {
 		for _, id := range purged {
-			_, _ = fmt.Fprintln(out, "purged", objectdiff.Printable(id))
+			_, _ = fmt.Fprintln(out, "purged", printable.Escape(id))
 		}
 		return nil
 	}))...)

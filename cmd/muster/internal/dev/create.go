@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
@@ -91,7 +92,7 @@ func (c *Cluster) balancerAddress() string {
 func (c *Cluster) startBalancer() error {
 	args := []string{"dev", "balancer", "--listen", c.balancerAddress()}
 	for _, m := range c.ofRole(Server) {
-		args = append(args, "--server", provision.Address(m.IP.String(), provision.RESTPort))
+		args = append(args, "--server", memberaddr.Join(m.IP.String(), memberaddr.RESTPort))
 	}
 	var err error
 	c.Balancer, err = spawn(spec{name: "balancer", cgroup: c.cgroup("balancer"), log: filepath.Join(c.dir, "logs", "balancer.log"), args: args})

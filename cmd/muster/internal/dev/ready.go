@@ -14,8 +14,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 )
 
 const pollInterval = 20 * time.Millisecond
@@ -65,7 +65,7 @@ func (a *api) get(ctx context.Context, path string, into any) error {
 // waitReady waits until every server serves and every node is Ready.
 func (c *Cluster) waitReady(ctx context.Context, p *progress) error {
 	for _, m := range c.ofRole(Server) {
-		a, err := c.newAPI(provision.Address(m.IP.String(), provision.RESTPort))
+		a, err := c.newAPI(memberaddr.Join(m.IP.String(), memberaddr.RESTPort))
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/process/wait"
 )
@@ -63,10 +63,10 @@ func (c *Cluster) responds(ctx context.Context, m *Member, process string) bool 
 		return accepts(ctx, "unix", c.containerdSocket(m))
 	case m.Role == Node:
 		// The load balancer may have started with the node.
-		return accepts(ctx, "tcp", provision.Address(m.IP.String(), nodelink.AgentPort)) && accepts(ctx, "tcp", c.balancerAddress())
+		return accepts(ctx, "tcp", memberaddr.Join(m.IP.String(), nodelink.AgentPort)) && accepts(ctx, "tcp", c.balancerAddress())
 	}
 	// kubectl uses the load balancer, which rejects connections until a health check has found a live server.
-	return c.isLive(ctx, provision.Address(m.IP.String(), provision.RESTPort)) && c.isLive(ctx, c.balancerAddress())
+	return c.isLive(ctx, memberaddr.Join(m.IP.String(), memberaddr.RESTPort)) && c.isLive(ctx, c.balancerAddress())
 }
 
 // isLive reports whether the Kubernetes API responds at an address.

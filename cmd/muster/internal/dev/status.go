@@ -7,7 +7,7 @@ import (
 	"slices"
 	"text/tabwriter"
 
-	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 )
 
 // Report is the state of a cluster's processes and the readiness of its members.
@@ -142,7 +142,7 @@ func (c *Cluster) nodeReadiness(ctx context.Context) (map[string]readiness, erro
 }
 
 func (c *Cluster) serverState(ctx context.Context, m *Member) string {
-	a, err := c.newAPI(provision.Address(m.IP.String(), provision.RESTPort))
+	a, err := c.newAPI(memberaddr.Join(m.IP.String(), memberaddr.RESTPort))
 	if err == nil {
 		err = a.get(ctx, "/readyz", nil)
 		a.client.CloseIdleConnections()

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/musterhq/muster/cmd/muster/internal/diagnose/distro"
+	"github.com/musterhq/muster/cmd/muster/internal/host/diagnose/distro"
 	membership "github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 )

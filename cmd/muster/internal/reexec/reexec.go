@@ -17,7 +17,7 @@ import (
 	"github.com/musterhq/muster/agent/logs/writer"
 	"github.com/musterhq/muster/agent/runtime/containerd/reaper"
 	"github.com/musterhq/muster/agent/runtime/containerd/stdin"
-	"github.com/musterhq/muster/cmd/muster/internal/upgrade/standby"
+	"github.com/musterhq/muster/cmd/muster/internal/reexec/standby"
 )
 
 // Hidden subcommands.

@@ -11,7 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/backupclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 )
@@ -75,7 +76,7 @@ func (f *BackupSourceFlags) Read(c *cobra.Command, file, dataDir string, wrappin
 	source.Encrypted = byServer || f.keyFile != ""
 	switch f.keyFile {
 	case "":
-		source.Keys = backupclient.LocalKeys(file, dataDir, wrapping)
+		source.Keys = backupclient.LocalKeys(file, datadir.Default, dataDir, wrapping)
 	case "-":
 		source.Keys, err = backup.ParseKeys(c.InOrStdin(), wrapping)
 	default:

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -58,9 +57,6 @@ func (f *OutputFlag) Print(out io.Writer, value any, asTable func(io.Writer) err
 	_, err = fmt.Fprintln(out, string(bytes.TrimSpace(content)))
 	return err
 }
-
-// NewTable returns a writer that aligns tab-separated columns. The caller must flush it.
-func NewTable(out io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(out, 0, 0, 3, ' ', 0) }
 
 func toJSON(value any) ([]byte, error) {
 	message, ok := value.(proto.Message)

@@ -11,8 +11,9 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
-	"github.com/musterhq/muster/cmd/muster/internal/diagnose/doctor"
+	"github.com/musterhq/muster/cmd/muster/internal/host/diagnose/doctor"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
+	"github.com/musterhq/muster/internal/text/columns"
 )
 
 func newDoctor() *cobra.Command {
@@ -87,7 +88,7 @@ The command exits with status 1 if a check fails. Warnings do not affect the sta
 
 // printFindings prints one line per check, with any remedy below it.
 func printFindings(out io.Writer, findings []doctor.Finding) error {
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "CHECK\tSTATUS\tDETAIL")
 	for _, f := range findings {
 		check, status := f.Check, string(f.Status)

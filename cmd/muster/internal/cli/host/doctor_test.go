@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/musterhq/muster/cmd/muster/internal/diagnose/doctor"
+	"github.com/musterhq/muster/cmd/muster/internal/host/diagnose/doctor"
 )
 
 func TestDoctor(t *testing.T) {

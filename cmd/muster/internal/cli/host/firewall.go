@@ -15,7 +15,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
-	"github.com/musterhq/muster/cmd/muster/internal/firewall"
+	"github.com/musterhq/muster/cmd/muster/internal/host/firewall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 )
 

@@ -11,8 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
-	"github.com/musterhq/muster/cmd/muster/internal/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/host/diagnose/health"
+	"github.com/musterhq/muster/internal/text/columns"
 )
 
 func newHealth() *cobra.Command {
@@ -90,7 +91,7 @@ func printHealth(out io.Writer, reports []health.Report) error {
 		_, err := fmt.Fprintln(out, "serving")
 		return err
 	}
-	w := cmdline.NewTable(out)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "COMPONENT\tNAME\tCHECK\tSTATUS\tDETAIL")
 	for _, r := range reports {
 		for _, c := range r.Checks {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/leave"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/uninstall"
+	"github.com/musterhq/muster/cmd/muster/internal/host/leave"
+	"github.com/musterhq/muster/cmd/muster/internal/host/uninstall"
 	"github.com/musterhq/muster/sdk"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/notify"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/vitals"
-	"github.com/musterhq/muster/cmd/muster/internal/upgrade/layout"
-	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgrader"
+	"github.com/musterhq/muster/cmd/muster/internal/host/upgrade/layout"
+	"github.com/musterhq/muster/cmd/muster/internal/host/upgrade/upgrader"
 )
 
 // runMember runs a server, an agent or both. run calls ready once it is serving.

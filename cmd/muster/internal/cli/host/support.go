@@ -15,9 +15,9 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
-	"github.com/musterhq/muster/cmd/muster/internal/diagnose/doctor"
-	"github.com/musterhq/muster/cmd/muster/internal/diagnose/dump"
-	"github.com/musterhq/muster/cmd/muster/internal/diagnose/health"
+	"github.com/musterhq/muster/cmd/muster/internal/host/diagnose/doctor"
+	"github.com/musterhq/muster/cmd/muster/internal/host/diagnose/dump"
+	"github.com/musterhq/muster/cmd/muster/internal/host/diagnose/health"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/internal/linux/durable"

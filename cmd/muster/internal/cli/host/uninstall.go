@@ -11,7 +11,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
-	"github.com/musterhq/muster/cmd/muster/internal/lifecycle/uninstall"
+	"github.com/musterhq/muster/cmd/muster/internal/host/uninstall"
 )
 
 func newUninstall() *cobra.Command {

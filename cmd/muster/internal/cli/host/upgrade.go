@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/host/upgrade/layout"
+	"github.com/musterhq/muster/cmd/muster/internal/host/upgrade/upgrader"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
-	"github.com/musterhq/muster/cmd/muster/internal/upgrade/layout"
-	"github.com/musterhq/muster/cmd/muster/internal/upgrade/upgrader"
 )
 
 func newUpgradePrepare() *cobra.Command {

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/server"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/supervise"
@@ -58,7 +59,7 @@ func Run(ctx context.Context, c Config) error {
 	c.Node.Name, c.Node.NodeIP = c.Server.Name, c.Server.AdvertiseAddress
 	c.Node.ExternalIP = c.Server.ExternalIP
 	c.Server.Eviction = c.Node.Eviction
-	c.Node.GossipPort, c.Node.BesideServer = provision.NodeGossipPort, true
+	c.Node.GossipPort, c.Node.BesideServer = memberaddr.NodeGossipPort, true
 	if err := node.CheckRoot(); err != nil {
 		return err // before a cluster is created
 	}

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/health"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/enroll"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/internal/process/metrics"
@@ -61,7 +61,7 @@ type Role struct {
 func Scheduler() Role {
 	return Role{
 		Kind: kind("scheduler", clusterv1.CertificateRole_CERTIFICATE_ROLE_SCHEDULER, pki.UserScheduler),
-		Port: provision.SchedulerPort,
+		Port: memberaddr.SchedulerPort,
 		make: func(i Instance, client *sdk.Client) (service, error) {
 			return scheduler.New(scheduler.Config{Client: client, Identity: i.Identity, Election: election.Config{Peers: i.Peers}, Metrics: i.metrics, Logger: i.Logger})
 		},
@@ -72,7 +72,7 @@ func Scheduler() Role {
 func ControllerManager() Role {
 	return Role{
 		Kind: kind("controller-manager", clusterv1.CertificateRole_CERTIFICATE_ROLE_CONTROLLER_MANAGER, pki.UserControllerManager),
-		Port: provision.ControllerManagerPort,
+		Port: memberaddr.ControllerManagerPort,
 		make: func(i Instance, client *sdk.Client) (service, error) {
 			return controllermanager.New(controllermanager.Config{
 				Client: client, Identity: i.Identity, PodCIDR: i.Networking.PodCIDR, NodeMaskSize: i.Networking.NodeMaskSize, SecondPart: i.Networking.SecondPart, WatchRootCA: i.Own.WatchCA,

@@ -9,10 +9,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/leaseholder"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/lock"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/enroll"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/leaseholder"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/lbpool"
@@ -62,7 +63,7 @@ func (r Role) RunApart(ctx context.Context, c Config) error {
 		return fmt.Errorf("%s %s: %w", r.Name, self.Name, err)
 	}
 	defer release()
-	err = r.runAs(ctx, c, self, provision.Address(address.String(), r.Port))
+	err = r.runAs(ctx, c, self, memberaddr.Join(address.String(), r.Port))
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil
 	}

@@ -5,8 +5,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/localapi"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/process/wait"
 )
@@ -19,7 +19,7 @@ const listenRetryInterval = 10 * time.Second
 func (n *node) serveLocalAPI(ctx context.Context) error {
 	servers := localapi.New(n.config.Logger, func() []string { return restAddresses(n.member.Load()) })
 	for warned := false; ; {
-		lis, err := (&net.ListenConfig{}).Listen(ctx, "tcp", provision.Address("127.0.0.1", provision.LocalPort))
+		lis, err := (&net.ListenConfig{}).Listen(ctx, "tcp", memberaddr.Join("127.0.0.1", memberaddr.LocalPort))
 		if err == nil {
 			warned = false
 			err = servers.Run(ctx, lis)
@@ -28,7 +28,7 @@ func (n *node) serveLocalAPI(ctx context.Context) error {
 			return nil
 		}
 		if !warned {
-			n.config.Logger.Warn("local API port is unavailable; `muster doctor` shows which process uses it", "server", provision.LocalServer, "error", err)
+			n.config.Logger.Warn("local API port is unavailable; `muster doctor` shows which process uses it", "server", memberaddr.LocalServer, "error", err)
 			warned = true
 		}
 		if !wait.Sleep(ctx, listenRetryInterval) {
@@ -42,7 +42,7 @@ func restAddresses(m *join.Membership) []string {
 	var out []string
 	for _, address := range m.APIAddresses {
 		if host, _, err := net.SplitHostPort(address); err == nil {
-			out = append(out, provision.Address(host, provision.RESTPort))
+			out = append(out, memberaddr.Join(host, memberaddr.RESTPort))
 		}
 	}
 	return out

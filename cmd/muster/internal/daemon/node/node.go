@@ -29,6 +29,7 @@ import (
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/runtime/containerd"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/lock"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/enroll"
@@ -271,7 +272,7 @@ func warnOverlaps(logger *slog.Logger, plan clusternetwork.Plan) {
 // withOwn adds the local server to the known servers. After an address change or a recovery, it may be the
 // only valid entry.
 func withOwn(servers []string, ip netip.Addr) []string {
-	own := provision.Address(ip.String(), provision.GRPCPort)
+	own := memberaddr.Join(ip.String(), memberaddr.GRPCPort)
 	if slices.Contains(servers, own) {
 		return servers
 	}
@@ -296,7 +297,7 @@ func (c *Config) gossipAddress(ip netip.Addr) string {
 	if c.GossipPort == 0 {
 		return ""
 	}
-	return provision.Address(ip.String(), c.GossipPort)
+	return memberaddr.Join(ip.String(), c.GossipPort)
 }
 
 func (c *Config) complete() (ip, second netip.Addr, err error) {

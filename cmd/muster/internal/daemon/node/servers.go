@@ -12,8 +12,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/enroll"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/membership/join"
 )
@@ -54,7 +54,7 @@ func searchFrom(ip netip.Addr) (gossip.Search, <-chan string) {
 		device, _ := deviceOf(ip) // Without it, only the broadcast fails.
 		broadcast = "ff02::1%" + device
 	}
-	search := gossip.Search{Broadcast: provision.Address(broadcast, provision.GossipPort), Found: func(server netip.Addr) {
+	search := gossip.Search{Broadcast: memberaddr.Join(broadcast, memberaddr.GossipPort), Found: func(server netip.Addr) {
 		select {
 		case hosts <- server.String():
 		default: // The server repeats its hello.
@@ -83,7 +83,7 @@ func (n *node) followServers(ctx context.Context, hosts <-chan string) error {
 		case <-configured:
 			host, configured = n.config.ServerAddress, time.After(serverAddressInterval)
 		}
-		m, address := *n.member.Load(), provision.Address(host, provision.GRPCPort)
+		m, address := *n.member.Load(), memberaddr.Join(host, memberaddr.GRPCPort)
 		if slices.Contains(m.APIAddresses, address) {
 			continue
 		}

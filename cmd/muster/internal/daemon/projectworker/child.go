@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/codes"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/projecttask"
+	"github.com/musterhq/muster/cmd/muster/internal/application/projecttask"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 	"github.com/musterhq/muster/sdk"
 )

@@ -10,7 +10,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/cmd/muster/internal/projecttask"
+	"github.com/musterhq/muster/cmd/muster/internal/application/projecttask"
 	"github.com/musterhq/muster/internal/testing/poll"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 	"github.com/musterhq/muster/sdk"

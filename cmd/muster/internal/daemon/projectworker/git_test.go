@@ -11,8 +11,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource/fetch"
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource/settings"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/fetch"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/internal/model/inventorymeta"
 	"github.com/musterhq/muster/internal/process/wait"

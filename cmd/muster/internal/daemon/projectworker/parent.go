@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/cmd/muster/internal/gitsource/worker"
+	"github.com/musterhq/muster/cmd/muster/internal/worker"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 	"github.com/musterhq/muster/services/apiserver"
 )

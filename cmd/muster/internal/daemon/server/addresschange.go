@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/internal/security/pki"
 )
 
@@ -68,10 +68,10 @@ func replaceAddress(access *kubeconfig.Access, own *x509.Certificate, address st
 	}
 	for i, grpc := range access.GRPC {
 		if at, _, err := net.SplitHostPort(grpc); err == nil && at == host {
-			access.GRPC[i] = provision.Address(address, provision.GRPCPort)
+			access.GRPC[i] = memberaddr.Join(address, memberaddr.GRPCPort)
 		}
 	}
-	access.Server = "https://" + provision.Address(address, provision.RESTPort)
+	access.Server = "https://" + memberaddr.Join(address, memberaddr.RESTPort)
 	return true
 }
 
@@ -79,7 +79,7 @@ func replaceAddress(access *kubeconfig.Access, own *x509.Certificate, address st
 // machine can fail over when the local server is down.
 func (s *controlPlane) updateKubeconfigServers(addresses []string) {
 	access, err := kubeconfig.Load(s.config.Kubeconfig())
-	own := provision.Address(s.config.AdvertiseAddress, provision.GRPCPort)
+	own := memberaddr.Join(s.config.AdvertiseAddress, memberaddr.GRPCPort)
 	// A kubeconfig without this server's address points elsewhere, for example to a load balancer.
 	if err != nil || slices.Equal(access.GRPC, addresses) || !slices.Contains(access.GRPC, own) || !slices.Contains(addresses, own) {
 		return

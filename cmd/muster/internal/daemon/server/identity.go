@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
@@ -102,7 +103,7 @@ func (i *Identity) Init() error {
 	}
 	cluster.Networking = plan
 	servers := []string{i.AdvertiseAddress}
-	if err := cluster.WriteAdmin(i.Kubeconfig(), i.ClusterName, provision.Address(i.AdvertiseAddress, provision.RESTPort), servers); err != nil {
+	if err := cluster.WriteAdmin(i.Kubeconfig(), i.ClusterName, memberaddr.Join(i.AdvertiseAddress, memberaddr.RESTPort), servers); err != nil {
 		return err
 	}
 	failpoint.Hit("server/init/admin")
@@ -261,7 +262,7 @@ func (i *Identity) join(ctx context.Context, logger *slog.Logger, text string, n
 		return err
 	}
 	// Anyone who can read this directory is already an administrator, because it contains the CA.
-	if err := cluster.WriteAdmin(i.Kubeconfig(), cluster.CA.ClusterName(), provision.Address(i.AdvertiseAddress, provision.RESTPort), append(servers, i.AdvertiseAddress)); err != nil {
+	if err := cluster.WriteAdmin(i.Kubeconfig(), cluster.CA.ClusterName(), memberaddr.Join(i.AdvertiseAddress, memberaddr.RESTPort), append(servers, i.AdvertiseAddress)); err != nil {
 		return err
 	}
 	return cluster.WriteServer(provision.Server{

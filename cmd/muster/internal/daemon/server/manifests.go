@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/musterhq/muster/cmd/muster/internal/apply/manifestdir"
+	"github.com/musterhq/muster/cmd/muster/internal/application/apply/manifestdir"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
 )

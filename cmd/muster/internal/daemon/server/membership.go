@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/process/failpoint"
 	"github.com/musterhq/muster/internal/process/tick"
@@ -45,7 +45,7 @@ func Removed(err error) bool {
 
 // apiAddresses returns the servers' gRPC addresses, this server's first.
 func (s *controlPlane) apiAddresses() []string {
-	return append([]string{provision.Address(s.config.AdvertiseAddress, provision.GRPCPort)}, s.others(*s.servers.Load())...)
+	return append([]string{memberaddr.Join(s.config.AdvertiseAddress, memberaddr.GRPCPort)}, s.others(*s.servers.Load())...)
 }
 
 func (s *controlPlane) others(addresses []string) []string {
@@ -64,7 +64,7 @@ func (s *controlPlane) peers() []string {
 	known := s.others(*s.servers.Load())
 	for _, address := range s.apiserver.RaftAddresses() {
 		if host, _, err := net.SplitHostPort(address); err == nil {
-			known = append(known, s.others([]string{provision.Address(host, provision.GRPCPort)})...)
+			known = append(known, s.others([]string{memberaddr.Join(host, memberaddr.GRPCPort)})...)
 		}
 	}
 	slices.Sort(known)
@@ -72,7 +72,7 @@ func (s *controlPlane) peers() []string {
 }
 
 func (s *controlPlane) raftAddress() string {
-	return provision.Address(s.config.AdvertiseAddress, provision.RaftPort)
+	return memberaddr.Join(s.config.AdvertiseAddress, memberaddr.RaftPort)
 }
 
 // checkLog prevents a server that has lost its Raft log from starting with an empty one. It may have voted,

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/process/failpoint"
@@ -129,7 +130,7 @@ func peerAddresses(m join.Membership, remains apiserver.Inspection) []string {
 	addresses := slices.Clone(m.APIAddresses)
 	for _, member := range remains.Members {
 		if host, _, err := net.SplitHostPort(member.Address); err == nil && member.ID != m.Name {
-			addresses = append(addresses, provision.Address(host, provision.GRPCPort))
+			addresses = append(addresses, memberaddr.Join(host, memberaddr.GRPCPort))
 		}
 	}
 	slices.Sort(addresses)

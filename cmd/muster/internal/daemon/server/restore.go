@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/membership/join"
@@ -66,7 +67,7 @@ func (i *Identity) restore(ctx context.Context, file backup.Source, keepIdentity
 	}
 	restored, err := backup.Restore(file, backup.Founder{
 		Name: i.Name, ClusterID: cluster.ID, DataDir: i.DataDir, KeepIdentity: keepIdentity, KeyFiles: i.KeyFiles,
-		RaftAddress: provision.Address(i.AdvertiseAddress, provision.RaftPort), Prepare: data.Preparer(ctx, i.Name, i.DataDir),
+		RaftAddress: memberaddr.Join(i.AdvertiseAddress, memberaddr.RaftPort), Prepare: data.Preparer(ctx, i.Name, i.DataDir),
 	})
 	if err == nil && keepIdentity {
 		cluster, err = restoredCluster(restored)
@@ -77,7 +78,7 @@ func (i *Identity) restore(ctx context.Context, file backup.Source, keepIdentity
 	failpoint.Hit("server/restore/log")
 	cluster.Networking = restored.Saved.Networking
 	servers := []string{i.AdvertiseAddress}
-	if err := cluster.WriteAdmin(i.Kubeconfig(), cluster.CA.ClusterName(), provision.Address(i.AdvertiseAddress, provision.RESTPort), servers); err != nil {
+	if err := cluster.WriteAdmin(i.Kubeconfig(), cluster.CA.ClusterName(), memberaddr.Join(i.AdvertiseAddress, memberaddr.RESTPort), servers); err != nil {
 		return nil, err
 	}
 	if err := cluster.WriteServer(provision.Server{DataDir: i.DataDir, Name: i.Name, Addresses: i.addresses(), Servers: servers}); err != nil {

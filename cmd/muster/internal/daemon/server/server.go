@@ -16,12 +16,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/musterhq/muster/agent/pressure"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/crashloop"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/projectworker"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/lbpool"
@@ -209,7 +210,7 @@ func (s *controlPlane) load() error {
 		NoLocalStorage:     slices.Contains(s.config.Disable, controllermanager.LocalStorage),
 		CustomMetrics:      !slices.Contains(s.config.Disable, controllermanager.CustomMetrics),
 		GossipKeyring:      ring, KeepKeys: keys.apply, GossipSeeds: s.others(s.membership.GossipAddresses),
-		GossipListen: provision.Address(wildcardAddress(s.config.AdvertiseAddress), provision.GossipPort),
+		GossipListen: memberaddr.Join(wildcardAddress(s.config.AdvertiseAddress), memberaddr.GossipPort),
 		Logger:       s.config.Logger,
 
 		AuthenticationFile:   s.config.AuthenticationFile,
@@ -273,7 +274,7 @@ func (s *controlPlane) run(ctx context.Context) error {
 		group.Go(func() error { return s.keepServers(ctx) })
 		group.Go(func() error { return s.runRelay(ctx) })
 		group.Go(func() error { return s.applyManifests(ctx) })
-		s.logger.Info("server is ready", "name", s.membership.Name, "kubernetes", provision.Address(s.config.AdvertiseAddress, provision.RESTPort))
+		s.logger.Info("server is ready", "name", s.membership.Name, "kubernetes", memberaddr.Join(s.config.AdvertiseAddress, memberaddr.RESTPort))
 		if s.config.Ready != nil {
 			s.config.Ready()
 		}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/pki"
 )

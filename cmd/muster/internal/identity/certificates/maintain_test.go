@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/certificates"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"

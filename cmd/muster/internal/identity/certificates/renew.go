@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"

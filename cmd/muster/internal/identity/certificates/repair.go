@@ -11,8 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/membership/join"
@@ -169,7 +170,7 @@ func repairAdmin(m datadir.Member, cluster *provision.Cluster, address string, r
 		// A user may have added contexts to the file.
 		if err = durable.RenameNoSync(path, path+".damaged"); err == nil {
 			servers := slices.Compact(slices.Sorted(slices.Values(append(serverHosts(m), address))))
-			err = cluster.WriteAdmin(path, cluster.CA.ClusterName(), provision.Address(address, provision.RESTPort), servers)
+			err = cluster.WriteAdmin(path, cluster.CA.ClusterName(), memberaddr.Join(address, memberaddr.RESTPort), servers)
 		}
 	case access.KeyPair == nil || !cluster.CA.Bundle().Has(access.KeyPair.Issuer()):
 		return nil

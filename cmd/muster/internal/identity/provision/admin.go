@@ -8,7 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"
 )
@@ -36,7 +37,7 @@ func AdminAccess(dataDir string, life time.Duration) (kubeconfig.Access, error) 
 	}
 	access := kubeconfig.Access{Cluster: authority.ClusterName(), GRPC: membership.APIAddresses, KeyPair: pair}
 	if len(access.GRPC) == 0 { // after a recovery, until the server has run
-		access.GRPC = []string{Address("127.0.0.1", GRPCPort)}
+		access.GRPC = []string{memberaddr.Join("127.0.0.1", memberaddr.GRPCPort)}
 	}
 	// The server's kubeconfig has the address that kubectl should use.
 	if old, err := kubeconfig.Load(filepath.Join(dataDir, "kubeconfig")); err == nil {
@@ -47,7 +48,7 @@ func AdminAccess(dataDir string, life time.Duration) (kubeconfig.Access, error) 
 	if err != nil {
 		return kubeconfig.Access{}, adminError(dataDir, err)
 	}
-	access.Server = "https://" + Address(host, RESTPort)
+	access.Server = "https://" + memberaddr.Join(host, memberaddr.RESTPort)
 	return access, nil
 }
 

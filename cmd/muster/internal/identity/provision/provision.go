@@ -7,14 +7,13 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 
 	"k8s.io/client-go/util/keyutil"
 
-	"github.com/musterhq/muster/cmd/muster/internal/identity/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
@@ -28,34 +27,6 @@ const (
 	ControllerManagerPair = "controller-manager"
 	NodePair              = "node"
 )
-
-// The ports of every member.
-const (
-	RESTPort              = 6443
-	GRPCPort              = 6442
-	RaftPort              = 6444
-	GossipPort            = 7946
-	NodeGossipPort        = GossipPort + 1 // of a node on the same machine as a server
-	SchedulerPort         = 6445
-	ControllerManagerPort = 6446
-	// LocalPort is the loopback port on which a node forwards to a healthy API server.
-	LocalPort = 6440
-)
-
-// LocalServer is the URL of LocalPort.
-var LocalServer = "https://" + Address("127.0.0.1", LocalPort)
-
-// Address joins a host and one of the ports.
-func Address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
-
-// Addresses joins hosts and a port.
-func Addresses(hosts []string, port int) []string {
-	var out []string
-	for _, host := range hosts {
-		out = append(out, Address(host, port))
-	}
-	return out
-}
 
 // Cluster is what all servers of a cluster share.
 type Cluster struct {
@@ -166,7 +137,7 @@ func (c *Cluster) WriteAdmin(path, clusterName, restAddress string, servers []st
 		return err
 	}
 	return kubeconfig.Write(path, kubeconfig.Access{
-		Cluster: clusterName, Server: "https://" + restAddress, GRPC: Addresses(servers, GRPCPort), KeyPair: pair,
+		Cluster: clusterName, Server: "https://" + restAddress, GRPC: memberaddr.JoinAll(servers, memberaddr.GRPCPort), KeyPair: pair,
 	})
 }
 
@@ -177,7 +148,7 @@ func (c *Cluster) issue(id pki.Identity, addresses []string) (*pki.KeyPair, erro
 func (c *Cluster) membership(name string, servers []string) join.Membership {
 	return join.Membership{
 		Name: name, ClusterID: c.ID, GossipKey: c.GossipKey,
-		GossipAddresses: Addresses(servers, GossipPort), APIAddresses: Addresses(servers, GRPCPort),
+		GossipAddresses: memberaddr.JoinAll(servers, memberaddr.GossipPort), APIAddresses: memberaddr.JoinAll(servers, memberaddr.GRPCPort),
 		Networking: c.Networking,
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/internal/compat/cause"
 	"github.com/musterhq/muster/internal/model/cronschedule"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/warning"
 )
 

@@ -10,9 +10,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
-	"github.com/musterhq/muster/internal/compat/cause"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/networkpolicy"
 	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/internal/model/warning"

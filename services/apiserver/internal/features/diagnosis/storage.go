@@ -7,8 +7,8 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/internal/compat/cause"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/message/cause"
 )
 
 // volumeRules finds the problems of PVCs and their volumes.

@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"

@@ -14,8 +14,8 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/internal/compat/cause"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"

@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/message/cause"
 )
 
 // signed returns the two conditions, using the signature as the message where there is no other. The signature

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/musterhq/muster/internal/compat/cause"
+	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/gateway/translate"
 )
 

@@ -1,0 +1,224 @@
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/drift"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/internal/model/objectdiff"
+	"github.com/musterhq/muster/internal/text/printable"
+	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
+)
+
+const (
+	hidden = "(hidden)"
+	// minHidden is the length of the shortest value that is hidden outside Secrets. Shorter ones occur by chance.
+	minHidden = 4
+)
+
+// sensitive matches the names of variables whose values may have been interpolated into commands.
+var sensitive = regexp.MustCompile(`(?i)pass|secret|token|key|credential|auth|_pwd?$`)
+
+// changes are the steps of a dry run.
+type changes []*projectv1.Change
+
+func (c *changes) add(verb, format string, args ...any) {
+	*c = append(*c, &projectv1.Change{Verb: verb, Subject: fmt.Sprintf(format, args...)})
+}
+
+func (c changes) String() string {
+	var text strings.Builder
+	for _, change := range c {
+		fmt.Fprintf(&text, "Would %s %s\n%s", change.Verb, printable.Escape(change.Subject), change.Diff)
+	}
+	return text.String()
+}
+
+// printDiff prints what `up` would do.
+func (d *deployment) printDiff(results []result) error {
+	var out changes
+	if d.newNamespace {
+		out.add("create", "namespace/%s", d.Namespace)
+	}
+	mask := d.masker()
+	for _, r := range results {
+		if err := d.describeResult(&out, r, mask); err != nil {
+			return err
+		}
+	}
+	d.describeActions(&out)
+	if d.Remote != nil {
+		d.Remote.Result.Changes = out
+		return nil
+	}
+	_, err := fmt.Fprint(d.Out, cmp.Or(out.String(), "No changes\n"))
+	return err
+}
+
+func (d *deployment) describeResult(out *changes, r result, mask *strings.Replacer) error {
+	k := r.key()
+	show := func(verb, subject string, before, after objectdiff.Object) {
+		if diff := objectdiff.Unified(visible(before, k, mask), visible(after, k, mask)); diff != "" {
+			*out = append(*out, &projectv1.Change{Verb: verb, Subject: subject, Diff: diff})
+		}
+	}
+	live := d.before[k]
+	if live == nil {
+		show("create", k.String(), nil, r.fields.Object)
+		return nil
+	}
+	stored, err := storedFields(r.done, r.index)
+	if err != nil {
+		return err
+	}
+	before, err := runtime.DefaultUnstructuredConverter.ToUnstructured(live)
+	if err != nil {
+		return err
+	}
+	switch {
+	case d.objectToReplace(r.manifest) == nil:
+		show("update", k.String(), before, stored.Object)
+		editors := strings.Join(drift.Managers(stored), ", ")
+		show("keep", fmt.Sprintf("changes to %s that are not in the Compose file (by %s)", k, editors), drift.Without(stored), stored.Object)
+	case k.Kind == "Job" && !jobChanged(live, r.typed):
+		out.add("run", "%s again", k)
+	default:
+		asLive := strings.NewReplacer(stored.GetName(), live.GetName(), string(stored.GetUID()), string(live.GetUID()))
+		show("replace", k.String(), before, masked(stored.Object, asLive.Replace).(objectdiff.Object))
+	}
+	return nil
+}
+
+// wouldStart reports whether `up` would start a deployed service that is stopped or has exited. A Job is replaced instead.
+func (d *deployment) wouldStart(u *unit, svc workload.Service) bool {
+	live := d.before[watched.KeyOf(u.workload)]
+	if live == nil || d.NoStart || watched.KeyOf(live).Kind == "Job" || !slices.Contains(d.targets, svc.Name) {
+		return false
+	}
+	alone := unit{workload: live, services: []workload.Service{svc}}
+	hasReplicas := stopped.Replicas(u.workload) > 0 || workload.IsScheduled(live)
+	return hasReplicas && alone.isIdle(d.before)
+}
+
+// describeActions lists what the differences between objects do not show.
+func (d *deployment) describeActions(out *changes) {
+	removed := slices.Clone(d.orphans)
+	remaining := maps.Clone(d.before)
+	var updated []string
+	for _, u := range d.units {
+		removed = append(removed, u.predecessors...)
+		updated = append(updated, workload.ServiceLabel(u.workload))
+		if d.recreates(u) && d.before[watched.KeyOf(u.workload)] != nil {
+			out.add("restart", "%s", watched.KeyOf(u.workload))
+		}
+		for _, s := range u.services {
+			if d.wouldStart(u, s) {
+				out.add("start", "service %s", s.Name)
+			}
+			if d.file.Services[s.Name].Build != nil && !d.NoBuild && !d.inCluster() {
+				d.report(s.Name, "a dry run builds nothing, so the diff omits any new image")
+			}
+		}
+	}
+	d.describeMounts(out)
+	for _, claim := range slices.Sorted(maps.Keys(d.fills)) {
+		out.add("copy", "%s into %s", d.fills[claim], watched.Key{Kind: claimKind, Name: claim})
+	}
+	for _, u := range removed {
+		delete(remaining, watched.KeyOf(u.workload))
+		out.add("delete", "%s", watched.KeyOf(u.workload))
+	}
+	for _, o := range d.outdated(remaining, updated) {
+		out.add("delete", "%s", watched.KeyOf(o))
+	}
+}
+
+// visible returns a copy of an object without its type and without secret values.
+func visible(o objectdiff.Object, k watched.Key, mask *strings.Replacer) objectdiff.Object {
+	if o == nil {
+		return nil
+	}
+	o = masked(o, mask.Replace).(objectdiff.Object)
+	delete(o, "apiVersion")
+	delete(o, "kind")
+	if k.Kind == "Secret" {
+		unstructured.RemoveNestedField(o, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
+		for _, field := range []string{"data", "stringData"} {
+			if o[field] != nil {
+				o[field] = masked(o[field], func(string) string { return hidden })
+			}
+		}
+	}
+	return o
+}
+
+// masked returns a copy of a JSON value in which each string has been replaced.
+func masked(value any, replace func(string) string) any {
+	switch value := value.(type) {
+	case string:
+		return replace(value)
+	case []any:
+		items := make([]any, len(value))
+		for i, item := range value {
+			items[i] = masked(item, replace)
+		}
+		return items
+	case map[string]any:
+		fields := map[string]any{}
+		for name, field := range value {
+			fields[name] = masked(field, replace)
+		}
+		return fields
+	}
+	return value
+}
+
+// masker hides the values of sensitive variables, in the project's environment and in its old and new Secrets.
+func (d *deployment) masker() *strings.Replacer {
+	var values, pairs []string
+	add := func(name, value string) {
+		if sensitive.MatchString(name) && len(value) >= minHidden && value != "true" && value != "false" {
+			values = append(values, value, strings.ReplaceAll(value, "$", "$$"))
+		}
+	}
+	for name, value := range d.file.Environment {
+		add(name, value)
+	}
+	secrets := watched.All[*corev1.Secret](d.before)
+	for _, m := range d.objects {
+		if s, ok := m.typed.(*corev1.Secret); ok {
+			secrets = append(secrets, s)
+		}
+	}
+	for _, u := range d.deployed(d.before) { // kubectl set env puts values into the template.
+		for _, container := range workload.Template(u.workload).Spec.Containers {
+			for _, variable := range container.Env {
+				add(variable.Name, variable.Value)
+			}
+		}
+	}
+	for _, s := range secrets {
+		if !d.owns(s) {
+			continue
+		}
+		for name, value := range s.Data {
+			add(name, string(value))
+		}
+	}
+	slices.SortFunc(values, func(a, b string) int { return len(b) - len(a) })
+	for _, value := range values {
+		pairs = append(pairs, value, hidden)
+	}
+	return strings.NewReplacer(pairs...)
+}

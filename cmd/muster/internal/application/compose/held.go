@@ -1,0 +1,193 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	apitypes "k8s.io/apimachinery/pkg/types"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/builtin"
+	"github.com/musterhq/muster/sdk"
+)
+
+// holdOrphans keeps the orphans of an unattended deployment that need a confirmation, and postpones the removal of the
+// others until the update has succeeded. Only an orphan that is in the way of a new service is removed first.
+func (d *deployment) holdOrphans(ctx context.Context) {
+	if d.Unattended == nil || !d.RemoveOrphans {
+		return
+	}
+	orphans := slices.DeleteFunc(d.orphans, (*unit).isOneOff)
+	d.rememberMassDeletion(orphans)
+	d.orphans = nil
+	d.lateOrphans = nil
+	d.Unattended.Held = nil
+	for _, u := range orphans {
+		alone := []*unit{u}
+		lossErr := errors.Join(checkTemporaryVolumes(d.before, alone), d.checkAgentsKeepVolumes(ctx, d.before, alone))
+		switch {
+		case prune.IsKept(u.workload):
+			d.keptOrphans = append(d.keptOrphans, u)
+		case lossErr != nil:
+			d.holdOrphan(u, prune.HasData, "its pod may have the only copy of the files in its image's VOLUME")
+		case slices.Contains(d.remembered.Held, u.name()):
+			d.holdOrphan(u, prune.MassDeletion, "it left the file together with most of the services")
+		case d.isInTheWay(u):
+			d.orphans = append(d.orphans, u)
+		default:
+			d.lateOrphans = append(d.lateOrphans, u)
+		}
+	}
+}
+
+// rememberMassDeletion records the orphans that have left the file together with most services, so that neither a
+// partial confirmation nor a later commit releases them.
+func (d *deployment) rememberMassDeletion(orphans []*unit) {
+	var held, leaving []string
+	var going, staying, fresh int
+	for _, u := range orphans {
+		if slices.Contains(d.remembered.Held, u.name()) {
+			held = append(held, u.name())
+			continue
+		}
+		leaving = append(leaving, u.name())
+		if prune.IsWorkload(kindOf(u.workload)) && !prune.IsKept(u.workload) {
+			going++
+		}
+	}
+	for _, u := range d.units {
+		switch {
+		case !prune.IsWorkload(kindOf(u.workload)):
+		case d.before[watched.KeyOf(u.workload)] == nil:
+			fresh++
+		default:
+			staying++
+		}
+	}
+	d.remembered.Held = held
+	if prune.IsMassDeletion(going, staying, fresh) {
+		d.remembered.Held = append(held, leaving...)
+	}
+}
+
+func kindOf(o sdk.Object) schema.GroupKind {
+	kinds, _, _ := builtin.Scheme().ObjectKinds(o) // A project has only built-in kinds.
+	return kinds[0].GroupKind()
+}
+
+func (d *deployment) isInTheWay(old *unit) bool {
+	return slices.ContainsFunc(d.units, func(u *unit) bool {
+		live := d.before[watched.KeyOf(u.workload)]
+		coexists := live != nil && safeguard.Conflicts(old.workload, live)
+		return !coexists && safeguard.Conflicts(old.workload, u.workload)
+	})
+}
+
+// checkHeldOrphans rejects a service that would become a second writer alongside a held service.
+func (d *deployment) checkHeldOrphans() error {
+	var errs []error
+	for _, old := range d.keptOrphans {
+		if d.isInTheWay(old) {
+			errs = append(errs, fmt.Errorf("service %s has left the file, but still uses another service's volume or host port: "+
+				"confirm its removal with `muster git prune`", old.name()))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (d *deployment) holdOrphan(u *unit, reason prune.Reason, detail string) {
+	d.keptOrphans = append(d.keptOrphans, u)
+	d.hold(u.workload, reason, detail)
+}
+
+func (d *deployment) hold(o sdk.Object, reason prune.Reason, detail string) {
+	kind := kindOf(o)
+	ref := inventory.Ref{Group: kind.Group, Kind: kind.Kind, Namespace: d.Namespace, Name: o.GetName()}
+	d.Unattended.Held = append(d.Unattended.Held, inventory.Item{Ref: ref, UID: o.GetUID(), Reason: reason, Detail: detail})
+}
+
+// abandonedClaims returns the project's PVCs that the file does not have, and that nothing mounts.
+func (d *deployment) abandonedClaims(s watched.Snapshot) (claims []sdk.Object) {
+	wanted := slices.Collect(maps.Values(translate.ClaimNames(d.file.Project)))
+	for _, v := range d.plan.Volumes {
+		wanted = append(wanted, v.Claim)
+	}
+	s = maps.Clone(s)
+	maps.DeleteFunc(s, func(_ watched.Key, o sdk.Object) bool { return o.GetDeletionTimestamp() != nil })
+	for _, claim := range d.claims(s) {
+		_, user := usersOf(s, claim.Name, nil)
+		if user == "" && !slices.Contains(wanted, claim.Name) && !prune.IsKept(claim) {
+			claims = append(claims, claim)
+		}
+	}
+	return claims
+}
+
+func (d *deployment) holdClaims(s watched.Snapshot) {
+	for _, claim := range d.abandonedClaims(s) {
+		d.hold(claim, prune.HasData, "no service mounts the volume, and its data was not copied to another volume")
+	}
+}
+
+// Prune deletes the confirmed objects if an unattended deployment of the file holds them, and releases those to keep.
+func (c *Client) Prune(ctx context.Context, file File, options UpOptions, confirmed, keep []apitypes.UID) error {
+	return c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+		d := &deployment{Client: c, UpOptions: options, file: file, view: v, before: v.Now()}
+		if err := d.prepare(ctx); err != nil {
+			return err
+		}
+		if err := d.deleteConfirmed(ctx, confirmed); err != nil {
+			return err
+		}
+		d.holdOrphans(ctx)
+		d.holdClaims(v.Now())
+		var releases []step
+		for _, item := range c.Unattended.Held {
+			o := d.before[watched.Key{Kind: item.Kind, Name: item.Name}]
+			if o != nil && slices.Contains(keep, item.UID) {
+				patch := metadataPatch("annotations", map[string]any{prune.KeepAnnotation: "disabled"})
+				releases = append(releases, step{subject: item.String(), ops: []sdk.Operation{patchOp(o, patch)}})
+			}
+		}
+		c.Unattended.Held = slices.DeleteFunc(c.Unattended.Held, func(item inventory.Item) bool {
+			return slices.Contains(confirmed, item.UID) || slices.Contains(keep, item.UID)
+		})
+		if len(confirmed)+len(keep) == 0 || d.before[d.recordKey()] == nil {
+			return nil
+		}
+		return errors.Join(d.commit(ctx, releases), d.storeHeld(ctx))
+	})
+}
+
+func (d *deployment) deleteConfirmed(ctx context.Context, confirmed []apitypes.UID) error {
+	isKept := func(o sdk.Object) bool { return !slices.Contains(confirmed, o.GetUID()) || prune.IsKept(o) }
+	units := slices.DeleteFunc(slices.Clone(d.orphans), func(u *unit) bool { return isKept(u.workload) })
+	if err := d.stop(ctx, d.view, units, nil); err != nil {
+		return err
+	}
+	s := d.view.Now()
+	claims := slices.DeleteFunc(d.abandonedClaims(s), isKept)
+	return prune.Delete(ctx, d.API, append(d.outdated(s, nil), claims...))
+}
+
+// storeHeld records a mass deletion whose deployment has failed before its first write.
+func (d *deployment) storeHeld(ctx context.Context) error {
+	current, err := d.record(d.before)
+	if err != nil {
+		return err
+	}
+	current.Held = d.remembered.Held
+	m, err := newManifest(d.recordManifest(current))
+	if err != nil {
+		return err
+	}
+	return d.commit(ctx, []step{m.step()})
+}

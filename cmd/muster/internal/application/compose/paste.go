@@ -1,0 +1,174 @@
+package compose
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/sdk"
+)
+
+var errReplaced = errors.New("a later deployment of the project has replaced this deployment")
+
+// runUntilReplaced ends a Remote deployment, which nobody can interrupt, before it overwrites a later deployment.
+func (d *deployment) runUntilReplaced(ctx context.Context) error {
+	if d.Remote == nil || d.DryRun {
+		return d.run(ctx)
+	}
+	first := d.inputIn(d.before)
+	isReplaced := func(s watched.Snapshot) (bool, error) {
+		now := d.inputIn(s)
+		hasChanged := now.Outdated != first.Outdated || !now.began.Equal(first.began)
+		return hasChanged && (now.Outdated || now.began.After(d.began)), nil
+	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watching.Go(func() {
+		if err := d.view.Until(ctx, isReplaced); err == nil {
+			cancel(errReplaced)
+		}
+	})
+	err := d.run(ctx)
+	if errors.Is(context.Cause(ctx), errReplaced) {
+		return errReplaced
+	}
+	return err
+}
+
+// exists reports whether the project had services or volumes at the start.
+func (d *deployment) exists() bool { return len(d.deployed(d.before))+len(d.claims(d.before)) > 0 }
+
+// staysWithSource reports whether a pasted project's Git source may still exist.
+func (d *deployment) staysWithSource(ctx context.Context) bool {
+	if d.Remote == nil || !d.remembered.FromGit {
+		return false
+	}
+	return slices.ContainsFunc([]string{d.Namespace, gitstatus.AdminNamespace}, func(namespace string) bool {
+		page, err := sdk.List[*corev1.ConfigMap](ctx, d.API, sdk.ListOptions{Namespace: namespace, LabelSelector: gitstatus.Label})
+		return err != nil || len(page.Items) > 0
+	})
+}
+
+// warnOfPaste says what the diff cannot show.
+func (d *deployment) warnOfPaste() {
+	stored := d.inputIn(d.before)
+	if stored.Content == nil || stored.Outdated {
+		for _, u := range d.units {
+			d.warnOfChangedVariables(u)
+		}
+	}
+	switch {
+	case d.remembered.FromGit:
+		d.warn("a Git source has deployed this project: unless you suspend or remove the source, its next commit replaces this deployment")
+	case d.exists() && (stored.Content == nil || stored.Outdated):
+		d.warn("this project was last deployed outside the dashboard: supply all its variables and files, because they replace the present ones")
+	case len(d.deployed(d.before)) == 0 && stored.Content != nil && !bytes.Equal(stored.Content, d.Remote.Input):
+		d.warn("this replaces the stored file and variables of the deleted project %s: its old volumes may need the old passwords", d.Project)
+	}
+}
+
+// warnOfChangedVariables also finds a missing variable that has a default.
+func (d *deployment) warnOfChangedVariables(u *unit) {
+	live := d.before[watched.KeyOf(u.workload)]
+	if live == nil {
+		return
+	}
+	next := d.variablesOf(u.workload)
+	changed := d.variablesOf(live)
+	maps.DeleteFunc(changed, func(name, value string) bool { return next[name] == value })
+	if len(changed) > 0 {
+		d.warn("service %s: this changes or removes the variables %s", u.name(), strings.Join(slices.Sorted(maps.Keys(changed)), ", "))
+	}
+}
+
+// variablesOf returns the variables of a deployed or planned workload. A name has the values of all containers.
+func (d *deployment) variablesOf(w sdk.Object) map[string]string {
+	variables := map[string]string{}
+	for _, c := range workload.Template(w).Spec.Containers {
+		for _, source := range c.EnvFrom {
+			if source.SecretRef == nil {
+				continue
+			}
+			for name, value := range d.secretData(source.SecretRef.Name) {
+				variables[name] += string(value)
+			}
+		}
+		for _, v := range c.Env {
+			variables[v.Name] += v.Value
+			if v.ValueFrom != nil && v.ValueFrom.SecretKeyRef != nil {
+				ref := v.ValueFrom.SecretKeyRef
+				variables[v.Name] += string(d.secretData(ref.Name)[ref.Key])
+			}
+		}
+	}
+	return variables
+}
+
+// secretData returns a deployed or planned Secret's content, which its name identifies.
+func (d *deployment) secretData(name string) map[string][]byte {
+	key := watched.Key{Kind: "Secret", Name: name}
+	secret, exists := cmp.Or(d.before[key], d.manifests[key].typed).(*corev1.Secret)
+	if !exists {
+		return nil
+	}
+	return secret.Data
+}
+
+// checkPaste rejects an update that has only a part of the project's directory.
+func (d *deployment) checkPaste() error {
+	if d.Remote == nil || !d.exists() {
+		return nil
+	}
+	var errs []error
+	stored := d.inputIn(d.before)
+	wasUnset := func(name string) bool { return !stored.Outdated && slices.Contains(stored.unset, name) }
+	if lost := slices.DeleteFunc(slices.Clone(d.Remote.Unset), wasUnset); len(lost) > 0 {
+		errs = append(errs, fmt.Errorf("the existing project would get empty values for %s: supply all variables, "+
+			"or write ${%s:-} if the value may be empty", strings.Join(lost, ", "), lost[0]))
+	}
+	for _, u := range d.units {
+		live := d.before[watched.KeyOf(u.workload)]
+		if live == nil {
+			continue
+		}
+		had := readOnlyMounts(live, false)
+		for _, m := range readOnlyMounts(u.workload, true) {
+			if slices.Contains(had, m) {
+				errs = append(errs, fmt.Errorf("service %s would lose its files at %s: add the files, or remove the mount", m.container, m.path))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+type mountPoint struct{ container, path string }
+
+// readOnlyMounts returns either those of empty directories, or the others.
+func readOnlyMounts(w sdk.Object, empty bool) (points []mountPoint) {
+	spec := workload.Template(w).Spec
+	isEmpty := map[string]bool{}
+	for _, v := range spec.Volumes {
+		isEmpty[v.Name] = v.EmptyDir != nil
+	}
+	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
+		for _, m := range c.VolumeMounts {
+			if m.ReadOnly && isEmpty[m.Name] == empty {
+				points = append(points, mountPoint{c.Name, m.MountPath})
+			}
+		}
+	}
+	return points
+}

@@ -1,0 +1,110 @@
+package compose
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+)
+
+const (
+	recordField = "record.json"
+	// NoDomains is the value of --domain that discards the remembered domains.
+	NoDomains = "none"
+)
+
+// record is what `up` remembers besides the project's objects. It is in a ConfigMap that `down` keeps.
+type record struct {
+	Project string   `json:"project,omitempty"`
+	Domains []string `json:"domains,omitempty"`
+	Node    string   `json:"node,omitempty"`
+	// SourceDomains are the Domains from the flags of a Git source, which end with those flags.
+	SourceDomains []string `json:"sourceDomains,omitempty"`
+	// Held are the services that a Git source removes only after a confirmation.
+	Held []string `json:"held,omitempty"`
+	// FromGit is true if a Git source made the last deployment. Unset has the variables that the source lacked.
+	FromGit bool     `json:"fromGit,omitempty"`
+	Unset   []string `json:"unset,omitempty"`
+	// InPlace is the project's directory on Node, if relative paths are mounted in place.
+	InPlace string `json:"inPlace,omitempty"`
+	// Images has the images that were built or pulled, by their names in the Compose file.
+	Images map[string]pinnedImage `json:"images,omitempty"`
+	// Volumes has the VOLUMEs of the images that were read, in the order of the services' first deployment.
+	Volumes []translate.ImageVolumes `json:"imageVolumes,omitempty"`
+	// Checked has a hash of the pod template whose images were last pulled and read, by service.
+	Checked map[string]string `json:"checked,omitempty"`
+	// AdvisedRecreate is true once `up` has said that services keep their templates of v0.4.0.
+	AdvisedRecreate bool `json:"advisedRecreate,omitempty"`
+}
+
+// pinnedImage is an image with a digest. Created is set if the image was built.
+type pinnedImage struct {
+	Reference string    `json:"reference"`
+	Created   time.Time `json:"created,omitzero"`
+}
+
+func (c *Client) recordKey() watched.Key {
+	return watched.Key{Kind: "ConfigMap", Name: "compose-" + translate.Name(c.Project)}
+}
+
+func (c *Client) record(s watched.Snapshot) (record, error) {
+	r := record{Images: map[string]pinnedImage{}, Checked: map[string]string{}}
+	stored, ok := s[c.recordKey()].(*corev1.ConfigMap)
+	if !ok || !c.owns(stored) {
+		return r, nil
+	}
+	if err := json.Unmarshal([]byte(stored.Data[recordField]), &r); err != nil {
+		return r, fmt.Errorf("read %s: %w: delete the ConfigMap, and repeat your --domain and --node flags", c.recordKey(), err)
+	}
+	return r, nil
+}
+
+// checkName rejects a project such as my_app, if my-app already has its labels and would share its volumes.
+func (c *Client) checkName(s watched.Snapshot) error {
+	r, _ := c.record(s) // Only `up` needs a readable record.
+	if r.Project != "" && r.Project != c.Project {
+		return fmt.Errorf("namespace %s has the project %s, whose objects have the same names as those of %s: "+
+			"add %s %[2]s for that project, or choose another name or --namespace",
+			c.Namespace, r.Project, c.Project, c.advice("--project-name", "name:"))
+	}
+	return nil
+}
+
+func (c *Client) recordManifest(r record) *unstructured.Unstructured {
+	r.Project = c.Project
+	u := &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "v1",
+		"kind":       "ConfigMap",
+		"data":       map[string]any{recordField: toJSON(r)},
+	}}
+	u.SetNamespace(c.Namespace)
+	u.SetName(c.recordKey().Name)
+	u.SetLabels(c.labels())
+	return u
+}
+
+// mergeDomains returns the values of --domain, and the remembered domains of all other services.
+func mergeDomains(remembered, given []string) []string {
+	merged := slices.DeleteFunc(slices.Clone(remembered), func(old string) bool {
+		return slices.ContainsFunc(given, func(d string) bool { return d == NoDomains || domainService(d) == domainService(old) })
+	})
+	merged = append(merged, given...)
+	slices.Sort(merged)
+	return slices.DeleteFunc(slices.Compact(merged), func(d string) bool { return d == NoDomains })
+}
+
+// domainService returns the service of SERVICE:PORT=HOST or SERVICE=HOST.
+func domainService(domain string) string { return domain[:strings.IndexAny(domain+"=", ":=")] }
+
+// toJSON encodes a value whose type always has an encoding.
+func toJSON(value any) string {
+	encoded, _ := json.Marshal(value)
+	return string(encoded)
+}

@@ -1,0 +1,81 @@
+package compose
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/internal/model/poddata"
+)
+
+// checkRenames rejects a renamed service that would run alongside its old workload, on the same files. A database's lock
+// file does not prevent that, because the two have separate PID namespaces.
+func (d *deployment) checkRenames() error {
+	if d.Unattended != nil {
+		return d.checkHeldOrphans()
+	}
+	var errs []error
+	for _, u := range d.units {
+		written := writableMounts(&workload.Template(u.workload).Spec)
+		conflicts := func(m writableMount) bool { return slices.Contains(written, m) }
+		for _, old := range d.keptOrphans {
+			isNew := d.before[watched.KeyOf(u.workload)] == nil
+			if isNew && slices.ContainsFunc(writableMounts(&workload.Template(old.workload).Spec), conflicts) {
+				errs = append(errs, fmt.Errorf("service %s would run the same image on the same volume as service %s: "+
+					"add --remove-orphans, or run `muster compose down %[2]s`", u.name(), old.name()))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// writableMount is an image's writable mount of a PVC or of a path on the node.
+type writableMount struct{ repository, source, subPath, target string }
+
+func writableMounts(pod *corev1.PodSpec) (list []writableMount) {
+	sources := map[string]string{}
+	for _, l := range poddata.Of(pod) {
+		if l.Kind != poddata.NFS {
+			sources[l.Volume] = cmp.Or(l.Name, l.Path)
+		}
+	}
+	for _, c := range pod.Containers {
+		repository, _, _ := strings.Cut(c.Image, "@")
+		if tag := strings.LastIndex(repository, ":"); tag > strings.LastIndex(repository, "/") {
+			repository = repository[:tag]
+		}
+		for _, m := range c.VolumeMounts {
+			if !m.ReadOnly && sources[m.Name] != "" {
+				list = append(list, writableMount{repository, sources[m.Name], m.SubPath, m.MountPath})
+			}
+		}
+	}
+	return list
+}
+
+// warnOfAbandonedVolumes reports the data that a renamed volume, directory or service leaves behind. It does so when
+// the last service stops mounting a PVC, or when a new PVC may be taking its place.
+func (d *deployment) warnOfAbandonedVolumes() {
+	addsVolume := slices.ContainsFunc(d.volumes(), func(v translate.Volume) bool { return claimIn(d.before, v.Claim) == nil })
+	changing := slices.DeleteFunc(d.deployed(d.before), func(u *unit) bool { return !d.updates(workload.ServiceLabel(u.workload)) })
+	for _, claim := range d.claims(d.before) {
+		planned := slices.ContainsFunc(d.plan.Volumes, func(v translate.Volume) bool { return v.Claim == claim.Name })
+		usedByRemoved, otherUser := usersOf(d.before, claim.Name, changing)
+		switch {
+		case planned, otherUser != "":
+		case d.isLarge(claim.Name) && (usedByRemoved || slices.Contains(d.mounts.outdated, claim.Name)):
+			d.warn("volume %s is no longer mounted, because its read-only directory now follows your changes: "+
+				"if you do not need the volume's files, run `kubectl delete pvc %[1]s -n %s`", claim.Name, d.Namespace)
+		case usedByRemoved, addsVolume:
+			d.warn("no enabled service mounts volume %s, and its data is not copied to another volume: "+
+				"after a rename, move the data with `muster volume export` and `muster volume import`", claim.Name)
+		}
+	}
+}

@@ -1,0 +1,237 @@
+package translate
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+)
+
+var (
+	// fileName matches the names that have an extension, except directories such as conf.d and v1.2.
+	fileName = pattern(`([^/\\.]\.([a-zA-Z]\w+|[a-ce-zA-Z])|[/\\]\.env|[/\\]Caddyfile)$`)
+	// stateFile matches the files that a service writes, rather than reads.
+	stateFile = pattern(`(\.(db|sqlite3?|log)|acme\.json)$`)
+)
+
+// mountLocal mounts the client's files. Files that no service writes go into a Secret or an image, and follow every
+// change. The other files go into a PVC, once.
+func (c *container) mountLocal(m mount) {
+	short := c.project.Local[m.Source]
+	info, err := c.project.Stat(m.Source)
+	missing := errors.Is(err, fs.ErrNotExist)
+	isFile := err == nil && !info.IsDir()
+	root := c.writtenRoot(m.Source)
+	forbidsCreation := m.Bind != nil && !bool(m.Bind.CreateHostPath)
+	looksLikeFile := fileName().MatchString(m.Source) && path.Ext(m.Target) != ""
+	mustExist := forbidsCreation || looksLikeFile || path.Base(short) == "Caddyfile"
+	switch {
+	case !filepath.IsAbs(m.Source):
+		c.reject(m.at, "%s is a Windows path; use a relative path", short)
+	case project.IsRejection(err):
+		c.reject(m.at, "%v", err)
+	case missing && mustExist:
+		c.reject(m.at, "%s does not exist; %s", short, c.advice("create the file, or a directory", "commit the file", "add the file"))
+	case c.options.Mounts.InPlace && (root != "" || c.fitsOnlyNode()):
+		c.mountInPlace(m, root)
+	case err != nil && !missing && (root == "" || fileName().MatchString(m.Source)): // Only a directory's mount is known without reading.
+		c.reject(m.at, "cannot read %s: %v; make it readable, or mount an absolute path of a node", short, err)
+	case root != "" && (!isFile || stateFile().MatchString(m.Source)):
+		c.mountWritten(m, root)
+	case missing:
+		c.warn(m.at, "%s does not exist, so %s is empty; %s", short, m.Target,
+			c.advice("create the directory, and run up again", "commit its files", "add its files"))
+		c.warnOfHiddenWrites(m)
+		c.mountFiles(m, nil)
+	default:
+		c.mountUnwritten(m, root)
+	}
+}
+
+// mountUnwritten mounts a read-only directory, or a file that is not known to have a service's state.
+func (c *container) mountUnwritten(m mount, root string) {
+	short := c.project.Local[m.Source]
+	c.warnOfHiddenWrites(m)
+	files, err := c.project.ReadTree(m.Source)
+	switch {
+	case errors.Is(err, project.ErrTooLarge) && root != "":
+		c.mountWritten(m, root)
+	case errors.Is(err, project.ErrTooLarge):
+		c.mountLarge(m)
+	case project.IsRejection(err):
+		c.reject(m.at, "%v", err)
+	case err != nil:
+		c.reject(m.at, "cannot read %s: %v; make it readable, or mount an absolute path of a node", short, err)
+	default:
+		if !m.ReadOnly {
+			c.warn(m.at, "%s is mounted read-only; add :ro, or mount its directory if the service writes to the file", short)
+		}
+		c.mountFiles(m, files)
+	}
+}
+
+// writtenRoot returns the outermost path that has source and that a service writes to, or "". Nested mounts share it.
+func (t *translator) writtenRoot(source string) string {
+	for _, root := range t.written {
+		if source == root || strings.HasPrefix(source, root+string(filepath.Separator)) {
+			return root
+		}
+	}
+	return ""
+}
+
+// mountWritten mounts a path below root, which a service can write to, and says where the files go.
+func (c *container) mountWritten(m mount, root string) {
+	isFirst := c.claims[c.bindName(root)] == nil
+	claim := c.mountCopy(m, root)
+	state := "is copied only once " + c.advice("(unless you use :ro or --directories in-place)", "(with :ro, it follows commits)", "(unless you use :ro)")
+	if claim.Upload == "" {
+		state = "does not exist, and is not created"
+	}
+	isExpected := claim.Upload == "" && c.project.InRepository() // Data directories are neither committed nor pasted.
+	if isFirst && !isExpected {
+		c.warn(m.at, "%s %s; the service's files go to a PVC: get them with `muster volume export %s DIRECTORY -n %s`",
+			c.project.Local[root], state, claim.Claim, c.options.Namespace)
+	}
+}
+
+// mountCopy mounts a path from the PVC that gets a copy of root.
+func (c *container) mountCopy(m mount, root string) *claim {
+	volume := Volume{Claim: c.bindName(root)}
+	subPath := filepath.ToSlash(strings.TrimPrefix(m.Source, root))
+	info, err := c.project.Stat(root)
+	missing := errors.Is(err, fs.ErrNotExist)
+	if !missing { // `up` reports a path that it cannot read, because it knows whether the PVC needs the files.
+		volume.Upload = root
+	}
+	if err == nil && !info.IsDir() {
+		subPath = info.Name()
+	}
+	claim := c.mountClaim(m, volume, m.Extensions, m.at, subPath)
+	claim.object.Annotations[AnnotationMount] = MountBind
+	return claim
+}
+
+// content is the file or directory in a Secret volume. Mounting it as a subPath hides the volume's symlinks.
+const content = "content"
+
+// mountFiles mounts a file or a directory from a Secret.
+func (c *container) mountFiles(m mount, files []project.File) {
+	m.ReadOnly = true
+	if len(files) == 0 {
+		c.attach(m, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}, "")
+		return
+	}
+	data := map[string][]byte{}
+	source := &corev1.SecretVolumeSource{}
+	for i, file := range files {
+		key := strconv.Itoa(i)
+		data[key] = file.Content
+		source.Items = append(source.Items, corev1.KeyToPath{
+			Key:  key,
+			Path: path.Join(content, file.Path),
+			Mode: new(int32(file.Mode)),
+		})
+		c.setOwner(m.Target, file.Owner)
+		if c.options.BelowLevel5 && dockerResolver().Match(file.Content) {
+			c.warn(m.at, "%s names Docker's resolver 127.0.0.11, which pods do not have; use kube-dns.kube-system and names such as "+
+				"SERVICE.%s.svc.cluster.local, or remove the resolver", path.Join(m.Target, file.Path), c.options.Namespace)
+		}
+	}
+	source.SecretName = c.addSecret(m.at, c.pod, c.Name+"-"+path.Base(m.Target), data)
+	c.attach(m, corev1.VolumeSource{Secret: source}, content)
+}
+
+// allowNestedMounts mounts a whole Secret volume if another mount is inside it, because only then does the agent keep
+// the mount point apart from the Secret's files.
+func (c *container) allowNestedMounts() {
+	for i, outer := range c.VolumeMounts {
+		isInside := func(m corev1.VolumeMount) bool { return strings.HasPrefix(m.MountPath, outer.MountPath+"/") }
+		position := slices.IndexFunc(c.pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == outer.Name })
+		volume := c.pod.Spec.Volumes[position]
+		if volume.Secret == nil || !slices.ContainsFunc(c.VolumeMounts, isInside) {
+			continue
+		}
+		c.VolumeMounts[i].SubPath = ""
+		for j, item := range volume.Secret.Items {
+			volume.Secret.Items[j].Path = strings.TrimPrefix(item.Path, content+"/")
+		}
+	}
+}
+
+var dockerResolver = pattern(`\b127\.0\.0\.11\b`)
+
+// setOwner sets the owner of a mount's files, unless it is root.
+func (c *container) setOwner(target, owner string) {
+	if owner == "" || owner == "0:0" {
+		return
+	}
+	if c.docker.FileOwners == nil {
+		c.docker.FileOwners = map[string]string{}
+	}
+	c.docker.FileOwners[target] = owner
+}
+
+const secretsDir = "/run/secrets"
+
+func objectTarget(dir string, ref types.FileReferenceConfig) string {
+	target := cmp.Or(ref.Target, ref.Source)
+	if path.IsAbs(target) {
+		return target
+	}
+	return path.Join(dir, target)
+}
+
+// mountObject mounts a secret or a config. dir is the base of a relative target.
+func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, object types.FileObjectConfig) {
+	m := c.mountAt(objectTarget(dir, ref), true, key, ref.Source)
+	declared := project.Path{key, ref.Source}
+	if object.File != "" {
+		files, err := c.project.ReadTree(object.File)
+		if project.IsRejection(err) {
+			c.reject(declared.At("file"), "%v", err)
+		} else if err != nil {
+			c.reject(declared.At("file"), "cannot read the file: %v; %s", err,
+				c.advice("create it, or correct the path", "commit it, or use environment with a variable of `muster git add --env-file`",
+					"add the file, or use environment with a variable"))
+		}
+		if ref.Mode != nil || ref.UID != "" || ref.GID != "" {
+			c.warn(m.at, "uid, gid and mode have no effect on a file, as in Docker Compose; change the file's permissions")
+		}
+		c.mountFiles(m, files)
+		return
+	}
+	file := project.File{
+		Content: []byte(object.Content),
+		Mode:    fs.FileMode(ptr.Deref(ref.Mode, 0o444)).Perm(),
+		Owner:   cmp.Or(ref.UID, "0") + ":" + cmp.Or(ref.GID, "0"),
+	}
+	if slices.ContainsFunc([]string{ref.UID, ref.GID}, func(id string) bool { return strings.Trim(id, "0123456789") != "" }) {
+		c.reject(m.at, "uid and gid must be numbers; look them up in the image's /etc/passwd")
+		file.Owner = ""
+	}
+	_, isSet := c.project.Environment[object.Environment]
+	if object.Environment != "" && !isSet && object.Content == "" {
+		c.reject(declared.At("environment"), "the variable %s is not set; set it %s", object.Environment, c.project.VariableOrigins())
+	}
+	if !object.External {
+		c.mountFiles(m, []project.File{file})
+		return
+	}
+	name := Name(object.Name)
+	c.warn(declared,
+		"the Secret %s must exist: kubectl create secret generic %[1]s -n %s --from-file=%s=FILE", name, c.options.Namespace, content)
+	items := []corev1.KeyToPath{{Key: content, Path: content, Mode: new(int32(file.Mode))}}
+	c.attach(m, corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, Items: items}}, content)
+	c.setOwner(m.Target, file.Owner)
+}

@@ -1,0 +1,113 @@
+package translate_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+)
+
+// traefikFiles are in the directory conf.
+var traefikFiles = map[string]string{
+	"traefik.yml": `
+entryPoints:
+  in: {address: ":80", http: {redirections: {entryPoint: {to: safe}}}}
+  safe: {address: ":443", http: {tls: {certResolver: LE}, middlewares: [all@file]}}
+certificatesResolvers: {LE: {acme: {caServer: "https://acme-staging-v02.api.letsencrypt.org/directory"}}}
+providers: {file: {directory: /etc/traefik/dynamic}}`,
+	"dynamic/a.yml": `
+http:
+  routers: {nas: {rule: x}}
+  middlewares:
+    all: {chain: {middlewares: [hsts]}}
+    hsts: {headers: {stsSeconds: 31536000}}
+tls: {options: {modern: {minVersion: VersionTLS13}, mutual: {clientAuth: {caFiles: [ca]}}}}`,
+	"other.toml": "[entryPoints.safe]\r\naddress = ':443'\r\n[entryPoints.safe.http.tls]\r\n",
+}
+
+func TestTraefikEntryPoints(t *testing.T) {
+	enterProject(t)
+	if err := os.MkdirAll("conf/dynamic", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range traefikFiles {
+		if err := os.WriteFile("conf/"+name, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const (
+		flags     = `command: "--entrypoints.in.address=:80 --entryPoints.safe.address :443 --entrypoints.safe.http.tls.certResolver=le `
+		variables = `environment: [TRAEFIK_ENTRYPOINTS_SAFE_ADDRESS=:443, TRAEFIK_ENTRYPOINTS_SAFE_HTTP_TLS=true]`
+		mounted   = `volumes: [./conf:/etc/traefik]`
+		onlyHTTPS = "services https://a.example\nIngress !ssl-redirect\nwarnings !no HTTPS\n"
+		told      = "services http://a.example\nwarnings router a has no HTTPS\n"
+	)
+	for _, c := range []struct{ proxy, option, want string }{
+		{flags + `"`, "", "Ingress certificate:letsencrypt\nIngress ssl-redirect:false"},
+		{flags + `--entrypoints.in.http.redirections.entrypoint.to=safe"`, "", onlyHTTPS},
+		{flags + `--entrypoints.safe.asDefault"`, "", onlyHTTPS},
+		{flags + `"`, "entrypoints=safe", onlyHTTPS + "Ingress certificate:letsencrypt"},
+		{flags + `"`, "entrypoints=in", "services http://a.example\nwarnings !HTTPS"},
+		{flags + `--certificatesresolvers.le.acme.dnschallenge.provider=x"`, "", "warnings DNS challenge"},
+		{flags + `", ports: ["80:80", "10.0.0.1:443:443"]`, "entrypoints=safe", "error only on some addresses"},
+		{flags + `", ports: ["80:80", "8443:443"]`, "entrypoints=safe", "error entry point safe"},
+		{flags + `", ports: ["8080:80", "8443:443"]`, "", "services https://a.example"},
+		{variables, "", onlyHTTPS + "warnings default certificate"},
+		{variables + ", command: [--providers.docker]", "", told + "warnings reads only its flags"},
+		{mounted, "", onlyHTTPS + "Ingress letsencrypt-staging\nIngress max-age=31536000\nwarnings router nas"},
+		{mounted, "entrypoints=in", "Ingress !a.example\nwarnings router a is not served"},
+		{mounted, "tls.options=modern@file", "warnings TLS options modern"},
+		{mounted, "tls.options=mutual@file", "error client certificates"},
+		{`volumes: [./conf/other.toml:/traefik.toml]`, "", onlyHTTPS},
+		{`volumes: [./conf:/c], command: [--configFile=/c/other.toml]`, "", onlyHTTPS},
+		{`configs: [traefik.yaml]`, "", onlyHTTPS},
+		{`volumes: [/absent/conf:/etc/traefik]`, "", told + "warnings cannot be read"},
+		{`volumes: [./nginx.conf:/traefik.yml]`, "", told + "warnings cannot be read"},
+		{`profiles: [elsewhere]`, "", told},
+		{`profiles: [elsewhere]`, "tls.certresolver=letsencrypt", onlyHTTPS},
+	} {
+		labels := `'traefik.http.routers.a.rule=Host("a.example")'`
+		if c.option != "" {
+			labels += ", traefik.http.routers.a." + c.option
+		}
+		compose := `
+configs: {traefik.yaml: {content: "entryPoints: {safe: {address: ':443', http: {tls: {}}}}"}}
+services:
+  web: {image: app, expose: [80], labels: [` + labels + `]}
+  proxy: {image: "traefik:v3", ` + c.proxy + "}"
+		run(t, compose, translate.Options{Skip: []string{"proxy"}}).expect(t, compose, c.want)
+	}
+}
+
+func TestTraefikHeadersAndRedirects(t *testing.T) {
+	cases := map[string]string{}
+	for options, want := range map[string]string{
+		"m.headers.frameDeny=true n.headers.customFrameOptionsValue=SAMEORIGIN":             "Ingress {X-Frame-Options:DENY}",
+		"m.headers.stsSeconds=9 n.headers.customResponseHeaders.server=":                    "Ingress {Server:}",
+		"m.headers.customRequestHeaders.a=one n.headers.customRequestHeaders.a=two":         "Secret A:dHdv\nIngress !:two",
+		"m.headers.customRequestHeaders.Host=in n.headers.isDevelopment=false":              "Ingress upstream-vhost:in",
+		"m.headers.accessControlAllowOriginList=https://b.example n.compress=true":          "Ingress cors-allow-credentials:false",
+		"m.headers.accessControlAllowOriginList=https://*.example n.compress=true":          "error an origin must",
+		"m.headers.allowedHosts=b.example n.headers.accessControlAllowOriginListRegex=.*":   "error allowedHosts\nerror listregex",
+		"m.headers.customResponseHeaders.Content-Length=1 n.redirectRegex.regex=(":          "error cannot be set\nerror missing closing",
+		"m.headers.customRequestHeaders.a= n.forwardAuth.address=http://auth":               "error after customRequestHeaders",
+		"m.redirectRegex.regex=a m.redirectRegex.replacement=$${1} n.redirectRegex.regex=b": "Ingress [{regex:a,replacement:${1}},{regex:b,",
+		"m.stripPrefix.prefixes=/a n.redirectRegex.regex=a":                                 "error changes the URL",
+		"m.basicAuth.users=a:b n.basicAuth.users=c:d":                                       "error one list",
+	} {
+		labels := `'traefik.http.routers.a.rule=Host("a.example")', 'traefik.http.routers.a.middlewares=m,n'`
+		for option := range strings.FieldsSeq(options) {
+			labels += ", 'traefik.http.middlewares." + option + "'"
+		}
+		cases["expose: [80], labels: ["+labels+"]"] = want
+	}
+	checkWeb(t, cases)
+}
+
+func TestTraefikTCPRouters(t *testing.T) {
+	checkWeb(t, map[string]string{
+		`labels: [traefik.tcp.routers.a.entrypoints=mqtt]`:    "warnings no effect without a rule",
+		`labels: ['traefik.tcp.routers.a.rule=HostSNI("*")']`: "error use ports",
+	})
+}

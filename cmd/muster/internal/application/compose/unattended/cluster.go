@@ -1,0 +1,84 @@
+package unattended
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"net/http"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
+	"github.com/musterhq/muster/cmd/muster/internal/client/image"
+	"github.com/musterhq/muster/sdk"
+)
+
+// Cluster is where a project is deployed.
+type Cluster struct {
+	// API writes the project's objects. State stores and checks the followed tags, which an undo must not rewind.
+	API, State *sdk.Client
+	// Config has the address and the token for the built-in registry.
+	Config sdk.Config
+	// Namespace is "" for the project's default namespace.
+	Namespace string
+	// Force has Deploy make all followed tags due.
+	Force bool
+	// Progress may be nil.
+	Progress io.Writer
+}
+
+func (c Cluster) client(api *sdk.Client, name string) *compose.Client {
+	progress := cmp.Or(c.Progress, io.Discard)
+	return &compose.Client{
+		API:       api,
+		Registry:  c.registry(),
+		Project:   name,
+		Namespace: cmp.Or(c.Namespace, Namespace(name)),
+		// A container's log may have credentials.
+		LastLines:  func(context.Context, string, string, string, bool) []string { return nil },
+		Out:        progress,
+		Err:        progress,
+		Unattended: &compose.Unattended{Observation: safeguard.CommitObservation},
+	}
+}
+
+func (c Cluster) stateClient(name string) *compose.Client {
+	return c.client(cmp.Or(c.State, c.API), name)
+}
+
+func (c Cluster) registry() (servers image.Servers) {
+	transport := &http.Transport{TLSClientConfig: c.Config.TLS.Clone(), DisableKeepAlives: true}
+	if transport.TLSClientConfig != nil {
+		transport.TLSClientConfig.NextProtos = nil // They select gRPC.
+	}
+	for _, address := range c.Config.Servers {
+		client := &http.Client{Transport: bearer{next: transport, host: address, token: c.Config.Token}}
+		servers = append(servers, image.Target{Name: address, URL: "https://" + address, Client: client})
+	}
+	return servers
+}
+
+// bearer adds the current token to the requests for one host.
+type bearer struct {
+	next  http.RoundTripper
+	host  string
+	token func(context.Context) (string, error)
+}
+
+func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
+	if b.token == nil || r.URL.Host != b.host {
+		return b.next.RoundTrip(r)
+	}
+	token, err := b.token(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", "Bearer "+token)
+	return b.next.RoundTrip(r)
+}
+
+// Exists reports whether a project has a deployed service.
+func Exists(ctx context.Context, c Cluster, name string) (bool, error) {
+	users, err := c.stateClient(name).TagUsers(ctx)
+	return len(users) > 0, err
+}

@@ -1,0 +1,132 @@
+package unattended
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	apitypes "k8s.io/apimachinery/pkg/types"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/follow"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
+	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
+)
+
+// Result describes a deployment, also after an error.
+type Result struct {
+	Namespace string
+	// Held has left the file, and is deleted only after a confirmation.
+	Held     []inventory.Item
+	Warnings []compose.Warning
+	// RolledBack is true if a checked rollout has failed. A repetition would fail too.
+	RolledBack bool
+	// Rejected is as in Images.
+	Rejected []string
+}
+
+// Deploy applies the project, waits until it works, and removes the services that have left it. The followed tags keep
+// their digests, so that a failure has only one possible cause.
+func (p *Project) Deploy(ctx context.Context, c Cluster) (Result, error) {
+	t, err := loadTags(ctx, c, p.Name)
+	if err == nil {
+		err = t.declare(ctx, p.tags, c.Force)
+	}
+	if err != nil {
+		return p.result(c.stateClient(p.Name)), err
+	}
+	result, err := p.rollOut(ctx, c, t, p.options(), safeguard.CommitObservation)
+	if err != nil {
+		return result, err
+	}
+	maps.DeleteFunc(t.Tags, func(name string, _ *follow.Tag) bool { return p.tags[name].Interval == 0 })
+	result.Rejected = t.Rejected()
+	return result, t.Save(ctx)
+}
+
+// UpdateImages deploys the services whose tags have moved, according to CheckImages. It succeeds if a new image fails and
+// the previous image runs again.
+func (p *Project) UpdateImages(ctx context.Context, c Cluster) (Result, error) {
+	result := p.result(c.stateClient(p.Name))
+	t, err := loadTags(ctx, c, p.Name)
+	if err != nil {
+		return result, err
+	}
+	options := p.options()
+	options.NoDeps = true
+	options.RemoveOrphans = false
+	for name, tag := range t.Tags {
+		if p.tags[name].Interval == 0 || !tag.NeedsUpdate(t.users[name]) {
+			continue
+		}
+		tag.Advance()
+		for _, service := range p.file.Services {
+			isRunning := slices.ContainsFunc(t.users[name], func(u follow.User) bool { return u.Service == service.Name })
+			if isRunning && service.Image == name && !slices.Contains(options.Skip, service.Name) {
+				options.Services = append(options.Services, service.Name)
+			}
+		}
+	}
+	if len(options.Services) == 0 {
+		result.Rejected = t.Rejected()
+		return result, t.Save(ctx)
+	}
+	return p.rollOut(ctx, c, t, options, safeguard.ImageObservation)
+}
+
+// rollOut repeats `up` with the stable digests while new digests fail. Each round rejects at least one digest.
+func (p *Project) rollOut(ctx context.Context, c Cluster, t *tags, options compose.UpOptions, observation time.Duration) (Result, error) {
+	for {
+		client := c.client(c.API, p.Name)
+		client.Unattended.Pins = t.Pins()
+		client.Unattended.Unset = p.unset
+		client.Unattended.Observation = observation
+		if err := t.Save(ctx); err != nil {
+			return p.result(client), err
+		}
+		upErr := p.relative(client.Up(ctx, p.file, options))
+		result := p.result(client)
+		if err := cmp.Or(ctx.Err(), t.observe(ctx)); err != nil {
+			return result, err
+		}
+		if upErr == nil || maps.Equal(t.Pins(), client.Unattended.Pins) {
+			result.Rejected = t.Rejected()
+			return result, errors.Join(upErr, t.Save(ctx))
+		}
+		_, _ = fmt.Fprintf(client.Err, "Returning to the previous image: %v\n", upErr)
+	}
+}
+
+// Prune deletes the held objects that are confirmed, and stops holding those to keep. It applies nothing.
+func (p *Project) Prune(ctx context.Context, c Cluster, confirmed, keep []apitypes.UID) (Result, error) {
+	client := c.client(c.API, p.Name)
+	err := client.Prune(ctx, p.file, p.options(), confirmed, keep)
+	return p.result(client), p.relative(err)
+}
+
+func (p *Project) options() compose.UpOptions {
+	return compose.UpOptions{
+		Domains:       p.source.Domains,
+		Skip:          p.source.Skip,
+		Node:          p.source.Node,
+		DockerVolumes: compose.IgnoreVolumes,
+		Wait:          true,
+		RemoveOrphans: true,
+		IgnoreOrphans: true,
+	}
+}
+
+func (p *Project) result(client *compose.Client) Result {
+	outcome := client.Unattended
+	result := Result{Namespace: client.Namespace, Held: outcome.Held, RolledBack: outcome.RolledBack}
+	for _, warning := range slices.Concat(p.warnings, outcome.Warnings) {
+		warning.Message = project.RelativeTo(p.source.Root, warning.Message)
+		result.Warnings = append(result.Warnings, warning)
+	}
+	return result
+}

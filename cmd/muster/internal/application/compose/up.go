@@ -1,0 +1,243 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/builder"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/sdk"
+)
+
+// File is a loaded project.
+type File struct {
+	*types.Project
+	Translate func(translate.Options) (*translate.Plan, error)
+}
+
+// UpOptions are the arguments and flags of `muster compose up`.
+type UpOptions struct {
+	Services, Domains, Skip []string
+	Node                    string
+	// DockerVolumes is ImportVolumes, IgnoreVolumes, or "" if the user has not decided.
+	DockerVolumes string
+	// Directories is CopyDirectories, InPlaceDirectories, or "" for the project's last choice.
+	Directories string
+	// RenewAnonymous replaces the anonymous volumes of the named services, or of all.
+	RenewAnonymous bool
+	// IgnoreLocalChanges keeps the data of a PVC although the relative path that it was copied from has changed.
+	IgnoreLocalChanges bool
+	// Command is the user's command line, for advice.
+	Command string
+	Builder builder.Tool
+	// Wait waits until the services work, and not only until they have started. WaitTimeout limits both, unless it is 0.
+	Wait        bool
+	WaitTimeout time.Duration
+	// Attach, if set, keeps the command running with its services.
+	Attach *AttachOptions
+	// IgnoreOrphans omits the warnings about services that have left the file.
+	IgnoreOrphans bool
+
+	Build, NoBuild, QuietBuild, Pull              bool
+	ForceRecreate, NoRecreate, AlwaysRecreateDeps bool
+	NoDeps, NoStart, RemoveOrphans, DryRun        bool
+}
+
+// deployment is one run of `up`.
+type deployment struct {
+	*Client
+	UpOptions
+	file File
+	view *watched.View
+	// before is the namespace at the start.
+	before watched.Snapshot
+	began  time.Time
+	// nodes is nil if the user may not list them.
+	nodes []*corev1.Node
+	// newNamespace is true if the namespace must be created.
+	newNamespace bool
+	remembered   record
+
+	plan *translate.Plan
+	// manifests has all objects of the plan. objects and units are those of the selected services.
+	manifests map[watched.Key]manifest
+	objects   []manifest
+	units     []*unit
+	// targets are the selected services.
+	targets []string
+	// orphans and keptOrphans are the workloads that have left the file. Only orphans are removed.
+	orphans, keptOrphans []*unit
+	// lateOrphans are removed once the services work.
+	lateOrphans []*unit
+	// autoscaled are the workloads that keep their replicas.
+	autoscaled []watched.Key
+	// mounts has the decisions about relative paths and standbys.
+	mounts mountState
+	// fills has the data for the volumes that have none yet, by PVC.
+	fills map[string]*fill
+	// digests has the new values of digestAnnotation, by PVC.
+	digests map[string]string
+}
+
+// Up creates or updates a project. It is safe to interrupt at any point, and to run again.
+func (c *Client) Up(ctx context.Context, file File, options UpOptions) error {
+	d := &deployment{Client: c, UpOptions: options, file: file, began: time.Now()}
+	err := c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+		d.view = v
+		d.before = v.Now()
+		err := d.runUntilReplaced(ctx)
+		d.concludeUnattended(err == nil)
+		return err
+	})
+	if err != nil && ctx.Err() != nil {
+		return errors.New("interrupted: the services that have started keep running; repeat the command to continue")
+	}
+	if err != nil || d.Attach == nil || d.DryRun || d.NoStart {
+		return err
+	}
+	return d.attach(ctx)
+}
+
+func (d *deployment) run(ctx context.Context) error {
+	if err := d.prepare(ctx); err != nil {
+		return unchanged(err)
+	}
+	d.printWarnings(nil)
+	d.holdOrphans(ctx)
+	d.warnOfOrphans()
+	d.describeToRemote()
+	if err := d.checkAttach(); err != nil {
+		return err
+	}
+	if err := d.checkOwners(); err != nil && d.Unattended != nil { // The other errors would only follow from it.
+		return unchanged(err)
+	}
+	volumeErr := d.planVolumes(ctx)
+	results, dryRunErr := d.dryRun(ctx)
+	if err := unchanged(d.checkOwners(), d.checkRenames(), d.checkPaste(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {
+		return err
+	}
+	if d.DryRun {
+		d.warnOfAbandonedVolumes()
+		return d.printDiff(results)
+	}
+	if err := d.provideImages(ctx); err != nil {
+		return err
+	}
+	if err := d.readImages(ctx); err != nil {
+		return unchanged(err)
+	}
+	d.holdOrphans(ctx) // The images have changed the plan.
+	d.warnOfAbandonedVolumes()
+	if err := d.renewVolumes(ctx); err != nil {
+		return err
+	}
+	handovers := d.planHandovers()
+	if err := d.applyObjects(ctx); err != nil {
+		return err
+	}
+	d.updateInput(ctx)
+	if err := d.requestHandovers(ctx, handovers); err != nil {
+		return err
+	}
+	if err := d.fillVolumes(ctx); err != nil {
+		return err
+	}
+	if err := d.provisionHandovers(ctx, handovers); err != nil {
+		return err
+	}
+	if d.NoStart {
+		return d.createUnits(ctx)
+	}
+	updated, startErr := d.startUnits(ctx)
+	if startErr == nil {
+		startErr = d.stop(ctx, d.view, d.lateOrphans, d.Grace)
+	}
+	pruneErr := prune.Delete(ctx, d.API, d.outdated(d.view.Now(), updated))
+	mountErr := d.finishMounts(ctx)
+	if err := errors.Join(startErr, pruneErr, mountErr); err != nil {
+		return err
+	}
+	return d.printAddresses(ctx)
+}
+
+// printWarnings prints the warnings of the plan that are not among the printed ones.
+func (d *deployment) printWarnings(printed []string) {
+	for _, warning := range d.plan.Warnings {
+		if !slices.Contains(printed, warning) {
+			d.warn("%s", warning)
+		}
+	}
+}
+
+// objectSteps returns the writes that precede the workloads.
+func (d *deployment) objectSteps() ([]step, error) {
+	names := map[string]bool{}
+	for _, s := range d.file.AllServices() {
+		names[builder.ImageName(d.file.Project, s)] = true
+	}
+	maps.DeleteFunc(d.remembered.Images, func(name string, _ pinnedImage) bool { return !names[name] })
+	maps.DeleteFunc(d.remembered.Checked, func(service, _ string) bool { return !d.file.Declares(service) })
+	d.remembered.Volumes = slices.DeleteFunc(d.remembered.Volumes, func(v translate.ImageVolumes) bool {
+		return !d.file.Declares(v.Service)
+	})
+	record, err := newManifest(d.recordManifest(d.remembered))
+	if err != nil {
+		return nil, err
+	}
+	steps := []step{record.step()}
+	for _, m := range d.objects {
+		if m.key().Kind == claimKind {
+			d.completeClaim(m)
+		}
+		steps = append(steps, m.step())
+	}
+	return append(steps, d.releaseExternal()...), nil
+}
+
+func (d *deployment) namespace() *corev1.Namespace {
+	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: d.Namespace}}
+}
+
+func (d *deployment) createNamespace(ctx context.Context) error {
+	if !d.newNamespace {
+		return nil
+	}
+	d.newNamespace = false
+	_, err := sdk.Create(ctx, d.API, d.namespace())
+	return ignore(err, apierrors.IsAlreadyExists)
+}
+
+func (d *deployment) applyObjects(ctx context.Context) error {
+	d.warnOfWiderPorts()
+	if err := d.joinNetworks(ctx); err != nil {
+		return err
+	}
+	if err := d.stop(ctx, d.view, d.orphans, d.Grace); err != nil {
+		return err
+	}
+	var replaced []sdk.Object
+	for _, m := range d.objects {
+		if o := d.objectToReplace(m); o != nil {
+			replaced = append(replaced, o)
+		}
+	}
+	if err := prune.Delete(ctx, d.API, replaced); err != nil {
+		return err
+	}
+	steps, err := d.objectSteps()
+	if err != nil {
+		return err
+	}
+	return d.commit(ctx, steps)
+}

@@ -1,0 +1,63 @@
+package verdict_test
+
+import (
+	"testing"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+)
+
+func outcome(state corev1.ContainerState, goal verdict.Goal) string {
+	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "task", UID: "task"}}
+	pod := &corev1.Pod{}
+	pod.OwnerReferences = []metav1.OwnerReference{{UID: job.UID, Controller: new(true)}}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "task", State: state, Ready: state.Running != nil}}
+	s := watched.Snapshot{watched.KeyOf(job): job, watched.KeyOf(pod): pod}
+	v := verdict.Of(s, job, workload.Service{Container: "task"}, goal)
+	switch {
+	case v.Done:
+		return "done"
+	case v.Fault != nil:
+		return "fault"
+	}
+	return "wait"
+}
+
+func TestGoalsOfServiceWithoutHealthCheck(t *testing.T) {
+	goals := [4]verdict.Goal{verdict.Started, verdict.Healthy, verdict.Completed, verdict.Working}
+	for want, state := range map[[4]string]corev1.ContainerState{
+		{"wait", "wait", "wait", "wait"}:     {Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}},
+		{"done", "fault", "wait", "done"}:    {Running: &corev1.ContainerStateRunning{}},
+		{"done", "fault", "done", "done"}:    {Terminated: &corev1.ContainerStateTerminated{}},
+		{"done", "fault", "fault", "fault"}:  {Terminated: &corev1.ContainerStateTerminated{ExitCode: 3}},
+		{"fault", "fault", "fault", "fault"}: {Terminated: &corev1.ContainerStateTerminated{ExitCode: 128, Reason: "StartError"}},
+	} {
+		for i, goal := range goals {
+			got := outcome(state, goal)
+			if got != want[i] {
+				t.Errorf("%s in state %v: got %s, want %s", goal, state, got, want[i])
+			}
+		}
+	}
+}
+
+func TestRecoveryResetsTimerUnlessContainerCrashes(t *testing.T) {
+	for wantExpired, exit := range map[bool]*corev1.ContainerStateTerminated{false: nil, true: {ExitCode: 1}} {
+		fault := &verdict.Fault{Timeout: time.Minute}
+		fault.Exit = exit
+		start := time.Now()
+		var timer verdict.Timer
+		timer.Expired(fault, start)
+		timer.Expired(nil, start.Add(time.Second))
+		expired := timer.Expired(fault, start.Add(time.Minute))
+		if expired != wantExpired {
+			t.Errorf("with exit %v: expired is %t, want %t", exit, expired, wantExpired)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/plan"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/redact"
+	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/internal/model/clientinfo"
+	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/sdk"
+)
+
+const (
+	// jobTimeout limits pruning, and a deployment of manifests apart from the steps of its rollouts.
+	jobTimeout  = 10 * time.Minute
+	maxWarnings = 20
+
+	rollbackAdvice = "Push a fix or a revert. To try the same content again, run `muster rollout retry` and then `muster git sync --force`"
+)
+
+// job is the execution of a plan.Job.
+type job struct {
+	plan.Job
+	snapshot *snapshot
+	// api attributes its writes to the commit.
+	api      *sdk.Client
+	filter   redact.Filter
+	progress func(string)
+	result   plan.Result
+	// cause classifies an error of the current step.
+	cause gitstatus.Cause
+	// advice follows the error, and is not cut off with it.
+	advice string
+}
+
+func (s *snapshot) Run(ctx context.Context, planned plan.Job, progress func(string)) plan.Result {
+	j := &job{Job: planned, snapshot: s, filter: s.filter.Except(planned.Target.Project), progress: progress, cause: gitstatus.CauseDeploy}
+	if j.Action != plan.Deploy {
+		j.cause = gitstatus.CausePrune
+		j.result = plan.Result{Warnings: slices.Clone(j.Target.Warnings), Held: j.Target.Held, Remaining: j.Target.Unpruned}
+	}
+	err := j.run(ctx)
+	if err == nil {
+		return j.result
+	}
+	j.result.Failure = newFailure(j.filter, j.cause, err)
+	if j.Action == plan.Deploy && j.cause == gitstatus.CauseRolledBack {
+		j.advice = rollbackAdvice
+	}
+	if j.advice != "" {
+		j.result.Failure.Message += "\n" + j.advice
+	}
+	return j.result
+}
+
+func (j *job) run(ctx context.Context) (err error) {
+	j.api, err = j.dial()
+	if err != nil {
+		return err
+	}
+	defer j.api.Close()
+	switch {
+	case j.Target.Project != "":
+		return j.runCompose(ctx)
+	case j.Action == plan.Deploy:
+		return j.applyManifests(ctx)
+	}
+	return j.pruneManifests(ctx)
+}
+
+func (j *job) dial() (*sdk.Client, error) {
+	s := j.snapshot
+	config := s.Config
+	config.UserAgent = s.userAgent(j.Job)
+	return sdk.Dial(config)
+}
+
+// userAgent lets a deployment and the pruning that follows it be one command, which `muster undo` reverts together.
+func (s *snapshot) userAgent(job plan.Job) string {
+	deployment, follows := s.commands.LoadAndDelete(job.Path)
+	if follows && job.Action == plan.Prune {
+		return deployment.(string)
+	}
+	git := clientinfo.Git{Namespace: s.Namespace, Source: s.Name, Commit: job.Target.Commit, ImageUpdate: job.Action == plan.UpdateImages}
+	userAgent := clientinfo.NewGitCommand(s.Config.UserAgent, git)
+	if job.Action == plan.Deploy {
+		s.commands.Store(job.Path, userAgent)
+	}
+	return userAgent
+}
+
+// Write reports progress. Each call must have whole lines, or a secret could be split.
+func (j *job) Write(text []byte) (int, error) {
+	for line := range strings.Lines(j.filter.Text(string(text))) {
+		line = strings.TrimSpace(line)
+		if line != "" {
+			j.progress(line)
+		}
+	}
+	return len(text), nil
+}
+
+func (j *job) report(format string, args ...any) { _, _ = fmt.Fprintf(j, format, args...) }
+
+func (j *job) warn(warnings ...string) {
+	for _, warning := range warnings {
+		warning = j.filter.Text(warning)
+		if len(j.result.Warnings) < maxWarnings && !slices.Contains(j.result.Warnings, warning) {
+			j.result.Warnings = append(j.result.Warnings, warning)
+		}
+	}
+}
+
+func (j *job) hold(items []inventory.Item) {
+	j.result.Remaining = len(items) > 0
+	j.result.Held = nil
+	for _, item := range items {
+		j.result.Held = append(j.result.Held, gitstatus.Held{
+			Group:     item.Group,
+			Kind:      item.Kind,
+			Namespace: item.Namespace,
+			Name:      item.Name,
+			UID:       item.UID,
+			InUse:     item.Reason == prune.InUse,
+			Reason:    j.filter.Text(item.Detail),
+		})
+	}
+}

@@ -1,0 +1,201 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unattended"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/checkout"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/plan"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/redact"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/render"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/runner"
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
+	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
+	"github.com/musterhq/muster/cmd/muster/internal/worker"
+	"github.com/musterhq/muster/internal/model/gitstatus"
+)
+
+const (
+	// cloneMemory leaves half of the container to the runner.
+	cloneMemory = settings.MemoryLimit / 2
+	// These limits apply to each target.
+	renderMemory  = 256 << 20
+	renderCPU     = 30 * time.Second
+	renderWall    = 5 * time.Minute
+	maxTargetSize = 16 << 20
+	// These limits apply to the manifests of all targets.
+	maxCommitSize    = 64 << 20
+	maxCommitObjects = 100_000
+)
+
+// snapshot implements runner.Snapshot. It does not change after read.
+type snapshot struct {
+	*Repository
+	spec      runner.Spec
+	directory string
+	files     render.Repository
+	filter    redact.Filter
+	revision  plan.Revision
+	summaries map[string]summary
+	// declared has the objects of all targets. It is incomplete if a target cannot be rendered.
+	declared      inventory.Set
+	incomplete    bool
+	clusterScoped map[schema.GroupKind]bool
+}
+
+func (s *snapshot) Revision() *plan.Revision { return &s.revision }
+
+func (s *snapshot) Close() error { return os.RemoveAll(s.directory) }
+
+func (s *snapshot) read(ctx context.Context) *gitstatus.Failure {
+	process := &worker.Process{Command: s.Worker}
+	defer process.Stop()
+	failure := s.clone(ctx, process)
+	if failure != nil {
+		return failure
+	}
+	if err := s.renderAll(ctx, process); err != nil {
+		return workerFailure("rendering commit "+gitstatus.ShortCommit(s.revision.Commit.ID), err, "divide its targets among several sources")
+	}
+	kinds, err := s.Client.Kinds(ctx)
+	if err != nil {
+		return fetchFailure(fmt.Errorf("list the cluster's kinds: %w", err))
+	}
+	s.clusterScoped = map[schema.GroupKind]bool{}
+	for _, kind := range kinds {
+		s.clusterScoped[kind.GroupKind()] = !kind.Namespaced
+	}
+	s.rejectConflicts()
+	s.revision.Failure = cmp.Or(s.revision.Failure, s.checkComposeFlags())
+	return nil
+}
+
+func (s *snapshot) checkComposeFlags() *gitstatus.Failure {
+	if reflect.ValueOf(s.spec.Settings.Compose).IsZero() {
+		return nil
+	}
+	for _, target := range s.revision.Targets {
+		if target.Kind == gitstatus.Compose || target.Failure != nil {
+			return nil
+		}
+	}
+	return &gitstatus.Failure{
+		Cause: gitstatus.CauseNoTargets,
+		Message: "no target has a Compose file, so --compose-file, --domain, --node, --profile and --skip have no effect: " +
+			"repeat `muster git add` with a corrected or empty value",
+	}
+}
+
+func (s *snapshot) clone(ctx context.Context, process *worker.Process) *gitstatus.Failure {
+	if err := checkout.CheckContent("--env-file", s.spec.Secret[settings.EnvFile]); err != nil {
+		return newFailure(s.filter, gitstatus.CauseSettings, err)
+	}
+	variables, err := unattended.ParseVariables(s.spec.Secret[settings.EnvFile])
+	if err != nil { // The error could quote a value.
+		return &gitstatus.Failure{Cause: gitstatus.CauseSettings, Message: "the source's env file is invalid: replace it with `muster git add --env-file`"}
+	}
+	s.filter = s.filter.With(slices.AppendSeq(credentials(s.spec), maps.Values(variables))...)
+	var result cloned
+	limits := worker.Limits{Memory: cloneMemory, CPU: readTimeout, Wall: readTimeout}
+	if err := process.Call(ctx, limits, request{Directory: s.directory, Clone: &s.spec}, &result); err != nil {
+		return workerFailure("cloning", err, "move the deployment's files to a smaller repository")
+	}
+	if result.Failure != nil {
+		return s.redacted(result.Failure)
+	}
+	files, err := checkout.Open(s.directory)
+	if err != nil {
+		return fetchFailure(err)
+	}
+	s.filter.Root = files.Root()
+	s.filter = s.filter.Except("true", "false", s.Name, s.Namespace, s.spec.Settings.Namespace)
+	s.filter = s.filter.Except(strings.Split(strings.Join(result.Targets, "/"), "/")...)
+	s.files = render.Repository{
+		Root:      files.Root(),
+		Check:     files.Check,
+		Namespace: s.Namespace,
+		Source:    s.Name,
+		Settings:  s.spec.Settings,
+		Variables: variables,
+		Targets:   result.Targets,
+	}
+	s.revision.Commit = gitstatus.Commit{ID: result.Commit.ID, Subject: s.filter.Text(result.Commit.Subject)}
+	if len(result.Unmatched) > 0 {
+		err := fmt.Errorf("no directory matches --path %s: commit it, or give a directory (not a file) to `muster git add %s --path`",
+			strings.Join(result.Unmatched, ", "), s.Name)
+		s.revision.Failure = newFailure(redact.Filter{}, gitstatus.CauseNoTargets, err)
+	}
+	return nil
+}
+
+func (s *snapshot) renderAll(ctx context.Context, process *worker.Process) error {
+	s.revision.Targets = map[string]plan.Rendered{}
+	s.summaries = map[string]summary{}
+	s.declared = inventory.Set{}
+	limits := worker.Limits{Memory: renderMemory, CPU: renderCPU, Wall: renderWall}
+	call := request{Directory: s.directory, Namespace: s.defaultNamespace(metav1.NamespaceDefault), Repository: &s.files}
+	var size, objects int
+	for _, target := range s.files.Targets {
+		call.Target = target
+		var result summary
+		err := process.Call(ctx, limits, call, &result)
+		call.Repository = nil
+		if err != nil {
+			call.Repository = &s.files
+			result = summary{Failure: workerFailure("rendering", err, "look for recursive or repeated includes and YAML aliases, or split the directory")}
+		}
+		size += result.Size
+		objects += len(result.Objects)
+		if size > maxCommitSize || objects > maxCommitObjects {
+			return &worker.LimitError{Limit: fmt.Sprintf("%d MiB or %d objects", maxCommitSize>>20, maxCommitObjects)}
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		s.add(target, result)
+	}
+	return nil
+}
+
+func (s *snapshot) add(target string, result summary) {
+	if result.Failure != nil {
+		s.incomplete = s.incomplete || result.Kind != gitstatus.Compose
+		s.revision.Targets[target] = plan.Rendered{Kind: result.Kind, Failure: s.redacted(result.Failure)}
+		return
+	}
+	location := plan.Location{Inventory: gitstatus.InventoryName(s.Name, s.spec.Settings.URL, target)}
+	if result.Kind == gitstatus.Compose {
+		location = plan.Location{Namespace: s.defaultNamespace(result.Project), Project: result.Project}
+	}
+	mac := hmac.New(sha256.New, []byte(s.spec.Salt))
+	_, _ = fmt.Fprintln(mac, result.Digest, s.defaultNamespace(""))
+	digest := fmt.Sprintf("%x", mac.Sum(nil)[:8])
+	s.revision.Targets[target] = plan.Rendered{Kind: result.Kind, Digest: digest, Location: location, FollowsImages: result.FollowsImages}
+	s.summaries[target] = result
+	s.declared.Insert(result.Objects...)
+}
+
+// defaultNamespace keeps applications out of the namespace of cluster-admin runners, whose tokens they could use.
+func (s *snapshot) defaultNamespace(forClusterAdmin string) string {
+	if s.spec.Settings.ClusterAdmin {
+		return cmp.Or(s.spec.Settings.Namespace, forClusterAdmin)
+	}
+	return cmp.Or(s.spec.Settings.Namespace, s.Namespace)
+}
+
+func (s *snapshot) redacted(failure *gitstatus.Failure) *gitstatus.Failure {
+	return &gitstatus.Failure{Cause: failure.Cause, Message: s.filter.Text(failure.Message)}
+}

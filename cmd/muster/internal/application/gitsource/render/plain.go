@@ -1,0 +1,133 @@
+package render
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	goyaml "go.yaml.in/yaml/v3"
+
+	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
+	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/userfile"
+)
+
+// walk collects the files of a target with plain manifests. A skipped manifest's objects would be pruned, so it skips
+// only the files that certainly belong to other tools.
+type walk struct {
+	Repository
+	// atRoot is true if the target is the whole repository, which also has source code and configuration.
+	atRoot         bool
+	objectKey      *regexp.Regexp
+	files, skipped []string
+	// nested has the Compose and Kustomize directories.
+	nested []string
+}
+
+func (r Repository) readManifests(ctx context.Context, target string) ([]manifest.Manifest, []string, error) {
+	w := walk{Repository: r, atRoot: target == "."}
+	if err := w.directory(target); err != nil {
+		return nil, nil, err
+	}
+	if len(w.nested) > 0 {
+		return nil, nil, fmt.Errorf("a Compose or Kustomize directory must be a separate target: choose with --path from %s", strings.Join(w.nested, ", "))
+	}
+	var warnings []string
+	if len(w.skipped) > 0 {
+		warnings = append(warnings, "skipped, because they are not Kubernetes manifests: "+strings.Join(w.skipped, ", "))
+	}
+	manifests, err := manifest.Source{Paths: w.files, Check: r.Check}.Read(ctx)
+	return manifests, warnings, err
+}
+
+func (w *walk) directory(dir string) error {
+	if w.hasAny(w.absolute(dir), "Chart.yaml") {
+		return errHelm(dir)
+	}
+	entries, err := os.ReadDir(w.absolute(dir))
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		name := path.Join(dir, entry.Name())
+		_, isTarget := slices.BinarySearch(w.Targets, name)
+		switch {
+		case isHidden(entry.Name()), isTarget, entry.Name() == "node_modules":
+		case entry.IsDir():
+			err = w.subdirectory(name)
+		case manifest.HasExtension(name):
+			err = w.file(name)
+		case w.mayBeDirectory(w.absolute(name), entry):
+			err = w.link(name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *walk) subdirectory(dir string) error {
+	if err := w.Check(w.absolute(dir)); err != nil {
+		return err
+	}
+	if w.kindOf(w.absolute(dir)) != gitstatus.Manifests {
+		w.nested = append(w.nested, dir)
+		return nil
+	}
+	return w.directory(dir)
+}
+
+func (w *walk) link(name string) error {
+	if err := w.Check(w.absolute(name)); err != nil {
+		return err
+	}
+	if w.atRoot { // The walk reaches the symlink's destination anyway.
+		return nil
+	}
+	return fmt.Errorf("%s is a symlink to a directory, which is not followed: list the files in a kustomization, or add a --path", name)
+}
+
+func (w *walk) file(name string) error {
+	file := w.absolute(name)
+	if err := w.Check(file); err != nil {
+		return err
+	}
+	isJSON := strings.EqualFold(path.Ext(name), ".json")
+	switch {
+	case !w.isForeign(file, isJSON):
+		w.files = append(w.files, file)
+	case !isJSON && !w.atRoot:
+		return fmt.Errorf("%s is not a Kubernetes manifest: fix it, move it out of the target, or if it is a Compose file, "+
+			"select it with `muster git add --compose-file`", name)
+	case !isJSON || !w.atRoot:
+		w.skipped = append(w.skipped, name)
+	}
+	return nil
+}
+
+// isForeign reports whether a file is a well-formed mapping or list, without any sign of a Kubernetes object.
+func (w *walk) isForeign(file string, isJSON bool) bool {
+	raw, err := os.ReadFile(file)
+	if err != nil {
+		return false
+	}
+	if w.objectKey == nil {
+		w.objectKey = regexp.MustCompile(`(?m)\bapiVersion["']?\s*:|^(kind|metadata|spec)\s*:|^\{?\s{0,4}"kind"\s*:`)
+	}
+	text, err := userfile.Decode(raw, file)
+	if err != nil || w.objectKey.Match(text) {
+		return false
+	}
+	if isJSON { // TypeScript's files have comments.
+		return json.Valid(text) || strings.HasPrefix(path.Base(file), "tsconfig") || path.Base(file) == "jsconfig.json"
+	}
+	var document goyaml.Node
+	err = goyaml.Unmarshal(text, &document)
+	return err == nil && len(document.Content) > 0 && document.Content[0].Kind != goyaml.ScalarNode
+}

@@ -1,0 +1,130 @@
+package backupclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/internal/model/poddata"
+	"github.com/musterhq/muster/internal/text/printable"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+	"github.com/musterhq/muster/sdk"
+)
+
+// maxNoted limits the host paths that DescribeUnprotected names.
+const maxNoted = 5
+
+// ErrNoHostPaths means that a server lacks the methods for host paths.
+var ErrNoHostPaths = errors.New("the server's version does not support backups of host paths: upgrade all servers")
+
+// CallHostPaths is Call for a method about host paths.
+func CallHostPaths[Q, A any](ctx context.Context, operation string, call func(context.Context, Q, ...grpc.CallOption) (A, error), request Q) (A, error) {
+	response, err := Call(ctx, operation, call, request)
+	if errors.Is(err, errNoBackups) {
+		err = fmt.Errorf("%s: %w", operation, ErrNoHostPaths)
+	}
+	return response, err
+}
+
+// HostPaths lists host paths for another command's output. A server that is too old to know them has none.
+func HostPaths(ctx context.Context, client *sdk.Client, request *backupv1.ListHostPathsRequest) ([]*backupv1.Volume, error) {
+	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
+	defer cancel()
+	response, err := backupv1.NewBackupServiceClient(client.Conn()).ListHostPaths(ctx, request)
+	// An older server's guard may reject a method that it does not know.
+	if code := status.Code(err); err != nil && code != codes.Unimplemented && code != codes.PermissionDenied {
+		return nil, grpccall.Wrap("list host paths", err)
+	}
+	return response.GetHostPaths(), nil
+}
+
+// DescribeUnprotected returns lines about the host paths whose data no backup has, or "".
+func DescribeUnprotected(paths []*backupv1.Volume) string {
+	paths = slices.DeleteFunc(slices.Clone(paths), func(v *backupv1.Volume) bool {
+		return v.GetState() != backupv1.VolumeState_VOLUME_STATE_UNPROTECTED
+	})
+	if len(paths) == 0 {
+		return ""
+	}
+	text := "\nUnprotected: backups omit the data in these host paths. To include or exclude them, see `muster backup host-path --help`.\n"
+	for _, v := range paths[:min(len(paths), maxNoted)] {
+		text += "  " + withWorkloads(v.GetName(), v) + "\n"
+	}
+	if more := len(paths) - maxNoted; more > 0 {
+		text += fmt.Sprintf("  and %d more\n", more)
+	}
+	return text
+}
+
+// DescribeLoss says what the cluster loses with the node of some host paths, or returns "".
+func DescribeLoss(paths []*backupv1.Volume) string {
+	var lines []string
+	for _, v := range paths {
+		saved := "no backup"
+		if v.GetTaken() != nil {
+			saved = "last backup " + v.GetTaken().AsTime().Local().Format("2006-01-02 15:04 MST")
+		} else if len(v.GetWorkloads()) == 0 {
+			continue
+		}
+		lines = append(lines, "  "+withWorkloads(v.GetHostPath(), v)+": "+saved)
+	}
+	if len(lines) == 0 {
+		return ""
+	}
+	return "The data in these host paths stays on the machine, and does not move with the pods:\n" + strings.Join(lines, "\n") +
+		"\nA pod that is limited to this node stays Pending. Any other pod starts on another node without the data."
+}
+
+func withWorkloads(name string, v *backupv1.Volume) string {
+	if len(v.GetWorkloads()) > 0 {
+		name += " (" + strings.Join(v.GetWorkloads(), ", ") + ")"
+	}
+	return printable.Escape(name)
+}
+
+// AcceptHostPath lets pods start on a host path that lacks the data that it had before the cluster was restored. It
+// returns how many objects expected that data. Namespaces come first, because new pods inherit their annotation.
+func AcceptHostPath(ctx context.Context, client *sdk.Client, path string) (changed int, err error) {
+	for _, accept := range []func(context.Context, *sdk.Client, string) (int, error){
+		acceptOn[*corev1.Namespace], acceptOn[*corev1.PersistentVolume], acceptOn[*corev1.Pod],
+	} {
+		n, err := accept(ctx, client, path)
+		if changed += n; err != nil {
+			return changed, grpccall.Wrap("accept host path", err)
+		}
+	}
+	return changed, nil
+}
+
+func acceptOn[T sdk.AnyObject](ctx context.Context, client *sdk.Client, path string) (changed int, err error) {
+	page, err := sdk.List[T](ctx, client, sdk.ListOptions{})
+	if err != nil {
+		return 0, err
+	}
+	for _, obj := range page.Items {
+		all := poddata.ExpectedBy(obj)
+		remaining := slices.DeleteFunc(slices.Clone(all), func(e poddata.Expected) bool { return e.Path == path })
+		if len(remaining) == len(all) {
+			continue
+		}
+		var value any // nil removes the annotation.
+		if len(remaining) > 0 {
+			value = poddata.EncodeExpected(remaining)
+		}
+		patch := map[string]any{"metadata": map[string]any{"annotations": map[string]any{poddata.AnnotationExpected: value}}}
+		if _, err := sdk.MergePatch[T](ctx, client, obj.GetNamespace(), obj.GetName(), "", patch); err != nil && !apierrors.IsNotFound(err) {
+			return changed, err
+		}
+		changed++
+	}
+	return changed, nil
+}

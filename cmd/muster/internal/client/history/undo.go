@@ -1,0 +1,132 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/musterhq/muster/internal/compat/apierror"
+	"github.com/musterhq/muster/internal/model/clientinfo"
+	"github.com/musterhq/muster/internal/text/printable"
+	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
+	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
+)
+
+// commitAttempts limits the retries of an undo whose objects keep changing.
+const commitAttempts = 8
+
+// Plan asks the server how to undo a change, and sets the request's ID to that change.
+func (c Client) Plan(ctx context.Context, request *undov1.PlanRequest) (plan *undov1.PlanResponse, err error) {
+	err = c.call(ctx, "plan the undo", func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		plan, err = undov1.NewUndoServiceClient(conn).Plan(ctx, request)
+		return err
+	})
+	if err == nil {
+		request.Id = plan.GetId()
+	}
+	return plan, err
+}
+
+// Commit runs a plan's transaction. Its preconditions also fail when only an object's status has changed, so Commit
+// plans again and retries while the steps remain those that the user has seen. It also plans again before the first
+// real attempt, because no precondition covers the PVCs and autoscalers that the plan only read.
+func (c Client) Commit(ctx context.Context, request *undov1.PlanRequest, plan *undov1.PlanResponse, dryRun bool) error {
+	for attempt := 1; ; attempt++ {
+		if attempt > 1 || !dryRun {
+			next, err := c.Plan(ctx, request)
+			if err != nil {
+				return err
+			}
+			if !slices.EqualFunc(plan.GetSteps(), next.GetSteps(), func(a, b *undov1.Step) bool { return proto.Equal(a, b) }) {
+				return fmt.Errorf("nothing was changed: the objects have changed since the preview; run `muster undo %d` again", plan.GetId())
+			}
+			plan = next
+		}
+		call, cancel := context.WithTimeout(clientinfo.SendUndo(ctx), callTimeout)
+		done, err := apiv1.NewObjectServiceClient(c.SDK.Conn()).Transact(call, &apiv1.TransactRequest{Operations: plan.GetOperations(), DryRun: dryRun})
+		cancel()
+		if err == nil {
+			if dryRun { // The warnings come before the confirmation, and only once.
+				c.warn(slices.Compact(done.GetWarnings())...)
+			}
+			return nil
+		}
+		if status.Code(err) != codes.Aborted || attempt == commitAttempts {
+			return commitError(plan, status.Convert(err), dryRun)
+		}
+	}
+}
+
+// commitError names the object that the server rejected, or says that the outcome is unknown.
+func commitError(plan *undov1.PlanResponse, s *status.Status, dryRun bool) error {
+	message := printable.Escape(s.Message())
+	for _, detail := range s.Proto().GetDetails() {
+		var rejected apiv1.OperationRefused
+		if detail.UnmarshalTo(&rejected) != nil {
+			continue
+		}
+		index := rejected.GetIndex()
+		message = apierror.TrimOperation(message, int(index))
+		for _, step := range plan.GetSteps() {
+			if index -= int32(step.GetOperations()); index < 0 {
+				object := printable.Escape(step.GetObject())
+				if len(plan.GetSteps()) > 1 {
+					message += "\nTo undo the rest, add --exclude " + object
+				}
+				return fmt.Errorf("nothing was changed: %s was rejected: %s", object, message)
+			}
+		}
+	}
+	// An error without details did not come from the API server.
+	if !dryRun && (len(s.Proto().GetDetails()) == 0 || slices.Contains([]codes.Code{codes.DeadlineExceeded, codes.Unknown, codes.Internal}, s.Code())) {
+		return fmt.Errorf("the outcome is unknown: either all objects or none were changed; it is safe to run `muster undo %d` again: %s", plan.GetId(), message)
+	}
+	return fmt.Errorf("nothing was changed: %s", message)
+}
+
+// PrintPlan writes the diffs, then the list of objects, and last what the user must know.
+func PrintPlan(out io.Writer, plan *undov1.PlanResponse) error {
+	var diffs, steps, warnings, missing strings.Builder
+	for _, s := range plan.GetSteps() {
+		object := qualified(s.GetNamespace(), s.GetObject())
+		row(&diffs, "=== "+object)
+		diffs.WriteString(s.GetDiff() + "\n")
+		verb := strings.ToLower(strings.TrimPrefix(s.GetAction().String(), "ACTION_"))
+		row(&steps, strings.TrimSuffix(fmt.Sprintf("  %s %s: %s", verb, object, s.GetSummary()), ": "))
+	}
+	if plan.GetRemaining() > 0 {
+		row(&steps, fmt.Sprintf("  and %d more objects in later transactions", plan.GetRemaining()))
+	}
+	for _, n := range plan.GetNotes() {
+		to := &warnings
+		if n.GetMissing() {
+			to = &missing
+		}
+		if n.GetObject() == "" {
+			row(to, "  "+n.GetMessage())
+		} else {
+			row(to, "  "+qualified(n.GetNamespace(), n.GetObject())+": "+n.GetMessage())
+		}
+	}
+	if slices.ContainsFunc(plan.GetNotes(), (*undov1.Note).GetSkipped) {
+		row(&missing, fmt.Sprintf("  `muster undo %d --skipped` prints the manifests of the objects that are not restored, except Secrets.", plan.GetId()))
+	}
+	row(&diffs, fmt.Sprintf("Undo of change %d, made at %s by %s:", plan.GetId(), localTime(plan.GetTime()), cmp.Or(plan.GetUser(), "an unknown user")))
+	text := diffs.String() + cmp.Or(steps.String(), "  no objects to change\n")
+	if warnings.Len() > 0 {
+		text += "\nWarnings:\n" + warnings.String()
+	}
+	if missing.Len() > 0 {
+		text += "\nCannot be restored:\n" + missing.String()
+	}
+	_, err := io.WriteString(out, text)
+	return err
+}

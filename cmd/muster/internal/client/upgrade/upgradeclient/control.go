@@ -1,0 +1,71 @@
+package upgradeclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
+	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/upgradestatus"
+)
+
+// Resume continues a stopped upgrade or rollback, without the machines in skip.
+func (u *Client) Resume(ctx context.Context, skip []string) error {
+	return u.reissue(ctx, skip, func(v Status) (order.Order, error) {
+		switch v.Board.Progress.Phase {
+		case upgradestatus.Running:
+			return v.Order, errRunning
+		case upgradestatus.Done:
+			return v.Order, errors.New("the last upgrade is done: there is nothing to resume")
+		}
+		return v.last()
+	})
+}
+
+// Rollback returns all machines but those in skip to the version before the last upgrade.
+func (u *Client) Rollback(ctx context.Context, skip []string) error {
+	return u.reissue(ctx, skip, func(v Status) (order.Order, error) {
+		o, err := v.last()
+		if installed, ok := v.Board.ByPackage(v.Machines); ok {
+			o, err = installed, nil
+			o.Timeout = order.DefaultTimeout
+		}
+		if err == nil && v.Level > o.Level { // The message names the alias, which the old version has too.
+			err = fmt.Errorf("cannot roll back: the feature level was raised from %d to %d; to return to the old version, restore an earlier backup (`muster snapshot restore`)", o.Level, v.Level)
+		}
+		o.Back, o.Only, o.Skip = true, nil, nil
+		return o, err
+	})
+}
+
+// reissue submits the last order again, as changed by next.
+func (u *Client) reissue(ctx context.Context, skip []string, next func(Status) (order.Order, error)) error {
+	return u.submit(ctx, func(v Status) (order.Order, error) {
+		o, err := next(v)
+		if err != nil {
+			return o, err
+		}
+		gone := func(name string) bool {
+			return !slices.ContainsFunc(v.Machines, func(m upgradestatus.Machine) bool { return m.Name == name })
+		}
+		o.Aborted, o.Skip = false, append(slices.DeleteFunc(o.Skip, gone), skip...)
+		err = upgradestatus.Choose(&o, v.Machines)
+		return o, err
+	})
+}
+
+// Abort stops an upgrade after the current machine.
+func (u *Client) Abort(ctx context.Context) error {
+	err := u.submit(ctx, func(v Status) (order.Order, error) {
+		o, err := v.last()
+		if o.Aborted = true; err == nil && v.Board.Progress.Phase == upgradestatus.Done {
+			err = errors.New("the last upgrade is done: there is nothing to abort")
+		}
+		return o, err
+	})
+	if err == nil {
+		u.printf("No further machines will be upgraded. Run `muster upgrade resume` to continue, or `muster upgrade rollback` to roll back.")
+	}
+	return err
+}

@@ -1,0 +1,108 @@
+package upgradeclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/rotate"
+	"github.com/musterhq/muster/cmd/muster/internal/client/image"
+	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
+	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/release"
+	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/upgradestatus"
+	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
+)
+
+// Start uploads the binaries in sources and submits a new upgrade.
+func (u *Client) Start(ctx context.Context, o order.Order, sources, checksums []string) error {
+	before, err := u.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if before.Board.Progress.Phase == upgradestatus.Running {
+		return errRunning
+	}
+	// A stopped upgrade may need a new order, and a rotation cannot finish until the upgrade has.
+	if before.Board.Progress.Phase != upgradestatus.Stopped {
+		if err := checkNoRotation(ctx, rotationv1.NewRotationServiceClient(u.client.Conn())); err != nil {
+			return err
+		}
+	}
+	o.Binaries, o.Level = map[string]order.Binary{}, before.Level
+	var programs []*release.Program
+	for i, source := range sources {
+		u.printf("Reading %s", source)
+		p, err := release.Open(ctx, source, append(checksums, make([]string, len(sources))...)[i])
+		if err != nil {
+			return fmt.Errorf("--from %s: %w", source, err)
+		}
+		defer p.Close()
+		if _, twice := o.Binaries[p.Arch]; twice {
+			return fmt.Errorf("--from %s: more than one binary for %s", source, p.Arch)
+		}
+		o.Binaries[p.Arch], programs = p.Binary, append(programs, p)
+	}
+	if err := upgradestatus.Choose(&o, before.Machines); err != nil { // fail before the upload
+		return err
+	}
+	if err := u.upload(ctx, programs, before.Order.Binaries); err != nil {
+		return err
+	}
+	return u.submit(ctx, func(now Status) (order.Order, error) {
+		if now.Board.Progress.Phase == upgradestatus.Running {
+			return o, errRunning
+		}
+		err := upgradestatus.Choose(&o, now.Machines)
+		return o, err
+	})
+}
+
+var errRunning = errors.New("an upgrade is running: `muster upgrade status` shows it, and `muster upgrade abort` stops it")
+
+// upload pushes the binaries to all servers, and removes those of the previous upgrade.
+func (u *Client) upload(ctx context.Context, programs []*release.Program, old map[string]order.Binary) error {
+	servers, err := image.Targets(ctx, u.cluster, u.access)
+	if err != nil {
+		return err
+	}
+	for _, p := range programs {
+		maps.DeleteFunc(old, func(_ string, b order.Binary) bool { return b == p.Binary })
+		var failures []error
+		accepted := slices.DeleteFunc(slices.Clone(servers), func(server image.Target) bool {
+			err := p.Push(ctx, server)
+			failures = append(failures, err)
+			return err != nil
+		})
+		if len(accepted) == 0 {
+			return fmt.Errorf("no server accepted the binary: %w", errors.Join(failures...))
+		}
+		u.printf("The binary for %s (sha256 %s) is on %d of %d servers", p.Arch, p.SHA256, len(accepted), len(servers))
+		servers = accepted
+	}
+	for _, b := range old {
+		if len(programs) > 0 {
+			_ = release.Remove(ctx, servers[0], b) // Best effort: the first release cannot delete blobs.
+		}
+	}
+	return nil
+}
+
+// checkNoRotation rejects an upgrade during a key rotation. Servers without RotationService cannot be rotating.
+func checkNoRotation(ctx context.Context, cluster rotationv1.RotationServiceClient) error {
+	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
+	defer cancel()
+	s, err := cluster.Status(ctx, &rotationv1.StatusRequest{})
+	if err != nil && status.Code(err) != codes.Unimplemented {
+		return grpccall.Wrap("get rotation status", err)
+	}
+	if s.GetPhase() != rotationv1.Phase_PHASE_UNSPECIFIED {
+		return fmt.Errorf("cannot start an upgrade while %s is being rotated: `muster rotate status` shows the remaining steps", rotate.KeyOf(s.GetKey()).Name)
+	}
+	return nil
+}

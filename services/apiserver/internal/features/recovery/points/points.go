@@ -1,0 +1,204 @@
+package points
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/security/access"
+	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
+	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
+	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/objects"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+const (
+	fromSnapshot = recoveryv1.Source_SOURCE_SNAPSHOT
+	fromBackup   = recoveryv1.Source_SOURCE_BACKUP
+	fromTrash    = recoveryv1.Source_SOURCE_TRASH
+	fromCopy     = recoveryv1.Source_SOURCE_COPY
+
+	denied       = recoveryv1.Cause_CAUSE_DENIED
+	notInstalled = recoveryv1.Cause_CAUSE_NOT_INSTALLED
+	unreadable   = recoveryv1.Cause_CAUSE_FAILED
+
+	// backupsTimeout keeps a destination that does not respond from hiding the other sources.
+	backupsTimeout = 15 * time.Second
+)
+
+// listing is one call of ListPoints.
+type listing struct {
+	*Service
+	view     state.View
+	request  *recoveryv1.ListPointsRequest
+	response *recoveryv1.ListPointsResponse
+}
+
+// ListPoints implements RecoveryService.
+func (s *Service) ListPoints(ctx context.Context, r *recoveryv1.ListPointsRequest) (*recoveryv1.ListPointsResponse, error) {
+	view, err := s.readAudited(ctx, recoveryv1.RecoveryService_ListPoints_FullMethodName, "list", r.GetNamespace(), "")
+	if err != nil {
+		return nil, rpc.Refused(err)
+	}
+	l := listing{Service: s, view: view, request: r, response: &recoveryv1.ListPointsResponse{}}
+	l.addSnapshots(ctx)
+	l.addBackups(ctx)
+	l.addTrash(ctx)
+	l.addCopies(ctx)
+	slices.SortStableFunc(l.response.GetPoints(), func(a, b *recoveryv1.Point) int {
+		return b.GetTime().AsTime().Compare(a.GetTime().AsTime())
+	})
+	return l.response, nil
+}
+
+// add adds a point if the request selects it.
+func (l listing) add(ctx context.Context, p *recoveryv1.Point) {
+	switch r := l.request; {
+	case p.GetClaim() == "":
+	case r.GetNamespace() != "" && r.GetNamespace() != p.GetNamespace():
+	case r.GetClaim() != "" && r.GetClaim() != p.GetClaim():
+	case r.GetDeleted() && claimOf(l.view, p.GetNamespace(), p.GetClaim()) != nil:
+	default:
+		p.Denied = l.denial(ctx, p.GetSource(), p.GetNamespace())
+		l.response.Points = append(l.response.Points, p)
+	}
+}
+
+func (l listing) gap(source recoveryv1.Source, cause recoveryv1.Cause, message string) {
+	l.response.Gaps = append(l.response.Gaps, &recoveryv1.Gap{Source: source, Cause: cause, Message: message})
+}
+
+// denial returns why the caller may not restore from a source, or "".
+func (s *Service) denial(ctx context.Context, source recoveryv1.Source, namespace string) string {
+	if source == fromBackup && !isAdministrator(ctx) {
+		return "Only administrators can restore backups."
+	}
+	needed := []string{claims}
+	if source == fromTrash {
+		needed = append(needed, pods)
+	}
+	for _, resource := range needed {
+		if s.Objects.Authorize(ctx, "create", s.target(resource, namespace, "")) != nil {
+			return fmt.Sprintf("You need permission to create %s in the namespace %s.", resource, namespace)
+		}
+	}
+	return ""
+}
+
+func isAdministrator(ctx context.Context) bool {
+	user, _ := access.UserFrom(ctx)
+	return user.Role() == accessv1.Role_ROLE_ADMIN
+}
+
+func (l listing) addSnapshots(ctx context.Context) {
+	target, served := l.snapshotTarget(l.request.GetNamespace(), "")
+	if !served {
+		l.gap(fromSnapshot, notInstalled, "Snapshots are not enabled. An administrator can enable them with `muster volume snapshot-api`.")
+		return
+	}
+	page, err := l.Objects.List(ctx, target, objects.ListOptions{})
+	if apierrors.IsForbidden(err) {
+		l.gap(fromSnapshot, denied, "Snapshots are hidden: you need permission to list volumesnapshots.")
+		return
+	}
+	for _, item := range page.Items {
+		snapshot, decodeErr := l.decodeSnapshot(item)
+		if decodeErr != nil {
+			err = decodeErr
+			continue
+		}
+		l.add(ctx, snapshotPoint(snapshot))
+	}
+	if err != nil {
+		l.gap(fromSnapshot, unreadable, "Snapshots may be missing: "+err.Error())
+	}
+}
+
+func snapshotPoint(s *snapshotv1.VolumeSnapshot) *recoveryv1.Point {
+	observed := ptr.Deref(s.Status, snapshotv1.VolumeSnapshotStatus{})
+	p := &recoveryv1.Point{
+		Id: "snapshot/" + s.Name, Source: fromSnapshot, Description: "VolumeSnapshot " + s.Name,
+		Namespace: s.Namespace, Claim: ptr.Deref(s.Spec.Source.PersistentVolumeClaimName, ""),
+		Time: timestamppb.New(ptr.Deref(observed.CreationTime, s.CreationTimestamp).Time),
+	}
+	switch {
+	case s.DeletionTimestamp != nil:
+		p.Unavailable = "The snapshot is being deleted."
+	case ptr.Deref(observed.ReadyToUse, false):
+	case observed.Error != nil:
+		p.Unavailable = "The snapshot has failed: " + ptr.Deref(observed.Error.Message, "see its events")
+	default:
+		p.Unavailable = "The snapshot is being taken."
+	}
+	return p
+}
+
+func (l listing) addBackups(ctx context.Context) {
+	if !isAdministrator(ctx) {
+		l.gap(fromBackup, denied, "Backups are hidden: only administrators can list and restore them.")
+		return
+	}
+	reading, cancel := context.WithTimeout(ctx, backupsTimeout)
+	defer cancel()
+	saved, err := l.Backups.SavedClaims(reading)
+	if err != nil {
+		l.gap(fromBackup, unreadable, "Backups may be missing: "+status.Convert(err).Message())
+	}
+	for _, c := range saved {
+		l.add(ctx, &recoveryv1.Point{
+			Id: "backup/" + c.File, Source: fromBackup, Description: "Backup of the cluster",
+			Namespace: c.Namespace, Claim: c.Name, Time: timestamppb.New(c.Taken), Bytes: c.Size,
+		})
+	}
+}
+
+func (l listing) addTrash(ctx context.Context) {
+	listed, err := l.Trash.List(ctx, &trashv1.ListRequest{Namespace: l.request.GetNamespace()})
+	if err != nil {
+		l.gap(fromTrash, unreadable, "The trash is missing: "+status.Convert(err).Message())
+		return
+	}
+	if silent := listed.GetSilentNodes(); len(silent) > 0 {
+		l.gap(fromTrash, unreadable, "The trash of these nodes is missing, because they do not respond: "+strings.Join(silent, ", ")+".")
+	}
+	if old := listed.GetOldNodes(); len(old) > 0 {
+		l.gap(fromTrash, notInstalled, "These nodes have no trash until you upgrade them: "+strings.Join(old, ", ")+".")
+	}
+	if l.Objects.Authorize(ctx, "list", l.target(volumes, "", "")) != nil {
+		l.gap(fromTrash, denied, "The data of deleted namespaces, and orphaned data, is hidden: you need permission to list persistentvolumes.")
+	}
+	for _, e := range listed.GetEntries() {
+		l.add(ctx, trashPoint(e))
+	}
+}
+
+func trashPoint(e *trashv1.Entry) *recoveryv1.Point {
+	origin := map[trashv1.Reason]string{
+		trashv1.Reason_REASON_DELETED:     "Deleted or replaced",
+		trashv1.Reason_REASON_OVERWRITTEN: "Overwritten by an import",
+		trashv1.Reason_REASON_ORPHANED:    "Orphaned",
+		trashv1.Reason_REASON_SET_ASIDE:   "Set aside by a failover",
+	}[e.GetReason()]
+	p := &recoveryv1.Point{
+		Id: "trash/" + e.GetNode() + "/" + e.GetId(), Source: fromTrash, Description: origin + ", on node " + e.GetNode(),
+		Namespace: e.GetClaim().GetNamespace(), Claim: e.GetClaim().GetName(),
+		Time: e.GetTime(), Expires: e.GetExpires(), Bytes: e.GetBytes(), Empty: e.GetEmpty(),
+	}
+	if e.GetEarlierNamespace() {
+		p.Description += ", from an earlier namespace of this name"
+	}
+	if e.GetEvicted() {
+		p.Unavailable = "The node has deleted the data, because its disk was short of space."
+	}
+	return p
+}

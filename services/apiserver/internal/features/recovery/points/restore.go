@@ -1,0 +1,180 @@
+package points
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/audit"
+	"github.com/musterhq/muster/services/apiserver/internal/auth"
+	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/transfer"
+	"github.com/musterhq/muster/services/apiserver/internal/objects"
+	"github.com/musterhq/muster/services/apiserver/internal/registry"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+// writeTimeout bounds the writes that start a restore, and each later step.
+const writeTimeout = 30 * time.Second
+
+// job is one call of Restore.
+type job struct {
+	*Service
+	request  *recoveryv1.RestoreRequest
+	response *recoveryv1.RestoreResponse
+	view     state.View
+	// namespace and present are the namespace and the PVC that the request names, or nil if they do not exist.
+	namespace *corev1.Namespace
+	present   *claim
+	// keepFormer means that the trash would not keep the data that is replaced.
+	keepFormer bool
+}
+
+// Restore implements RecoveryService.
+func (s *Service) Restore(ctx context.Context, r *recoveryv1.RestoreRequest) (_ *recoveryv1.RestoreResponse, err error) {
+	j := &job{Service: s, request: r, response: &recoveryv1.RestoreResponse{}}
+	done := j.audit(ctx, claims, "restore", r.GetClaim())
+	defer func() { done(err) }()
+	ctx = objects.WithManager(ctx, transfer.Manager)
+	planned, err := j.plan(ctx)
+	if err == nil && !r.GetDryRun() {
+		err = j.start(ctx, planned)
+	}
+	if err != nil {
+		return nil, rpc.Refused(err)
+	}
+	return j.response, nil
+}
+
+// audit begins the audit record of a creation, and returns the function that records its result.
+func (j *job) audit(ctx context.Context, resource, subresource, name string) func(error) {
+	query := url.Values{"point": {fmt.Sprintf("%.400s", j.request.GetPoint())}, "inPlace": {strconv.FormatBool(j.request.GetInPlace())}}
+	if j.request.GetDryRun() {
+		query.Set("dryRun", metav1.DryRunAll)
+	}
+	uri := recoveryv1.RecoveryService_Restore_FullMethodName
+	if j.request.GetPoint() != "" {
+		uri += "?" + query.Encode()
+	}
+	return j.Audit(ctx, audit.Call{URI: uri, Version: "v1", Request: auth.Request{
+		Verb: "create", Resource: corev1.Resource(resource), Subresource: subresource,
+		Namespace: fmt.Sprintf("%.253s", j.request.GetNamespace()), Name: fmt.Sprintf("%.253s", name),
+	}})
+}
+
+func (j *job) effect(format string, args ...any) {
+	j.response.Effects = append(j.response.Effects, fmt.Sprintf(format, args...))
+}
+
+func (j *job) warn(text string) { j.response.Warnings = append(j.response.Warnings, text) }
+
+// plan checks the restore, and describes it in the response.
+func (j *job) plan(ctx context.Context) (planned creation, err error) {
+	r := j.request
+	if r.GetNamespace() == "" || r.GetClaim() == "" {
+		return planned, status.Error(codes.InvalidArgument, "namespace and claim are required")
+	}
+	j.view, err = j.read(ctx, "create", r.GetNamespace(), "")
+	if err != nil {
+		return planned, err
+	}
+	j.namespace = stored.Get[corev1.Namespace](j.view, namespaces, "", r.GetNamespace())
+	j.present = claimOf(j.view, r.GetNamespace(), r.GetClaim())
+	j.response.Target = j.targetName()
+	var changes []objects.Change
+	switch {
+	case len(validation.IsDNS1123Subdomain(j.response.GetTarget())) > 0:
+		return planned, status.Error(codes.InvalidArgument,
+			"a PVC's name has up to 253 lowercase letters, digits, hyphens and dots, and begins and ends with a letter or a digit")
+	case r.GetInPlace() && j.present == nil:
+		return planned, rejection("PVC %s does not exist, so it has no data to replace: restore it as a new PVC", r.GetClaim())
+	case j.namespace == nil:
+		j.effect("Namespace %q is created.", r.GetNamespace())
+		changes = append(changes, objects.Change{Target: j.target(namespaces, "", ""), Create: j.newNamespace()})
+	case j.namespace.DeletionTimestamp != nil:
+		return planned, rejection("namespace %s is being deleted: restore the volume when the namespace is gone", r.GetNamespace())
+	case claimOf(j.view, r.GetNamespace(), j.response.GetTarget()) != nil:
+		return planned, rejection("PVC %s exists: choose another name", j.response.GetTarget())
+	}
+	planned, err = j.resolve(ctx)
+	if err != nil {
+		return planned, err
+	}
+	if planned.claim.Name != r.GetClaim() {
+		metav1.SetMetaDataAnnotation(&planned.claim.ObjectMeta, annotationCopyOf, r.GetClaim())
+	}
+	changes = append(changes, objects.Change{Target: j.target(claims, r.GetNamespace(), ""), Create: planned.claim})
+	if _, err := j.Objects.Transact(ctx, changes, true); err != nil {
+		return planned, err
+	}
+	if r.GetInPlace() {
+		return planned, j.planReplacement(ctx)
+	}
+	j.effect("No data is replaced, and no pod stops.")
+	return planned, nil
+}
+
+func (j *job) targetName() string {
+	r := j.request
+	if r.GetTarget() != "" {
+		return r.GetTarget()
+	}
+	if j.present == nil {
+		return r.GetClaim()
+	}
+	suffix := "-restored"
+	if r.GetInPlace() { // This PVC ends up with the former data.
+		suffix = "-swap"
+	}
+	base := strings.TrimRight(fmt.Sprintf("%.230s", r.GetClaim()), ".-") + suffix
+	name := base
+	for i := 2; claimOf(j.view, r.GetNamespace(), name) != nil; i++ {
+		name = base + "-" + strconv.Itoa(i)
+	}
+	return name
+}
+
+func (j *job) newNamespace() *corev1.Namespace {
+	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: j.request.GetNamespace()}}
+}
+
+// start makes all of its writes even if the caller disconnects.
+func (j *job) start(ctx context.Context, planned creation) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
+	defer cancel()
+	if j.namespace == nil {
+		if err := j.create(ctx, namespaces, j.newNamespace()); err != nil {
+			return err
+		}
+	}
+	if err := planned.start(ctx); err != nil {
+		return err
+	}
+	if !j.request.GetInPlace() {
+		return nil
+	}
+	if err := j.requestReplacement(ctx); err != nil {
+		return status.Errorf(codes.Aborted, "PVC %s gets the data, but replacing the data of PVC %s could not be requested: %v",
+			planned.claim.Name, j.present.Name, err)
+	}
+	return nil
+}
+
+// create creates an object as the caller.
+func (j *job) create(ctx context.Context, resource string, obj registry.Object) error {
+	done := j.audit(ctx, resource, "", obj.GetName())
+	_, err := j.Objects.Create(ctx, j.target(resource, obj.GetNamespace(), ""), obj, false)
+	done(err)
+	return err
+}

@@ -1,0 +1,137 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/musterhq/muster/internal/model/volumebinding"
+	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
+	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
+)
+
+// SavedClaim is the data of a PVC in a backup. Size is in bytes.
+type SavedClaim struct {
+	File, Namespace, Name string
+	Taken                 time.Time
+	Size                  int64
+	snapshot              string
+}
+
+// SavedClaims lists the PVCs' data in the newest backups, each with the newest backup that has it. It checks no
+// permission. After an error, the list has the data of the readable backups.
+func (s *Service) SavedClaims(ctx context.Context) ([]SavedClaim, error) {
+	select {
+	case s.reading <- struct{}{}:
+		defer func() { <-s.reading }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	files, err := s.backups(ctx, &volumev1.RestoreNamespaceRequest{})
+	if status.Code(err) == codes.NotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var all []SavedClaim
+	var unread error
+	catalog := map[string][]SavedClaim{}
+	seen := map[string]bool{}
+	for _, file := range files[:min(len(files), maxSearched)] {
+		saved, err := s.claimsIn(file)
+		if errors.As(err, new(*backup.KeyError)) { // Another cluster shares the destination.
+			continue
+		}
+		if err != nil {
+			unread = err
+			continue
+		}
+		catalog[file.Name] = saved
+		for _, c := range saved {
+			if !seen[c.snapshot] {
+				seen[c.snapshot] = true
+				all = append(all, c)
+			}
+		}
+	}
+	s.catalog = catalog
+	return all, unread
+}
+
+func (s *Service) claimsIn(file backup.Source) ([]SavedClaim, error) {
+	saved, known := s.catalog[file.Name]
+	if known {
+		return saved, nil
+	}
+	view, summary, err := backup.Load(file)
+	if err != nil {
+		return nil, err
+	}
+	data := backup.Volumes(view, summary.Server)
+	for claim := range stored.List[corev1.PersistentVolumeClaim](view, claims, "") {
+		pv := stored.BoundVolume(view, claim)
+		if pv == nil || volumebinding.LocalHost(pv) == "" {
+			continue
+		}
+		if d, ok := data[pv.Spec.CSI.VolumeHandle]; ok {
+			saved = append(saved, SavedClaim{
+				File: file.Name, Namespace: claim.Namespace, Name: claim.Name, Taken: d.Taken, Size: d.Size, snapshot: d.Snapshot,
+			})
+		}
+	}
+	return saved, nil
+}
+
+// ClaimRestore is the prepared restore of one PVC from one backup.
+type ClaimRestore struct {
+	// Claim is the PVC to create. The caller may change its metadata.
+	Claim *corev1.PersistentVolumeClaim
+	// NamespaceUID identifies the namespace that was backed up.
+	NamespaceUID types.UID
+
+	call     *namespace
+	snapshot string
+}
+
+// PrepareClaim reads a PVC from a backup, to restore it under the name as. The caller must be an administrator.
+func (s *Service) PrepareClaim(ctx context.Context, file, namespace, name, as string) (*ClaimRestore, error) {
+	n, err := s.read(ctx, &volumev1.RestoreNamespaceRequest{Backup: file, Namespace: namespace, Claim: name})
+	if err != nil {
+		return nil, err
+	}
+	from := n.saved.Backups[0]
+	var was corev1.PersistentVolumeClaim
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(from.Objects[0].Object, &was); err != nil {
+		return nil, err
+	}
+	saved, ok := from.Volumes[was.Spec.VolumeName]
+	if !ok {
+		return nil, status.Errorf(codes.NotFound, "backup %s lacks the data of PVC %s: choose another backup", file, name)
+	}
+	data := n.data[saved.Snapshot]
+	destinations, _ := s.destinations() // The backup was read from one of the others.
+	if err := withSnapshot(ctx, destinations, data.request.Data, nil); err != nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "the data cannot be read: %s; choose another backup", oneLine(err))
+	}
+	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: as}, Spec: was.Spec}
+	if as == name {
+		claim.Labels = was.Labels
+		claim.Annotations = volumebinding.UserAnnotations(&was)
+	}
+	claim = awaiting(s.replica.Store().View(), claim, data.volume, saved.Snapshot)
+	return &ClaimRestore{Claim: claim, NamespaceUID: from.Namespace.GetUID(), call: n, snapshot: saved.Snapshot}, nil
+}
+
+// Request requests the data, after the PVC was created.
+func (c *ClaimRestore) Request(ctx context.Context) error {
+	return c.call.requestData(ctx, c.Claim.Name, c.snapshot)
+}
