@@ -146,12 +146,15 @@ func TestSharedClaimHasLimitedReservations(t *testing.T) {
 			}
 		})
 		create(f, using(pod("p0", "1"), "c"), using(pod("p1", "1"), "c"), using(pod("p2", "1"), "c"), using(pod("p3", "1"), "c"))
-		f.wantPending("p3", "resourceclaim in use")
+		// The scheduler may see the pods before the claim's update. A binding then conflicts, so any of the pods can come last.
+		time.Sleep(time.Minute)
+		last := fmt.Sprint("p", slices.IndexFunc([]string{"p0", "p1", "p2", "p3"}, func(name string) bool { return f.pod(name).Spec.NodeName == "" }))
+		f.wantPending(last, "resourceclaim in use")
 		if got := get[*resourcev1.ResourceClaim](f, "default", "c").Status.ReservedFor; len(got) != limit || f.perNode()["a"] != 4 {
 			t.Fatalf("%d reservations, pods %v", len(got), f.perNode())
 		}
 		updateStatus(f, "default", "c", func(c *resourcev1.ResourceClaim) { c.Status.ReservedFor = c.Status.ReservedFor[:limit-1] })
-		f.wantNode("p3", "a")
+		f.wantNode(last, "a")
 	})
 }
 
