@@ -59,21 +59,21 @@ func (cfg Config) findPredecessors(ctx context.Context, obsolete inventory.Resul
 
 // conflictWith describes what a manifest needs of an old workload, unless the two already share it.
 func (cfg Config) conflictWith(ctx context.Context, old prune.Object, manifests []manifest.Manifest) (string, error) {
+	var conflicts prune.Conflicts
 	for _, m := range manifests {
 		if !prune.IsWorkload(m.GroupKind()) || cmp.Or(m.Namespace, cfg.Namespace) != old.GetNamespace() {
 			continue
 		}
 		next, _ := prune.Decode(m.JSON) // The server reports an invalid manifest.
-		contended := prune.Contended(old, next)
-		if contended == "" {
+		if conflicts.Needs(old, prune.Object{}, next) == "" {
 			continue
 		}
 		live, err := prune.Get(ctx, cfg.Client, m.GroupVersionKind, old.GetNamespace(), m.Name)
 		if err != nil && !apierrors.IsNotFound(err) {
 			return "", err
 		}
-		if prune.Contended(old, live) != contended {
-			return fmt.Sprintf("%s needs %s", m, contended), nil
+		if needed := conflicts.Needs(old, live, next); needed != "" {
+			return fmt.Sprintf("%s needs %s", m, needed), nil
 		}
 	}
 	return "", nil

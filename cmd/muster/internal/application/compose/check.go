@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/lbpool"
@@ -101,7 +102,8 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 	}
 	var errs []error
 	for _, s := range services {
-		isUpdated := s.Namespace == d.Namespace && d.owns(s) && d.updates(workload.ServiceLabel(s))
+		_, isPlanned := d.manifests[watched.KeyOf(s)]
+		isUpdated := s.Namespace == d.Namespace && d.owns(s) && d.updates(workload.ServiceLabel(s)) && (isPlanned || !prune.IsKept(s))
 		if len(s.Status.LoadBalancer.Ingress) == 0 || isUpdated {
 			continue
 		}

@@ -228,16 +228,22 @@ func (c *cluster) record(sign string, pod *corev1.Pod) {
 	c.events = append(c.events, sign+pod.Labels[translate.LabelService])
 }
 
-// expect checks the events since its last call.
-func (c *cluster) expect(want string) {
-	c.Helper()
+// takeEvents returns the events since its last call.
+func (c *cluster) takeEvents() string {
 	time.Sleep(time.Second)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if got := strings.Join(c.events, " "); got != want {
+	events := strings.Join(c.events, " ")
+	c.events = nil
+	return events
+}
+
+// expect checks the events since its last call.
+func (c *cluster) expect(want string) {
+	c.Helper()
+	if got := c.takeEvents(); got != want {
 		c.Errorf("pods: %q, want %q\n%s", got, want, &c.output)
 	}
-	c.events = nil
 }
 
 func (c *cluster) client() *compose.Client {

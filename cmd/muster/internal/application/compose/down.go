@@ -106,7 +106,7 @@ func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confi
 	if err := c.stop(ctx, v, r.units, c.Grace, r.claims...); err != nil {
 		return err
 	}
-	objects := c.unneeded(v.Now(), nil, func(sdk.Object) bool { return false })
+	objects := c.leftovers(v.Now())
 	objects = append(objects, r.claims...)
 	isEmpty := len(c.deployed(v.Now())) == 0 && len(c.claims(before)) == len(r.claims)
 	if stored := c.disposableRecord(before); stored != nil && isEmpty {

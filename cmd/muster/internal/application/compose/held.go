@@ -7,15 +7,12 @@ import (
 	"maps"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	apitypes "k8s.io/apimachinery/pkg/types"
 
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/builtin"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -34,8 +31,6 @@ func (d *deployment) holdOrphans(ctx context.Context) {
 		alone := []*unit{u}
 		lossErr := errors.Join(checkTemporaryVolumes(d.before, alone), d.checkAgentsKeepVolumes(ctx, d.before, alone))
 		switch {
-		case prune.IsKept(u.workload):
-			d.keptOrphans = append(d.keptOrphans, u)
 		case lossErr != nil:
 			d.holdOrphan(u, prune.HasData, "its pod may have the only copy of the files in its image's VOLUME")
 		case slices.Contains(d.remembered.Held, u.name()):
@@ -52,42 +47,32 @@ func (d *deployment) holdOrphans(ctx context.Context) {
 // partial confirmation nor a later commit releases them.
 func (d *deployment) rememberMassDeletion(orphans []*unit) {
 	var held, leaving []string
-	var going, staying, fresh int
-	for _, u := range orphans {
-		if slices.Contains(d.remembered.Held, u.name()) {
+	var census prune.Census
+	for _, u := range slices.Concat(orphans, d.keptOrphans) {
+		obsolete := prune.NewCandidate(prune.Of(u.workload))
+		switch {
+		case obsolete.Verdict == prune.Keep:
+			census.Drop(obsolete)
+		case slices.Contains(d.remembered.Held, u.name()):
 			held = append(held, u.name())
-			continue
-		}
-		leaving = append(leaving, u.name())
-		if prune.IsWorkload(kindOf(u.workload)) && !prune.IsKept(u.workload) {
-			going++
+		default:
+			leaving = append(leaving, u.name())
+			census.Drop(obsolete)
 		}
 	}
 	for _, u := range d.units {
-		switch {
-		case !prune.IsWorkload(kindOf(u.workload)):
-		case d.before[watched.KeyOf(u.workload)] == nil:
-			fresh++
-		default:
-			staying++
-		}
+		census.Declare(prune.Of(u.workload).Kind, d.before[watched.KeyOf(u.workload)] == nil)
 	}
 	d.remembered.Held = held
-	if prune.IsMassDeletion(going, staying, fresh) {
+	if census.IsMassDeletion() {
 		d.remembered.Held = append(held, leaving...)
 	}
-}
-
-func kindOf(o sdk.Object) schema.GroupKind {
-	kinds, _, _ := builtin.Scheme().ObjectKinds(o) // A project has only built-in kinds.
-	return kinds[0].GroupKind()
 }
 
 func (d *deployment) isInTheWay(old *unit) bool {
 	return slices.ContainsFunc(d.units, func(u *unit) bool {
 		live := d.before[watched.KeyOf(u.workload)]
-		coexists := live != nil && safeguard.Conflicts(old.workload, live)
-		return !coexists && safeguard.Conflicts(old.workload, u.workload)
+		return prune.Conflicts{UndeclaredPorts: true}.Needs(prune.Of(old.workload), prune.Of(live), prune.Of(u.workload)) != ""
 	})
 }
 
@@ -109,7 +94,7 @@ func (d *deployment) holdOrphan(u *unit, reason prune.Reason, detail string) {
 }
 
 func (d *deployment) hold(o sdk.Object, reason prune.Reason, detail string) {
-	kind := kindOf(o)
+	kind := prune.Of(o).Kind
 	ref := inventory.Ref{Group: kind.Group, Kind: kind.Kind, Namespace: d.Namespace, Name: o.GetName()}
 	d.Unattended.Held = append(d.Unattended.Held, inventory.Item{Ref: ref, UID: o.GetUID(), Reason: reason, Detail: detail})
 }
@@ -168,7 +153,7 @@ func (c *Client) Prune(ctx context.Context, file File, options UpOptions, confir
 }
 
 func (d *deployment) deleteConfirmed(ctx context.Context, confirmed []apitypes.UID) error {
-	isKept := func(o sdk.Object) bool { return !slices.Contains(confirmed, o.GetUID()) || prune.IsKept(o) }
+	isKept := func(o sdk.Object) bool { return !slices.Contains(confirmed, o.GetUID()) }
 	units := slices.DeleteFunc(slices.Clone(d.orphans), func(u *unit) bool { return isKept(u.workload) })
 	if err := d.stop(ctx, d.view, units, nil); err != nil {
 		return err

@@ -12,16 +12,50 @@ import (
 
 // outdated returns the objects that the plan has superseded. updated has the labels of the services that run the plan.
 func (d *deployment) outdated(s watched.Snapshot, updated []string) []sdk.Object {
-	return d.unneeded(s, updated, func(o sdk.Object) bool {
-		_, planned := d.manifests[watched.KeyOf(o)]
-		planned = planned || o.GetLabels()[follow.Label] != ""
-		return planned || d.before[watched.KeyOf(o)] == nil // A concurrent `up` has created it.
-	})
+	var candidates []*prune.Candidate
+	for _, o := range d.disposable(s, updated) {
+		_, isPlanned := d.manifests[watched.KeyOf(o)]
+		isConcurrent := d.before[watched.KeyOf(o)] == nil // Another `up` has created it.
+		if !isPlanned && !isConcurrent && o.GetLabels()[follow.Label] == "" {
+			candidates = append(candidates, new(prune.NewCandidate(prune.Of(o))))
+		}
+	}
+	return deletable(s, candidates)
 }
 
-// unneeded returns the project's objects that are not wanted, and that nothing uses. A workload that is not in updated
-// keeps all objects of its service. The result has no workloads and no PVCs.
-func (c *Client) unneeded(s watched.Snapshot, updated []string, wanted func(sdk.Object) bool) []sdk.Object {
+// leftovers returns the objects that no service needs any more. Like the workloads, they go despite their annotations.
+func (c *Client) leftovers(s watched.Snapshot) []sdk.Object {
+	var candidates []*prune.Candidate
+	for _, o := range c.disposable(s, nil) {
+		candidates = append(candidates, &prune.Candidate{Object: prune.Of(o)})
+	}
+	return deletable(s, candidates)
+}
+
+// deletable returns the candidates that the policy does not keep.
+func deletable(s watched.Snapshot, candidates []*prune.Candidate) (objects []sdk.Object) {
+	if len(candidates) == 0 {
+		return nil
+	}
+	var namespace prune.Namespace
+	for _, o := range watched.All[sdk.Object](s) {
+		namespace.Objects = append(namespace.Objects, prune.Of(o))
+	}
+	for _, c := range candidates {
+		c.Confirmed = true // The Compose file has all its content.
+	}
+	namespace.Decide(candidates, func(prune.Object) bool { return false })
+	for _, c := range candidates {
+		if c.Verdict.Reason == "" {
+			objects = append(objects, c.Object.Object.(sdk.Object))
+		}
+	}
+	return objects
+}
+
+// disposable returns the project's objects that may be pruned, if they are obsolete. A workload that is not in updated
+// keeps all objects of its service.
+func (c *Client) disposable(s watched.Snapshot, updated []string) []sdk.Object {
 	untouched := map[string]bool{}
 	for _, u := range c.deployed(s) {
 		if label := workload.ServiceLabel(u.workload); !slices.Contains(updated, label) {
@@ -29,16 +63,16 @@ func (c *Client) unneeded(s watched.Snapshot, updated []string, wanted func(sdk.
 			untouched[""] = true
 		}
 	}
-	return prune.Select(watched.All[sdk.Object](s), func(o sdk.Object) bool {
-		return c.isPrunable(o) && !wanted(o) && !untouched[workload.ServiceLabel(o)]
+	return slices.DeleteFunc(watched.All[sdk.Object](s), func(o sdk.Object) bool {
+		return !c.isPrunable(o) || untouched[workload.ServiceLabel(o)]
 	})
 }
 
-// isPrunable reports whether an object is the project's, and is neither its record nor runs a service.
+// isPrunable reports whether an object is the project's, and is not its record, a workload, a PVC or another object's dependent.
 func (c *Client) isPrunable(o sdk.Object) bool {
 	k := watched.KeyOf(o)
 	switch {
-	case workload.Template(o) != nil, k == c.recordKey():
+	case workload.Template(o) != nil, k == c.recordKey(), k.Kind == claimKind, len(o.GetOwnerReferences()) > 0:
 		return false
 	case k.Kind == "Pod" && !isInspection(o) && o.GetAnnotations()[copyAnnotation] == "":
 		return false

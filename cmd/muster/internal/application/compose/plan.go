@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -236,7 +237,7 @@ func (d *deployment) findOrphans() {
 		case planned, declared && successor < 0:
 		case declared:
 			d.units[successor].predecessors = append(d.units[successor].predecessors, u)
-		case d.RemoveOrphans:
+		case d.RemoveOrphans && !prune.IsKept(u.workload):
 			d.orphans = append(d.orphans, u)
 		default:
 			d.keptOrphans = append(d.keptOrphans, u)
@@ -249,6 +250,10 @@ func (d *deployment) warnOfOrphans() {
 		return
 	}
 	for _, u := range d.keptOrphans {
-		d.warn("service %s is no longer in the Compose file, but keeps running: remove it with --remove-orphans", u.name())
+		remedy := "remove it with --remove-orphans"
+		if prune.IsKept(u.workload) {
+			remedy = fmt.Sprintf("pruning is disabled for it, so remove it with `%s %s`", d.downCommand(), u.name())
+		}
+		d.warn("service %s is no longer in the Compose file, but keeps running: %s", u.name(), remedy)
 	}
 }

@@ -21,6 +21,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/autoscaled"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/internal/model/inventorymeta"
 	"github.com/musterhq/muster/sdk"
 )
@@ -86,10 +88,7 @@ func (d *deployment) prepareUnattended(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list autoscalers: %w", err)
 	}
-	for _, scaler := range scalers.Items {
-		target := scaler.Spec.ScaleTargetRef
-		d.autoscaled = append(d.autoscaled, watched.Key{Kind: target.Kind, Name: target.Name})
-	}
+	d.autoscalers = scalers.Items
 	return nil
 }
 
@@ -130,12 +129,11 @@ func (d *deployment) safeguardUnit(u *unit) {
 		services = append(services, d.file.Services[svc.Name])
 	}
 	for name, value := range safeguard.Annotations(d.before, m.typed, services, d.Unattended.Observation) {
-		if m.typed.GetAnnotations()[name] == "" {
-			m.annotate(name, value)
-		}
+		m.annotate(name, value)
 	}
 	live, exists := d.view.Now()[m.key()].(*appsv1.Deployment)
-	if exists && slices.Contains(d.autoscaled, m.key()) && !stopped.Is(live) && services[0].GetScale() > 0 && stopped.Replicas(live) > 0 {
+	scaler := autoscaled.Find(d.autoscalers, prune.Of(m.typed).Kind, m.key().Name)
+	if exists && !stopped.Is(live) && autoscaled.Decides(scaler, int32(services[0].GetScale()), stopped.Replicas(live)) {
 		m.typed.(*appsv1.Deployment).Spec.Replicas = live.Spec.Replicas
 		_ = unstructured.SetNestedField(m.fields.Object, int64(stopped.Replicas(live)), "spec", "replicas") // The spec has been decoded.
 	}

@@ -106,7 +106,7 @@ func TestCommitKeepsReplicasAndChecksOnlyReversibleUpdates(t *testing.T) {
 		const file = "services: {db: {image: %s, volumes: [/d]}, web: {image: %[1]s, scale: %d}}"
 		c.push(fmt.Sprintf(file, "runs", 1))
 		scaler := &autoscalingv2.HorizontalPodAutoscaler{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "web"}}
-		scaler.Spec.ScaleTargetRef = autoscalingv2.CrossVersionObjectReference{Kind: "Deployment", Name: "web"}
+		scaler.Spec.ScaleTargetRef = autoscalingv2.CrossVersionObjectReference{APIVersion: "apps/v1", Kind: "Deployment", Name: "web"}
 		_, err := sdk.Create(c.Context(), c.api, scaler)
 		c.must(err)
 		c.push(fmt.Sprintf(file, "healthy", 3))

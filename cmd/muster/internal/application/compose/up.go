@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/autoscaled"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/sdk"
 )
@@ -79,8 +80,8 @@ type deployment struct {
 	orphans, keptOrphans []*unit
 	// lateOrphans are removed once the services work.
 	lateOrphans []*unit
-	// autoscaled are the workloads that keep their replicas.
-	autoscaled []watched.Key
+	// autoscalers decide the replicas of their workloads.
+	autoscalers []autoscaled.Scaler
 	// mounts has the decisions about relative paths and standbys.
 	mounts mountState
 	// fills has the data for the volumes that have none yet, by PVC.

@@ -35,26 +35,16 @@ func (p *plan) holdMassDeletion() {
 }
 
 func (p *plan) losesMostWorkloads() bool {
-	var going, staying, fresh int
+	var census prune.Census
 	for ref := range p.Declared {
-		switch {
-		case !prune.IsWorkload(ref.groupKind()):
-		case p.record.objects[ref] == added:
-			fresh++
-		default:
-			staying++
-		}
+		census.Declare(ref.groupKind(), p.record.objects[ref] == added)
 	}
 	for _, c := range p.candidates {
-		switch {
-		case !prune.IsWorkload(c.Kind) || p.record.objects[c.key] == held:
-		case c.Verdict.Reason == prune.Moving || c.Verdict.Reason == prune.Kept:
-			staying++
-		default:
-			going++
+		if p.record.objects[c.key] != held {
+			census.Drop(c.Candidate)
 		}
 	}
-	return prune.IsMassDeletion(going, staying, fresh)
+	return census.IsMassDeletion()
 }
 
 // losesEverything reports whether several objects go and none stays, as with the manifests of another application.

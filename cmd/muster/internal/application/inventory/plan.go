@@ -108,12 +108,13 @@ func (p *plan) findCandidates(ctx context.Context, obsolete []Ref) (err error) {
 }
 
 func (p *plan) addCandidate(key Ref, o prune.Object) {
-	c := &candidate{prune.Candidate{Object: o, Confirmed: slices.Contains(p.Confirmed, o.GetUID())}, key}
+	c := &candidate{prune.NewCandidate(o), key}
+	c.Confirmed = slices.Contains(p.Confirmed, o.GetUID())
 	switch {
 	case p.isDeclared(o):
 		c.Verdict = prune.Verdict{Reason: prune.Moving, Detail: "other manifests declare it"}
-	case prune.IsKept(o) || slices.Contains(p.Forget, o.GetUID()):
-		c.Verdict = prune.Verdict{Reason: prune.Kept, Detail: "pruning is disabled for it"}
+	case c.Verdict == prune.Keep || slices.Contains(p.Forget, o.GetUID()):
+		c.Verdict = prune.Keep
 	case p.HoldAll:
 		c.Verdict = prune.Verdict{Reason: prune.Requested, Detail: "some manifests are missing or cannot be read"}
 	}

@@ -10,10 +10,10 @@ import (
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/autoscaled"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
 	"github.com/musterhq/muster/internal/model/inventorymeta"
@@ -22,7 +22,7 @@ import (
 
 const autoscalerKind = "HorizontalPodAutoscaler"
 
-type autoscaler = *autoscalingv2.HorizontalPodAutoscaler
+type autoscaler = autoscaled.Scaler
 
 func isAutoscaler(m manifest.Manifest) bool {
 	return m.Group == autoscalingv2.GroupName && m.Kind == autoscalerKind
@@ -36,11 +36,9 @@ func parseAutoscaler(m manifest.Manifest) autoscaler {
 }
 
 // keepReplicas makes a manifest leave the replicas of an autoscaled object unchanged.
-// Zero replicas turn an autoscaler off, so a manifest can still stop and start the workload.
 func (a *Adapter) keepReplicas(ctx context.Context, m *manifest.Manifest) error {
-	wanted := replicasIn(m.JSON)
 	isScalable := m.Namespace != "" && (m.Custom() || prune.IsWorkload(m.GroupKind()))
-	if !isScalable || ptr.Deref(wanted, 1) == 0 {
+	if !isScalable {
 		return nil
 	}
 	scaler, err := a.autoscalerOf(ctx, *m)
@@ -53,10 +51,8 @@ func (a *Adapter) keepReplicas(ctx context.Context, m *manifest.Manifest) error 
 	}
 	text, _ := json.Marshal(live.Object) // API types can always be encoded.
 	current := replicasIn(text)
-	// KEDA owns its autoscalers, and scales to zero itself.
-	scalesToZero := ptr.Deref(scaler.Spec.MinReplicas, 1) == 0 || len(scaler.OwnerReferences) > 0
 	switch {
-	case current == nil || (*current == 0 && !scalesToZero):
+	case current == nil || !autoscaled.Decides(scaler, ptr.Deref(replicasIn(m.JSON), 1), *current):
 		return nil
 	case a.resetsReplicas(live):
 		return m.Set(*current, "spec", "replicas")
@@ -97,13 +93,7 @@ func (a *Adapter) autoscalerOf(ctx context.Context, m manifest.Manifest) (autosc
 		}
 		a.autoscalers[m.Namespace] = all
 	}
-	for _, scaler := range a.autoscalers[m.Namespace] {
-		target := scaler.Spec.ScaleTargetRef
-		if target.Name == m.Name && schema.FromAPIVersionAndKind(target.APIVersion, target.Kind).GroupKind() == m.GroupKind() {
-			return scaler, nil
-		}
-	}
-	return nil, nil
+	return autoscaled.Find(a.autoscalers[m.Namespace], m.GroupKind(), m.Name), nil
 }
 
 // listAutoscalers returns the autoscalers in the manifests, and the stored autoscalers that are not about to be pruned.

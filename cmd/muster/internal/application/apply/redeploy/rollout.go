@@ -2,62 +2,43 @@ package redeploy
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/rollback"
 	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
-	"github.com/musterhq/muster/internal/model/poddata"
-	"github.com/musterhq/muster/internal/model/rollout"
 )
 
-// The default and the maximum of rollout.ReadyTimeoutAnnotation.
-const (
-	baseReadyTimeout = 2 * time.Minute
-	maxReadyTimeout  = 168 * time.Hour
-)
-
-// Observation is how long the new pods of a commit must stay healthy. Old pods serve until then, so it is short.
-const Observation = 5 * time.Second
-
-// CheckRollout enables checked rollouts for a Deployment or DaemonSet that does not configure them, if a rollback is
-// safe. The old version may not be able to read what the new version has written to a volume, and the strategy Recreate
-// says that the versions are incompatible.
+// CheckRollout enables checked rollouts for a Deployment or DaemonSet that does not configure them, if a rollback is safe.
 func CheckRollout(m *manifest.Manifest) error {
-	if m.Group != appsv1.GroupName || (m.Kind != "Deployment" && m.Kind != "DaemonSet") {
+	if m.Group != appsv1.GroupName {
 		return nil
 	}
-	var w appsv1.Deployment        // A DaemonSet has its template in the same field.
-	_ = json.Unmarshal(m.JSON, &w) // The server reports invalid values.
-	_, isConfigured := w.Annotations[rollout.StrategyAnnotation]
-	writesData := slices.ContainsFunc(poddata.Of(&w.Spec.Template.Spec), func(l poddata.Location) bool { return l.Writable })
-	if isConfigured || writesData || w.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType {
+	next, _ := prune.Decode(m.JSON) // The server reports an invalid manifest.
+	if next.Template() == nil {
 		return nil
 	}
-	if err := m.Annotate(rollout.StrategyAnnotation, string(rollout.Rolling)); err != nil {
-		return err
+	update := rollback.Update{Next: next, RecreateIsIncompatible: true}
+	for name, value := range update.Checks(rollback.Observation, readyTimeout(next)) {
+		if err := m.Annotate(name, value); err != nil {
+			return err
+		}
 	}
-	observation := cmp.Or(w.Annotations[rollout.ObserveAnnotation], Observation.String())
-	if err := m.Annotate(rollout.ObserveAnnotation, observation); err != nil {
-		return err
-	}
-	timeout := readyTimeout(&w.Spec)
-	if timeout == baseReadyTimeout || w.Annotations[rollout.ReadyTimeoutAnnotation] != "" {
-		return nil
-	}
-	return m.Annotate(rollout.ReadyTimeoutAnnotation, min(timeout, maxReadyTimeout).String())
+	return nil
 }
 
 // readyTimeout gives a new pod as much time to start as its manifest does.
-func readyTimeout(spec *appsv1.DeploymentSpec) time.Duration {
-	if spec.ProgressDeadlineSeconds != nil {
-		return seconds(*spec.ProgressDeadlineSeconds)
+func readyTimeout(w prune.Object) time.Duration {
+	if d, ok := w.Object.(*appsv1.Deployment); ok && d.Spec.ProgressDeadlineSeconds != nil {
+		return seconds(*d.Spec.ProgressDeadlineSeconds)
 	}
-	timeout := baseReadyTimeout
-	for _, c := range slices.Concat(spec.Template.Spec.InitContainers, spec.Template.Spec.Containers) {
+	timeout := rollback.ReadyTimeout
+	spec := w.Template().Spec
+	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		timeout += startupTime(c)
 	}
 	return timeout

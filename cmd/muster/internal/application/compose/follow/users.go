@@ -8,6 +8,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/rollback"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -47,7 +49,7 @@ func UserOf(s watched.Snapshot, w sdk.Object, service workload.Service) (tag str
 	u.RolledBack = safeguard.HasFailed(s, w)
 	u.Failed = u.RolledBack || progress.Failure != ""
 	u.Crashed = state.Fault != nil && state.Fault.Pod != ""
-	u.Reversible = safeguard.IsReversible(w)
+	u.Reversible = rollback.IsReversible(prune.Of(w))
 	return tag, u
 }
 

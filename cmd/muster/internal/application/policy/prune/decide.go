@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 )
@@ -15,6 +16,14 @@ type Candidate struct {
 	Confirmed bool
 	// Verdict is the result of Decide. The caller may preset a reason to hold or keep the object.
 	Verdict Verdict
+}
+
+// NewCandidate returns the candidate for an obsolete object, which is Kept if its annotations say so.
+func NewCandidate(o Object) Candidate {
+	if IsKept(o) {
+		return Candidate{Object: o, Verdict: Keep}
+	}
+	return Candidate{Object: o}
 }
 
 // Decide sets the verdicts on the candidates of the namespace. isDeclared reports whether any manifests have an object.
@@ -42,11 +51,36 @@ func (n Namespace) Decide(candidates []*Candidate, isDeclared func(Object) bool)
 	}
 }
 
+// Census counts the workloads of a deployment, to detect a mass deletion.
+type Census struct{ going, staying, added int }
+
+// Declare counts an object that the deployment has. isNew is true if the deployment creates the object.
+func (c *Census) Declare(kind schema.GroupKind, isNew bool) {
+	switch {
+	case !IsWorkload(kind):
+	case isNew:
+		c.added++
+	default:
+		c.staying++
+	}
+}
+
+// Drop counts an object that has left the deployment.
+func (c *Census) Drop(obsolete Candidate) {
+	switch {
+	case !IsWorkload(obsolete.Kind):
+	case obsolete.Verdict.Reason == Moving || obsolete.Verdict.Reason == Kept:
+		c.staying++
+	default:
+		c.going++
+	}
+}
+
 // IsMassDeletion reports whether more workloads go than stay. New workloads do not count as staying, because they may
 // be from the wrong directory, except that one workload may be renamed.
-func IsMassDeletion(going, staying, added int) bool {
-	isRename := going == 1 && added > 0
-	return going > staying && !isRename
+func (c *Census) IsMassDeletion() bool {
+	isRename := c.going == 1 && c.added > 0
+	return c.going > c.staying && !isRename
 }
 
 func claimedByOthers(o Object) Verdict {

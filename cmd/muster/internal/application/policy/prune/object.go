@@ -45,6 +45,15 @@ func Get(ctx context.Context, api *sdk.Client, kind schema.GroupVersionKind, nam
 	return convert(kind, u)
 }
 
+// Of returns the Object of a built-in kind's Go type. For nil, it returns the zero value.
+func Of(o sdk.Object) Object {
+	if o == nil {
+		return Object{}
+	}
+	kinds, _, _ := builtin.Scheme().ObjectKinds(o) // Every built-in type has a kind.
+	return Object{o, kinds[0].GroupKind()}
+}
+
 // Decode returns the object of a manifest in JSON.
 func Decode(manifest []byte) (Object, error) {
 	u := &unstructured.Unstructured{}

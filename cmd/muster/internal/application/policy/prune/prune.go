@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -19,28 +18,6 @@ import (
 
 	"github.com/musterhq/muster/sdk"
 )
-
-// Select returns the obsolete objects of a namespace, except for the Secrets and ConfigMaps that another object names.
-// It never returns a PVC, or an object that its owner manages.
-func Select(namespace []sdk.Object, isObsolete func(sdk.Object) bool) []sdk.Object {
-	var selected []sdk.Object
-	var references strings.Builder
-	for _, o := range namespace {
-		_, hasData := o.(*corev1.PersistentVolumeClaim)
-		if !hasData && len(o.GetOwnerReferences()) == 0 && isObsolete(o) {
-			selected = append(selected, o)
-		} else {
-			references.WriteString(References(o))
-		}
-	}
-	return slices.DeleteFunc(selected, func(o sdk.Object) bool {
-		switch o.(type) {
-		case *corev1.Secret, *corev1.ConfigMap:
-			return strings.Contains(references.String(), o.GetName()+`"`)
-		}
-		return false
-	})
-}
 
 // References returns the JSON of the fields in which an object can name a Secret, a ConfigMap or an image. A search of
 // the text needs no list of such fields, and a false match only keeps an object.

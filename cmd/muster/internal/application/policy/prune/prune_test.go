@@ -1,7 +1,7 @@
 package prune_test
 
 import (
-	"slices"
+	"strconv"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -10,12 +10,31 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/sdk"
 )
 
-func everything(sdk.Object) bool { return true }
+// deleted returns those of the obsolete objects of a namespace that may be deleted.
+func deleted(objects []sdk.Object, obsolete ...sdk.Object) (names []string) {
+	var namespace prune.Namespace
+	var candidates []*prune.Candidate
+	for i, o := range objects {
+		o.SetUID(types.UID(strconv.Itoa(i)))
+		namespace.Objects = append(namespace.Objects, prune.Of(o))
+	}
+	for _, o := range obsolete {
+		candidates = append(candidates, &prune.Candidate{Object: prune.Of(o), Confirmed: true})
+	}
+	namespace.Decide(candidates, func(prune.Object) bool { return false })
+	for _, c := range candidates {
+		if c.Verdict.Reason == "" {
+			names = append(names, c.String())
+		}
+	}
+	return names
+}
 
 func TestSecretStaysAsLongAsItsUser(t *testing.T) {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "login"}}
@@ -34,20 +53,13 @@ func TestSecretStaysAsLongAsItsUser(t *testing.T) {
 		&networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{"auth-secret": "shop/login"}}},
 	} {
 		namespace := []sdk.Object{secret, user}
-		got := prune.Select(namespace, func(o sdk.Object) bool { return o == secret })
+		got := deleted(namespace, secret)
 		if len(got) > 0 {
 			t.Errorf("selected the Secret of a %T that stays", user)
 		}
-		got = prune.Select(namespace, everything)
-		if !slices.Equal(got, namespace) {
+		got = deleted(namespace, namespace...)
+		if len(got) != 2 {
 			t.Errorf("with an obsolete %T: selected %d objects, want both", user, len(got))
 		}
-	}
-}
-
-func TestPVCsAndOwnedObjectsAreNeverSelected(t *testing.T) {
-	owned := &corev1.Service{ObjectMeta: metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{{Kind: "Job"}}}}
-	for _, o := range prune.Select([]sdk.Object{&corev1.PersistentVolumeClaim{}, owned}, everything) {
-		t.Errorf("selected a %T", o)
 	}
 }

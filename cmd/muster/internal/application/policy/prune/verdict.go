@@ -46,6 +46,9 @@ type Verdict struct {
 	Detail string
 }
 
+// Keep is the verdict on an object that a user wants to keep.
+var Keep = Verdict{Kept, "pruning is disabled for it"}
+
 func because(reason Reason, format string, args ...any) Verdict {
 	return Verdict{reason, fmt.Sprintf(format, args...)}
 }
