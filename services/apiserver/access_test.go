@@ -19,6 +19,7 @@ import (
 
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/testing/poll"
+	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 )
 
 func as(user string, groups ...string) func(*rest.Config) {
@@ -407,5 +408,46 @@ func TestAggregationDoesNotEscalate(t *testing.T) {
 		if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
+	}
+}
+
+func TestClusterAdminSeesBackupsAmongRestorePoints(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	admin := server.client(t, pki.AdminIdentity())
+	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "operator"}}
+	if _, err := admin.CoreV1().ServiceAccounts("default").Create(t.Context(), account, metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	token, err := admin.CoreV1().ServiceAccounts("default").CreateToken(t.Context(), account.Name, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	points := recoveryv1.NewRecoveryServiceClient(server.grpcBy(t, token.Status.Token).Conn())
+	hidesBackups := func() bool {
+		response, err := points.ListPoints(t.Context(), &recoveryv1.ListPointsRequest{Namespace: "default"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return slices.ContainsFunc(response.GetGaps(), func(gap *recoveryv1.Gap) bool {
+			return gap.GetSource() == recoveryv1.Source_SOURCE_BACKUP && gap.GetCause() == recoveryv1.Cause_CAUSE_DENIED
+		})
+	}
+
+	subject := rbacv1.Subject{Kind: "ServiceAccount", Namespace: "default", Name: account.Name}
+	bindRole(t, admin, "default", "cluster-admin", subject)
+	if !hidesBackups() {
+		t.Error("the administrator of one namespace may list backups")
+	}
+	binding := &rbacv1.ClusterRoleBinding{
+		ObjectMeta: metav1.ObjectMeta{Name: "operator"},
+		Subjects:   []rbacv1.Subject{subject},
+		RoleRef:    rbacv1.RoleRef{Kind: "ClusterRole", Name: "cluster-admin"},
+	}
+	if _, err := admin.RbacV1().ClusterRoleBindings().Create(t.Context(), binding, metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if hidesBackups() {
+		t.Error("a user with the ClusterRole cluster-admin may not list backups")
 	}
 }

@@ -118,7 +118,7 @@ func (s *Server) registerFeatures() {
 	trashv1.RegisterTrashServiceServer(s.grpc, f.trash)
 	f.recovery = &points.Service{
 		Name: s.config.Name, Replica: s.replica, IsLeader: s.replica.IsLeader, Objects: s.objects, Trash: f.trash, Backups: f.restores,
-		Audit: s.beginAudit, Logger: s.config.Logger.With("component", "recovery"),
+		IsClusterAdmin: s.authorizer.IsClusterAdmin, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "recovery"),
 	}
 	recoveryv1.RegisterRecoveryServiceServer(s.grpc, f.recovery)
 	undov1.RegisterUndoServiceServer(s.grpc, undo.New(f.journal, s.objects, f.trash))

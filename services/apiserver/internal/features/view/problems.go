@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/security/access"
-	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
@@ -124,7 +123,7 @@ func (p problemSource) May(verb, resource, namespace, name string) bool {
 	return allowed
 }
 
-func (p problemSource) Admin() bool { return p.snap.user.Role() == accessv1.Role_ROLE_ADMIN }
+func (p problemSource) Admin() bool { return p.snap.authorizer.IsClusterAdmin(p.snap.user) }
 
 func (p problemSource) Uptime() uptime.Summary { return p.snap.uptime() }
 

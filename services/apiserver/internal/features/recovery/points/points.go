@@ -14,7 +14,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/security/access"
-	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
@@ -80,7 +79,7 @@ func (l listing) gap(source recoveryv1.Source, cause recoveryv1.Cause, message s
 
 // denial returns why the caller may not restore from a source, or "".
 func (s *Service) denial(ctx context.Context, source recoveryv1.Source, namespace string) string {
-	if source == fromBackup && !isAdministrator(ctx) {
+	if source == fromBackup && !s.isAdministrator(ctx) {
 		return "Only administrators can restore backups."
 	}
 	needed := []string{claims}
@@ -95,9 +94,9 @@ func (s *Service) denial(ctx context.Context, source recoveryv1.Source, namespac
 	return ""
 }
 
-func isAdministrator(ctx context.Context) bool {
+func (s *Service) isAdministrator(ctx context.Context) bool {
 	user, _ := access.UserFrom(ctx)
-	return user.Role() == accessv1.Role_ROLE_ADMIN
+	return s.IsClusterAdmin(user)
 }
 
 func (l listing) addSnapshots(ctx context.Context) {
@@ -144,7 +143,7 @@ func snapshotPoint(s *snapshotv1.VolumeSnapshot) *recoveryv1.Point {
 }
 
 func (l listing) addBackups(ctx context.Context) {
-	if !isAdministrator(ctx) {
+	if !l.isAdministrator(ctx) {
 		l.gap(fromBackup, denied, "Backups are hidden: only administrators can list and restore them.")
 		return
 	}

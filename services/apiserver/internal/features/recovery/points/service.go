@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/security/access"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
@@ -42,6 +43,8 @@ type Service struct {
 	Objects  *objects.Service
 	Trash    *transfer.Trash
 	Backups  *restore.Service
+	// IsClusterAdmin is the check that admits a user to the methods of backups.
+	IsClusterAdmin func(access.User) bool
 	// Audit records a call in the audit log, and returns the function that records its result.
 	Audit  func(context.Context, audit.Call) func(error)
 	Logger *slog.Logger
