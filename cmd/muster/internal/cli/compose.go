@@ -17,7 +17,9 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workstation"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 )
 
@@ -126,8 +128,8 @@ func (f *composeFlags) connect(c *cobra.Command, name string, do func(context.Co
 		Project:   name,
 		Namespace: f.namespace,
 		LastLines: apply.TailLogs(access),
-		Out:       c.OutOrStdout(),
-		Err:       c.ErrOrStderr(),
+		Report:    report.To(report.Terminal{Out: c.OutOrStdout(), Err: c.ErrOrStderr()}),
+		Local:     &workstation.Machine{},
 	}
 	if err := client.Locate(c.Context()); err != nil {
 		return err

@@ -23,11 +23,11 @@ The namespace and the volumes stay, so up continues with the same data.
 terminal. It never deletes external volumes, or the volumes that hold bind mounts. The
 data of local volumes goes to the trash, and the command prints how to restore it.`,
 		RunE: func(c *cobra.Command, services []string) error {
-			options.Confirm = func(plan string, deletesData bool) error {
-				if !deletesData && !confirm.DryRun {
+			options.Confirm = func(plan compose.DownPlan) error {
+				if len(plan.DeletedVolumes) == 0 && !confirm.DryRun {
 					return nil
 				}
-				return confirm.AskAbout(c, plan)
+				return confirm.AskAbout(c, plan.String())
 			}
 			return f.deployed(c, func(ctx context.Context, client *compose.Client, file *compose.File) error {
 				options.Services = services
@@ -85,11 +85,11 @@ func newComposeRm() *cobra.Command {
 		Long: `Remove the services that are stopped or have exited. Their volumes stay, so up continues with
 the same data.`,
 		RunE: func(c *cobra.Command, services []string) error {
-			options.Confirm = func(plan string, _ bool) error {
+			options.Confirm = func(plan compose.DownPlan) error {
 				if force && !confirm.DryRun {
 					return nil
 				}
-				return confirm.AskAbout(c, plan)
+				return confirm.AskAbout(c, plan.String())
 			}
 			return f.deployed(c, func(ctx context.Context, client *compose.Client, file *compose.File) error {
 				options.Selection = compose.Selection{File: file, Services: services}

@@ -35,6 +35,7 @@ You need permission to get, list and patch PersistentVolumes, and to list nodes.
   muster compose failover --from node1`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			options.Out = c.OutOrStdout()
 			options.DryRun = confirm.DryRun
 			options.Confirm = func() error { return confirm.Ask(c) }
 			return f.deployed(c, func(ctx context.Context, client *compose.Client, _ *compose.File) error {

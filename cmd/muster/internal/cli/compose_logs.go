@@ -45,6 +45,7 @@ and otherwise --namespace.`,
 			}
 			return f.deployed(c, func(ctx context.Context, client *compose.Client, file *compose.File) error {
 				options.File = file
+				options.Out = c.OutOrStdout()
 				return client.Logs(ctx, options)
 			})
 		},

@@ -116,6 +116,7 @@ func (f *composeRunFlags) run(c *cobra.Command, args []string) error {
 		signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 		defer signal.Stop(signals)
 		o.Signals = signals
+		o.Out = c.OutOrStdout()
 		return client.Run(ctx, *file, *o)
 	})
 }

@@ -174,12 +174,16 @@ func (f *composeUpFlags) run(c *cobra.Command, services []string) error {
 	}
 	f.Services = services
 	f.Attach = attach
+	if attach != nil {
+		attach.Out = c.OutOrStdout()
+	}
 	f.Wait = f.Wait || (!f.detach && attach == nil)
 	f.WaitTimeout = time.Duration(f.waitSeconds) * time.Second
 	f.ForceRecreate = f.ForceRecreate || f.RenewAnonymous
 	return f.connect(c, file.Name, func(ctx context.Context, client *compose.Client) error {
 		client.Grace = stopTimeout(c)
-		return client.Up(ctx, *file, f.UpOptions)
+		_, err := client.Up(ctx, *file, f.UpOptions)
+		return err
 	})
 }
 

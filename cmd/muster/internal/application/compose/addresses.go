@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"text/tabwriter"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +19,7 @@ import (
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/exposure"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
@@ -58,20 +58,26 @@ func (d *deployment) printAddresses(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := d.printEndpoints(ctx, d.endpoints(d.view.Now(), exposed)); err != nil {
-		return err
+	if !d.omitEndpoints {
+		d.showEndpoints(ctx, d.endpoints(d.view.Now(), exposed))
 	}
 	d.reportExposure(ctx, exposed)
 	return nil
 }
 
-func (d *deployment) printEndpoints(ctx context.Context, endpoints []*endpoint) error {
-	if d.Remote != nil {
-		for _, e := range endpoints {
-			d.Remote.Result.Endpoints = append(d.Remote.Result.Endpoints, &projectv1.Endpoint{Service: e.service, Url: e.url, Note: e.note})
-		}
-		return nil
+func (d *deployment) showEndpoints(ctx context.Context, endpoints []*endpoint) {
+	if d.Local != nil {
+		d.checkEndpoints(ctx, endpoints)
 	}
+	var shown report.Endpoints
+	for _, e := range endpoints {
+		shown = append(shown, &projectv1.Endpoint{Service: e.service, Url: e.url, Note: e.note})
+	}
+	d.Report.Show(shown)
+}
+
+// checkEndpoints adds a note to the endpoints that do not respond to the user's machine.
+func (d *deployment) checkEndpoints(ctx context.Context, endpoints []*endpoint) {
 	limit := quickResponseLimit
 	if d.Wait {
 		limit = responseLimit
@@ -80,7 +86,7 @@ func (d *deployment) printEndpoints(ctx context.Context, endpoints []*endpoint) 
 	defer cancel()
 	var checks sync.WaitGroup
 	for _, e := range endpoints {
-		if e.check == nil || d.Unattended != nil {
+		if e.check == nil {
 			continue
 		}
 		checks.Go(func() {
@@ -94,11 +100,6 @@ func (d *deployment) printEndpoints(ctx context.Context, endpoints []*endpoint) 
 		})
 	}
 	checks.Wait()
-	table := tabwriter.NewWriter(d.Out, 0, 0, 2, ' ', 0)
-	for _, e := range endpoints {
-		_, _ = fmt.Fprintln(table, strings.TrimSpace(e.service+"\t"+e.url+"\t"+e.note))
-	}
-	return table.Flush()
 }
 
 func (d *deployment) awaitAddresses(ctx context.Context) error {
@@ -123,7 +124,7 @@ func (d *deployment) awaitAddresses(ctx context.Context) error {
 			if v.Fault == nil {
 				continue
 			}
-			d.report(workload.ServiceLabel(m.typed), v.Text)
+			d.Report.Progress(workload.ServiceLabel(m.typed), v.Text)
 			if timer.Expired(v.Fault, time.Now()) {
 				return false, fmt.Errorf("the services have started, but %s %s", m.key(), v.Fault.Text)
 			}

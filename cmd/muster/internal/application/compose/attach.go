@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -30,6 +31,8 @@ type AttachOptions struct {
 	Only, Except         []string
 	Dependencies         bool
 	Timestamps, NoPrefix bool
+	// Out receives the logs.
+	Out io.Writer
 }
 
 func (d *deployment) checkAttach() error {
@@ -81,7 +84,7 @@ func (d *deployment) attach(interrupt context.Context) error {
 		finishLogs := d.followLogs(ctx, v)
 		status, err := d.supervise(ctx, interrupt, v)
 		if logErr := finishLogs(); logErr != nil {
-			d.warn("the logs may be incomplete: %v", logErr)
+			d.Report.Warnf("the logs may be incomplete: %v", logErr)
 		}
 		if err == nil && status != 0 {
 			return podexec.ExitStatus(status)
@@ -102,12 +105,12 @@ func (d *deployment) supervise(ctx, interrupt context.Context, v *watched.View) 
 	}
 	trigger := slices.IndexFunc(exits, d.aborts)
 	if interrupt.Err() != nil {
-		d.warn("stopping the services; interrupt again to leave them as they are")
+		d.Report.Warnf("stopping the services; interrupt again to leave them as they are")
 		return interruptedStatus, d.stopAttached(ctx, v, monitored)
 	}
 	if trigger >= 0 {
 		status = exits[trigger].ExitCode
-		d.report(exits[trigger].service, fmt.Sprintf("exited with code %d, which ends the command", status))
+		d.Report.Progress(exits[trigger].service, fmt.Sprintf("exited with code %d, which ends the command", status))
 		err = d.stopAttached(ctx, v, monitored)
 	}
 	if err != nil || d.Attach.ExitCodeFrom == "" {

@@ -41,7 +41,7 @@ func (d *deployment) followLogs(ctx context.Context, v *watched.View) (finish fu
 		}
 		lines.read = map[containerID]position{}
 		format := podlogs.Format{Timestamps: d.Attach.Timestamps, NoHints: true, Labeler: lines}
-		return podlogs.Print(ctx, logsv1.NewLogServiceClient(d.API.Conn()), query, format, d.Out, d.Err)
+		return podlogs.Print(ctx, logsv1.NewLogServiceClient(d.API.Conn()), query, format, d.Attach.Out, d.Report.Log())
 	}
 	following, cancel := context.WithCancel(ctx)
 	ended := make(chan error)

@@ -32,22 +32,22 @@ func (c *Client) BuildImages(ctx context.Context, sel Selection, o BuildOptions)
 		if err != nil {
 			return fmt.Errorf("service %s: %w", config.Name, err)
 		}
-		c.report(config.Name, "built")
+		c.Report.Progress(config.Name, "built")
 		return nil
 	})
 	if err == nil && !hasBuild {
-		c.warn("no selected service has a build section")
+		c.Report.Warnf("no selected service has a build section")
 	}
 	return err
 }
 
 func (s *imageProvider) push(ctx context.Context, config types.ServiceConfig) error {
-	tool, err := builder.Find(s.Builder)
+	tool, err := s.Local.Builder(s.Builder)
 	if err != nil {
 		return err
 	}
 	for _, name := range slices.Concat([]string{config.Image}, config.Build.Tags) {
-		if err := tool.Push(ctx, name, s.Err); err != nil {
+		if err := tool.Push(ctx, name, s.Report.Log()); err != nil {
 			return err
 		}
 	}

@@ -34,8 +34,8 @@ const (
 	placeholderSuffix = "-dry-run"
 )
 
-// checkOwners reports the objects that have the name of a planned object, but belong to something else.
-func (d *deployment) checkOwners() error {
+// plannedKeys returns the objects that the command writes.
+func (d *deployment) plannedKeys() []watched.Key {
 	keys := []watched.Key{d.recordKey()}
 	for _, m := range d.objects {
 		keys = append(keys, m.key())
@@ -43,8 +43,30 @@ func (d *deployment) checkOwners() error {
 	for _, u := range d.units {
 		keys = append(keys, watched.KeyOf(u.workload))
 	}
+	return keys
+}
+
+// checkOtherProjects reports the first planned object that belongs to another project.
+func (d *deployment) checkOtherProjects() error {
+	for _, k := range d.plannedKeys() {
+		live := d.before[k]
+		if live == nil || live.GetDeletionTimestamp() != nil || d.owns(live) || live.GetLabels()[translate.LabelManagedBy] != translate.Manager {
+			continue
+		}
+		other := live.GetLabels()[translate.LabelProject]
+		advice := strings.ReplaceAll(cmp.Or(d.Advice.OtherProject, "choose another --namespace"), "%s", other)
+		return fmt.Errorf("%s belongs to project %s: %s", k, other, advice)
+	}
+	return nil
+}
+
+// checkOwners reports the objects that have the name of a planned object, but belong to something else.
+func (d *deployment) checkOwners() error {
+	if err := d.checkOtherProjects(); err != nil {
+		return err
+	}
 	var errs []error
-	for _, k := range keys {
+	for _, k := range d.plannedKeys() {
 		live := d.before[k]
 		switch {
 		case live == nil:
@@ -53,12 +75,8 @@ func (d *deployment) checkOwners() error {
 		case live.GetDeletionTimestamp() != nil && workload.Template(live) == nil:
 			errs = append(errs, fmt.Errorf("%s is being deleted: wait until it is gone", k))
 		case d.owns(live), k.Kind == claimKind && wasImported(live):
-		case live.GetLabels()[translate.LabelManagedBy] == translate.Manager && d.Unattended != nil:
-			return fmt.Errorf("%s belongs to project %s: to take that project over with its data, commit `name: %[2]s`; "+
-				"otherwise rename the service or volume", k, live.GetLabels()[translate.LabelProject])
-		case live.GetLabels()[translate.LabelManagedBy] == translate.Manager:
-			errs = append(errs,
-				fmt.Errorf("%s belongs to project %s: choose another --namespace", k, live.GetLabels()[translate.LabelProject]))
+		case live.GetLabels()[translate.LabelManagedBy] == translate.Manager: // The other project's workload is being deleted.
+			errs = append(errs, fmt.Errorf("%s is being deleted: wait until it is gone", k))
 		default:
 			labels := strings.ReplaceAll(d.labels().String(), ",", " ")
 			errs = append(errs, fmt.Errorf("%s exists, but is not part of this project: choose another --namespace, or adopt it with "+
@@ -113,7 +131,7 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 			m, conflicts := wanted[port]
 			switch {
 			case !conflicts, p.Error != nil, isIngress && m.key().Kind == "Ingress":
-			case d.Unattended != nil && s.Namespace == d.Namespace && d.owns(s):
+			case d.HoldOrphans && s.Namespace == d.Namespace && d.owns(s):
 				errs = append(errs, fmt.Errorf("service %s: port %s still belongs to service %s: confirm its removal with `muster git prune`",
 					workload.ServiceLabel(m.typed), port, workload.ServiceLabel(s)))
 			case m.key().Kind == "Ingress":
@@ -192,7 +210,7 @@ func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []ste
 		done, err := tx.DryRun(ctx, d.API)
 		if err == nil {
 			for _, warning := range done.Warnings {
-				d.warn("%s", warning)
+				d.Report.Warnf("%s", warning)
 			}
 			for op, i := range stepOf {
 				if remaining[i].applied.fields != nil {
@@ -232,8 +250,8 @@ func (d *deployment) samplePods(u *unit) step {
 	}
 	s := step{subject: "service " + u.name()}
 	s.mayExceedQuota = count <= 0 || watched.KeyOf(u.workload).Kind == "Job" || len(d.orphans)+len(u.predecessors) > 0
-	if d.Unattended != nil && slices.ContainsFunc(template.Spec.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil }) {
-		s.advice = "; absolute paths need the Pod Security level privileged: use named volumes, and TZ instead of /etc/localtime"
+	if slices.ContainsFunc(template.Spec.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil }) {
+		s.advice = d.Advice.HostPaths
 	}
 	for range min(max(count, 1), maxSamplePods) {
 		pod := &corev1.Pod{ObjectMeta: *template.ObjectMeta.DeepCopy(), Spec: template.Spec}

@@ -7,10 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"strings"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -18,12 +15,13 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/dirimage"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workstation"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
-	"github.com/musterhq/muster/internal/text/printable"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -38,17 +36,25 @@ type Client struct {
 	// LastLines returns the last log lines of a container's current or previous run.
 	LastLines func(ctx context.Context, namespace, pod, container string, previous bool) []string
 	// Grace is the value of --timeout: the seconds that a container gets to stop. It is nil for each service's own period.
-	Grace *int64
-	// Out receives results. Err receives progress and warnings.
-	Out, Err io.Writer
-	// Unattended is set for a Git source.
-	Unattended *Unattended
-	// Remote is set for a user of the dashboard.
-	Remote *Remote
+	Grace  *int64
+	Report *report.Output
+	// Local is nil in a cluster.
+	Local  *workstation.Machine
+	Advice Advice
+	// ForSource is true if the command is part of an action on the project's Git source, which then needs no warning.
+	ForSource bool
+}
 
-	mu sync.Mutex
-	// reported has the last progress message of each service.
-	reported map[string]string
+// Advice replaces the parts of errors that name the flags of `muster compose`. An empty field keeps the default.
+type Advice struct {
+	// NameSetting sets a project's name.
+	NameSetting string
+	// Uploader needs the permission to push images.
+	Uploader string
+	// OtherProject resolves a conflict with the project that %s stands for.
+	OtherProject string
+	// HostPaths follows the rejection of a pod with absolute paths.
+	HostPaths string
 }
 
 // Locate sets the namespace, unless the user has chosen one. The default is the project's name. The namespace of the
@@ -102,46 +108,9 @@ func (c *Client) owns(o metav1.Object) bool {
 	return c.labels().AsSelector().Matches(labels.Set(o.GetLabels())) && metav1.GetControllerOf(o) == nil
 }
 
-// report prints a service's progress, unless that is unchanged.
-func (c *Client) report(service, text string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.reported == nil {
-		c.reported = map[string]string{}
-	}
-	// Several goroutines report, each with its own snapshot and goal.
-	stages := []string{"starting", "started", "healthy"}
-	late := slices.Contains(stages, text) && slices.Index(stages, text) < slices.Index(stages, c.reported[service])
-	if text == "" || c.reported[service] == text || late {
-		return
-	}
-	c.reported[service] = text
-	if c.Remote != nil {
-		c.Remote.Progress(service, text)
-	} else {
-		_, _ = fmt.Fprintln(c.Err, printable.Escape(service+": "+text))
-	}
-}
-
 func (c *Client) reportAll(services []workload.Service, text string) {
 	for _, svc := range services {
-		c.report(svc.Name, text)
-	}
-}
-
-func (c *Client) warn(format string, args ...any) {
-	c.addWarning(Warning{Message: fmt.Sprintf(format, args...)})
-}
-
-func (c *Client) addWarning(w Warning) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.Remote != nil {
-		c.Remote.Warn(w.Message)
-	} else if c.Unattended == nil {
-		_, _ = fmt.Fprintln(c.Err, "Warning: "+w.Message)
-	} else if !slices.Contains(c.Unattended.Warnings, w) {
-		c.Unattended.Warnings = append(c.Unattended.Warnings, w)
+		c.Report.Progress(svc.Name, text)
 	}
 }
 

@@ -23,7 +23,9 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workstation"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -249,7 +251,10 @@ func (c *cluster) expect(want string) {
 func (c *cluster) client() *compose.Client {
 	c.output.Reset()
 	tail := func(context.Context, string, string, string, bool) []string { return []string{"last words"} }
-	return &compose.Client{API: c.api, Project: namespace, Namespace: namespace, LastLines: tail, Out: &c.output, Err: &c.output}
+	return &compose.Client{
+		API: c.api, Project: namespace, Namespace: namespace, LastLines: tail,
+		Report: report.To(report.Terminal{Out: &c.output, Err: &c.output}), Local: &workstation.Machine{},
+	}
 }
 
 func (c *cluster) write(name, content string) string {
@@ -269,12 +274,14 @@ func (c *cluster) load(text string) *compose.File {
 func (c *cluster) up(text string, options compose.UpOptions) error {
 	c.Helper()
 	options.Wait = true
-	return c.client().Up(c.Context(), *c.load(text), options)
+	return errorOf(c.client().Up(c.Context(), *c.load(text), options))
 }
+
+func errorOf(_ compose.Result, err error) error { return err }
 
 func (c *cluster) down(file *compose.File, options compose.DownOptions) {
 	c.Helper()
-	options.Confirm = func(string, bool) error { return nil }
+	options.Confirm = func(compose.DownPlan) error { return nil }
 	c.must(c.client().Down(c.Context(), file, options))
 }
 

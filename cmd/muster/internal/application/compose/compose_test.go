@@ -126,7 +126,7 @@ services:
   db: {image: starting}
   seed: {image: fails}
   web: {image: starting, depends_on: {db: {condition: service_started}, seed: {condition: service_completed_successfully, required: false}}}`)
-		c.must(c.client().Up(c.Context(), *file, options{}))
+		c.must(errorOf(c.client().Up(c.Context(), *file, options{})))
 		c.expect("+db +seed +web")
 	})
 }

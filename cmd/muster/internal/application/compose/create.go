@@ -42,7 +42,7 @@ func (d *deployment) create(ctx context.Context, u *unit) error {
 	}
 	for _, old := range obsolete {
 		if anyRuns(workload.Pods(d.view.Now(), old.workload), old.services) {
-			d.warn("service %s keeps running without your changes: apply them with `muster compose up`", u.name())
+			d.Report.Warnf("service %s keeps running without your changes: apply them with `muster compose up`", u.name())
 			return nil
 		}
 	}

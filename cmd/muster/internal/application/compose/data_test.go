@@ -51,8 +51,8 @@ func TestSimilarProjectNames(t *testing.T) {
 		c.must(c.up(file, options{}))
 		twin := c.client()
 		twin.Project = "shop_"
-		c.fails(twin.Up(c.Context(), *c.load(file), options{}), "has the project shop,")
-		c.fails(twin.Down(c.Context(), nil, compose.DownOptions{Confirm: func(string, bool) error { return nil }}), "has the project shop,")
+		c.fails(errorOf(twin.Up(c.Context(), *c.load(file), options{})), "has the project shop,")
+		c.fails(twin.Down(c.Context(), nil, compose.DownOptions{Confirm: func(compose.DownPlan) error { return nil }}), "has the project shop,")
 		c.equal(names[*appsv1.Deployment](c), "db")
 	})
 }

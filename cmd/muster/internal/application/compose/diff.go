@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -13,11 +12,11 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/drift"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/internal/model/objectdiff"
-	"github.com/musterhq/muster/internal/text/printable"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 )
 
@@ -30,26 +29,11 @@ const (
 // sensitive matches the names of variables whose values may have been interpolated into commands.
 var sensitive = regexp.MustCompile(`(?i)pass|secret|token|key|credential|auth|_pwd?$`)
 
-// changes are the steps of a dry run.
-type changes []*projectv1.Change
-
-func (c *changes) add(verb, format string, args ...any) {
-	*c = append(*c, &projectv1.Change{Verb: verb, Subject: fmt.Sprintf(format, args...)})
-}
-
-func (c changes) String() string {
-	var text strings.Builder
-	for _, change := range c {
-		fmt.Fprintf(&text, "Would %s %s\n%s", change.Verb, printable.Escape(change.Subject), change.Diff)
-	}
-	return text.String()
-}
-
 // printDiff prints what `up` would do.
 func (d *deployment) printDiff(results []result) error {
-	var out changes
+	var out report.Changes
 	if d.newNamespace {
-		out.add("create", "namespace/%s", d.Namespace)
+		out.Add("create", "namespace/%s", d.Namespace)
 	}
 	mask := d.masker()
 	for _, r := range results {
@@ -58,15 +42,11 @@ func (d *deployment) printDiff(results []result) error {
 		}
 	}
 	d.describeActions(&out)
-	if d.Remote != nil {
-		d.Remote.Result.Changes = out
-		return nil
-	}
-	_, err := fmt.Fprint(d.Out, cmp.Or(out.String(), "No changes\n"))
-	return err
+	d.Report.Show(out)
+	return nil
 }
 
-func (d *deployment) describeResult(out *changes, r result, mask *strings.Replacer) error {
+func (d *deployment) describeResult(out *report.Changes, r result, mask *strings.Replacer) error {
 	k := r.key()
 	show := func(verb, subject string, before, after objectdiff.Object) {
 		if diff := objectdiff.Unified(visible(before, k, mask), visible(after, k, mask)); diff != "" {
@@ -92,7 +72,7 @@ func (d *deployment) describeResult(out *changes, r result, mask *strings.Replac
 		editors := strings.Join(drift.Managers(stored), ", ")
 		show("keep", fmt.Sprintf("changes to %s that are not in the Compose file (by %s)", k, editors), drift.Without(stored), stored.Object)
 	case k.Kind == "Job" && !jobChanged(live, r.typed):
-		out.add("run", "%s again", k)
+		out.Add("run", "%s again", k)
 	default:
 		asLive := strings.NewReplacer(stored.GetName(), live.GetName(), string(stored.GetUID()), string(live.GetUID()))
 		show("replace", k.String(), before, masked(stored.Object, asLive.Replace).(objectdiff.Object))
@@ -112,7 +92,7 @@ func (d *deployment) wouldStart(u *unit, svc workload.Service) bool {
 }
 
 // describeActions lists what the differences between objects do not show.
-func (d *deployment) describeActions(out *changes) {
+func (d *deployment) describeActions(out *report.Changes) {
 	removed := slices.Clone(d.orphans)
 	remaining := maps.Clone(d.before)
 	var updated []string
@@ -120,27 +100,27 @@ func (d *deployment) describeActions(out *changes) {
 		removed = append(removed, u.predecessors...)
 		updated = append(updated, workload.ServiceLabel(u.workload))
 		if d.recreates(u) && d.before[watched.KeyOf(u.workload)] != nil {
-			out.add("restart", "%s", watched.KeyOf(u.workload))
+			out.Add("restart", "%s", watched.KeyOf(u.workload))
 		}
 		for _, s := range u.services {
 			if d.wouldStart(u, s) {
-				out.add("start", "service %s", s.Name)
+				out.Add("start", "service %s", s.Name)
 			}
-			if d.file.Services[s.Name].Build != nil && !d.NoBuild && !d.inCluster() {
-				d.report(s.Name, "a dry run builds nothing, so the diff omits any new image")
+			if d.file.Services[s.Name].Build != nil && !d.NoBuild && d.Local != nil {
+				d.Report.Progress(s.Name, "a dry run builds nothing, so the diff omits any new image")
 			}
 		}
 	}
 	d.describeMounts(out)
 	for _, claim := range slices.Sorted(maps.Keys(d.fills)) {
-		out.add("copy", "%s into %s", d.fills[claim], watched.Key{Kind: claimKind, Name: claim})
+		out.Add("copy", "%s into %s", d.fills[claim], watched.Key{Kind: claimKind, Name: claim})
 	}
 	for _, u := range removed {
 		delete(remaining, watched.KeyOf(u.workload))
-		out.add("delete", "%s", watched.KeyOf(u.workload))
+		out.Add("delete", "%s", watched.KeyOf(u.workload))
 	}
 	for _, o := range d.outdated(remaining, updated) {
-		out.add("delete", "%s", watched.KeyOf(o))
+		out.Add("delete", "%s", watched.KeyOf(o))
 	}
 }
 

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/builder"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/internal/text/shell"
@@ -70,7 +71,7 @@ func (d *deployment) isBind(claim string) bool {
 // shortPath returns a path within the project's directory as the Compose file has it.
 func (d *deployment) shortPath(path string) string {
 	relative, err := filepath.Rel(d.file.WorkingDir, path)
-	if relative == "." && d.Remote != nil {
+	if relative == "." && d.Local == nil {
 		return "the project's directory"
 	}
 	if err == nil && relative != "." && filepath.IsLocal(relative) {
@@ -82,7 +83,7 @@ func (d *deployment) shortPath(path string) string {
 // unreadable only warns if the PVC has data, because root may have copied the files that its user cannot read.
 func (d *deployment) unreadable(f *fill, claim *corev1.PersistentVolumeClaim, err error) error {
 	if hasData(claim) && (d.DockerVolumes != ImportVolumes || d.IgnoreLocalChanges) {
-		d.warn("%s is not copied, and volume %s keeps its data, which may differ: %v", f, claim.Name, err)
+		d.Report.Warnf("%s is not copied, and volume %s keeps its data, which may differ: %v", f, claim.Name, err)
 		return nil
 	}
 	if errors.Is(err, fs.ErrPermission) {
@@ -97,18 +98,18 @@ func (d *deployment) compareCopy(f *fill, claim *corev1.PersistentVolumeClaim) e
 	starting := d.startsOn(claim)
 	changed := f.differsFrom(claim)
 	switch {
-	case d.Unattended != nil:
+	case d.Source != nil:
 		d.compareCommitted(f.name, f.digest, claim)
 	case f.files == 0:
 		d.warnOfRemovedFiles(claim)
 	case changed && !d.IgnoreLocalChanges && starting:
 		return d.outdatedCopy(f, claim.Name)
 	case changed && !d.IgnoreLocalChanges:
-		d.warn("%v", d.outdatedCopy(f, claim.Name))
+		d.Report.Warnf("%v", d.outdatedCopy(f, claim.Name))
 	default:
 		d.digests[claim.Name] = f.digest
-		if starting && d.Remote == nil && !d.IgnoreLocalChanges && !d.isLarge(claim.Name) {
-			d.warn("%s is not copied again, because volume %s already has data: to replace that data, run `%s` and `%s`",
+		if starting && d.Local != nil && !d.IgnoreLocalChanges && !d.isLarge(claim.Name) {
+			d.Report.Warnf("%s is not copied again, because volume %s already has data: to replace that data, run `%s` and `%s`",
 				f, claim.Name, d.downCommand(), d.replacement(f, claim.Name))
 		}
 	}
@@ -125,13 +126,13 @@ func (d *deployment) startsOn(claim *corev1.PersistentVolumeClaim) bool {
 func (d *deployment) warnOfRemovedFiles(claim *corev1.PersistentVolumeClaim) {
 	recorded := claim.Annotations[digestAnnotation]
 	switch {
-	case d.Unattended != nil:
+	case d.Source != nil:
 		d.compareCommitted("", noFiles, claim)
-	case d.Remote != nil: // Nobody pastes a data directory.
+	case d.Local == nil: // Nobody pastes a data directory.
 	case d.IgnoreLocalChanges:
 		d.digests[claim.Name] = noFiles
 	case d.startsOn(claim), recorded != "" && recorded != noFiles:
-		d.warn("volume %s keeps its data from an earlier `up`, although its local directory has no files: "+
+		d.Report.Warnf("volume %s keeps its data from an earlier `up`, although its local directory has no files: "+
 			"to discard that data, run `%s` and `kubectl delete pvc %[1]s -n %[3]s`", claim.Name, d.downCommand(), d.Namespace)
 	}
 }
@@ -148,7 +149,7 @@ func (f *fill) differsFrom(claim *corev1.PersistentVolumeClaim) bool {
 }
 
 func (d *deployment) outdatedCopy(f *fill, claim string) error {
-	if d.Remote != nil {
+	if d.Local == nil {
 		return fmt.Errorf("%s has changed, but is not copied, because volume %s already has data: mount configuration with :ro "+
 			"so that it follows your changes, or keep the volume's data with --ignore-local-changes", f, claim)
 	}
@@ -189,16 +190,16 @@ func NoteImport(ctx context.Context, api *sdk.Client, namespace, name, path stri
 // would lack the container's later writes. The paths in copiedEarlier only cause a warning.
 func (d *deployment) checkContainers(ctx context.Context, toCopy, copiedEarlier []*fill) error {
 	fills := slices.Concat(toCopy, copiedEarlier)
-	if len(fills) == 0 || d.inCluster() {
+	if len(fills) == 0 {
 		return nil
 	}
 	danger := "the copy could be incomplete"
 	if d.mounts.options.InPlace {
 		danger = "two instances could damage the files"
 	}
-	mounts, err := builder.WritableMounts(ctx)
+	mounts, err := d.Local.WritableMounts(ctx)
 	if err != nil {
-		d.warn("it is unknown whether a running container writes to %s, in which case %s: %v",
+		d.Report.Warnf("it is unknown whether a running container writes to %s, in which case %s: %v",
 			strings.Trim(fmt.Sprint(fills), "[]"), danger, err)
 	}
 	var errs []error
@@ -213,7 +214,7 @@ func (d *deployment) checkContainers(ctx context.Context, toCopy, copiedEarlier 
 			mountsAllProjects := !within(m.Path, f.path) && !within(m.Path, d.file.WorkingDir) && within(d.file.WorkingDir, m.Path)
 			isDuplicate := slices.ContainsFunc(errs, func(other error) bool { return other.Error() == problem.Error() })
 			if mountsAllProjects || slices.Contains(copiedEarlier, f) || d.DryRun || d.DockerVolumes == IgnoreVolumes {
-				d.warn("%v", problem)
+				d.Report.Warnf("%v", problem)
 			} else if !isDuplicate {
 				errs = append(errs, problem)
 			}
@@ -233,4 +234,19 @@ func resolved(path string) string {
 		return target
 	}
 	return path
+}
+
+// compareCommitted reports the files that a commit cannot change, because their volume has a service's data.
+func (d *deployment) compareCommitted(name, digest string, claim *corev1.PersistentVolumeClaim) {
+	if cmp.Or(claim.Annotations[digestAnnotation], noFiles) == digest {
+		return
+	}
+	problem := "the repository's changes to " + name + " are not deployed"
+	if digest == noFiles {
+		problem = "the repository lacks the files that were copied earlier"
+	}
+	message := fmt.Sprintf("%s, and volume %s keeps its data: mount configuration with :ro so that it follows commits, "+
+		"or accept the difference with `kubectl annotate --overwrite pvc %[2]s -n %[3]s %s=%s`",
+		problem, claim.Name, d.Namespace, digestAnnotation, digest)
+	d.Report.Warn(report.Warning{Kind: report.FilesNotCopied, Message: message})
 }

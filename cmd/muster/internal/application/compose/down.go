@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	corev1 "k8s.io/api/core/v1"
@@ -29,7 +28,7 @@ type DownOptions struct {
 }
 
 // Confirm receives a command's plan before anything is deleted. Its error ends the command.
-type Confirm func(plan string, deletesData bool) error
+type Confirm func(DownPlan) error
 
 // removal is what `down` or `rm` does.
 type removal struct {
@@ -70,7 +69,7 @@ func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
 			if o.RemoveOrphans && (u.hasAny(names) || u.isIdle(s)) {
 				r.units = append(r.units, u)
 			} else if u.hasAny(names) {
-				c.warn("the one-off command %s stays: add --remove-orphans", u.title())
+				c.Report.Warnf("the one-off command %s stays: add --remove-orphans", u.title())
 			}
 		}
 		if len(o.Services) == 0 {
@@ -94,8 +93,7 @@ func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confi
 		return err
 	}
 	c.warnOfRemovedNeighbours(r)
-	c.describeRemoval(before, r)
-	if err := confirm(c.describeDown(r.units, r.claims), len(r.claims) > 0); err != nil {
+	if err := confirm(c.downPlan(before, r)); err != nil {
 		return err
 	}
 	for _, u := range r.shared {
@@ -133,7 +131,7 @@ func (c *Client) warnOfRemovedNeighbours(r removal) {
 		}
 		targets, others := u.divide(r.names)
 		for _, svc := range others {
-			c.warn("service %s is removed too, because it shares the pod of %s: `muster compose up %[1]s` creates it again",
+			c.Report.Warnf("service %s is removed too, because it shares the pod of %s: `muster compose up %[1]s` creates it again",
 				svc.Name, targets[0].Name)
 		}
 	}
@@ -162,9 +160,9 @@ func (c *Client) warnOfRemaining(s watched.Snapshot, file *File, removed []strin
 		switch {
 		case u.hasAny(removed):
 		case file.Declares(u.name()):
-			c.warn("service %s keeps running, because its profile is not enabled: add --profile '*'", u.name())
+			c.Report.Warnf("service %s keeps running, because its profile is not enabled: add --profile '*'", u.name())
 		default:
-			c.warn("service %s is not in the Compose file, and keeps running: add --remove-orphans", u.name())
+			c.Report.Warnf("service %s is not in the Compose file, and keeps running: add --remove-orphans", u.name())
 		}
 	}
 }
@@ -197,13 +195,13 @@ func (c *Client) claimsToDelete(s watched.Snapshot, file *File, removed []*unit,
 		switch {
 		case bool(volume.External), len(o.Services) > 0 && !usedByRemoved:
 		case otherUser != "":
-			c.warn("volume %s is kept, because %s uses it", claim.Name, otherUser)
+			c.Report.Warnf("volume %s is kept, because %s uses it", claim.Name, otherUser)
 		case mount == translate.MountBind:
-			c.warn("volume %s is kept, because it has the files of a bind mount, which Docker also keeps", claim.Name)
+			c.Report.Warnf("volume %s is kept, because it has the files of a bind mount, which Docker also keeps", claim.Name)
 		case file == nil, mount == translate.MountAnonymous, enabled[claim.Name], isDeclared && usedByRemoved:
 			claims = append(claims, claim)
 		default:
-			c.warn("volume %s is kept, because no enabled service of the Compose file mounts it", claim.Name)
+			c.Report.Warnf("volume %s is kept, because no enabled service of the Compose file mounts it", claim.Name)
 		}
 	}
 	return claims
@@ -235,17 +233,6 @@ func usersOf(s watched.Snapshot, claim string, removed []*unit) (usedByRemoved b
 	return usedByRemoved, otherUser
 }
 
-func (c *Client) describeDown(units []*unit, claims []sdk.Object) string {
-	lines := []string{"This deletes from namespace " + c.Namespace + ":"}
-	for _, u := range units {
-		lines = append(lines, "  service "+u.title())
-	}
-	for _, claim := range claims {
-		lines = append(lines, "  volume "+claim.GetName()+", with its data")
-	}
-	return strings.Join(lines, "\n")
-}
-
 func (c *Client) awaitClaims(ctx context.Context, v *watched.View, claims []sdk.Object) error {
 	for _, claim := range claims {
 		gone, err := v.Within(ctx, verdict.ProgressTimeout, func(s watched.Snapshot) bool { return s[watched.KeyOf(claim)] == nil })
@@ -255,7 +242,7 @@ func (c *Client) awaitClaims(ctx context.Context, v *watched.View, claims []sdk.
 		if !gone {
 			return fmt.Errorf("%s is still being deleted: run `kubectl describe -n %s %[1]s`", watched.KeyOf(claim), c.Namespace)
 		}
-		c.report("volume "+claim.GetName(), "deleted")
+		c.Report.Progress("volume "+claim.GetName(), "deleted")
 	}
 	return nil
 }
@@ -264,12 +251,12 @@ func (c *Client) awaitClaims(ctx context.Context, v *watched.View, claims []sdk.
 func (c *Client) stop(ctx context.Context, v *watched.View, units []*unit, grace *int64, discarded ...sdk.Object) error {
 	return inReverseOrder(ctx, units, func(ctx context.Context, u *unit) error {
 		if !u.isIdle(v.Now()) {
-			c.report(u.title(), "stopping")
+			c.Report.Progress(u.title(), "stopping")
 		}
 		if err := c.remove(ctx, v, u, grace, discarded...); err != nil {
 			return err
 		}
-		c.report(u.title(), "removed")
+		c.Report.Progress(u.title(), "removed")
 		return nil
 	})
 }

@@ -2,7 +2,6 @@ package compose
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -33,20 +32,18 @@ func (d *deployment) reportExposure(ctx context.Context, e exposure.Exposure) {
 	}
 	slices.Sort(warnings)
 	for _, warning := range slices.Compact(warnings) {
-		d.warn("%s", warning)
+		d.Report.Warnf("%s", warning)
 	}
 	for _, note := range e.Notes() {
-		d.note(note)
+		d.Report.Note(note)
 	}
 }
-
-func (d *deployment) note(text string) { _, _ = fmt.Fprintln(d.Err, "Note: "+text) }
 
 // warnOfWiderPorts precedes the update of the Services, because the next `up` no longer sees the difference.
 func (d *deployment) warnOfWiderPorts() {
 	for _, m := range d.objects {
 		if service, ok := m.typed.(*corev1.Service); ok && exposure.GainsNodeAddresses(service, d.before) {
-			d.warn("the ports of service %s were open only on its pool address, and now open on all addresses of its node, as in Docker: "+
+			d.Report.Warnf("the ports of service %s were open only on its pool address, and now open on all addresses of its node, as in Docker: "+
 				"to keep a port off a public address, write it as ADDRESS:8080:80", workload.ServiceLabel(service))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -22,6 +23,8 @@ type FailoverOptions struct {
 	DryRun bool
 	// Confirm is called before writes are given up. Its error ends Failover.
 	Confirm func() error
+	// Out receives the plan and the progress.
+	Out io.Writer
 }
 
 // Failover promotes the standbys of a project's volumes, and waits until their services have started.
@@ -33,7 +36,7 @@ func (c *Client) Failover(ctx context.Context, o FailoverOptions) error {
 		if err != nil {
 			return err
 		}
-		err = c.volumeOperator().Failover(ctx, volumes, o.From, o.DryRun, o.Confirm)
+		err = volumeclient.Operator{Client: c.API, Out: o.Out}.Failover(ctx, volumes, o.From, o.DryRun, o.Confirm)
 		if err != nil || o.DryRun {
 			return err
 		}
@@ -62,7 +65,7 @@ func (c *Client) localVolumes(ctx context.Context, s watched.Snapshot) (volumes 
 		if claim.Spec.VolumeName == "" || (!mounted && !c.owns(claim)) {
 			continue
 		}
-		pv, err := c.volumeOperator().Find(ctx, c.Namespace, claim.Name)
+		pv, err := volumeclient.Operator{Client: c.API}.Find(ctx, c.Namespace, claim.Name)
 		if errors.Is(err, volumeclient.ErrNotLocal) {
 			continue
 		}

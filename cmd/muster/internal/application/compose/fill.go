@@ -38,7 +38,7 @@ type fill struct {
 }
 
 func (d *deployment) newFill(v translate.Volume) *fill {
-	return &fill{path: v.Upload, name: d.shortPath(v.Upload), committed: d.inCluster(), user: d.file.Services[v.Services[0]].User}
+	return &fill{path: v.Upload, name: d.shortPath(v.Upload), committed: d.Local == nil, user: d.file.Services[v.Services[0]].User}
 }
 
 func (f *fill) String() string {
@@ -132,7 +132,7 @@ func packFile(path string, to io.Writer) error {
 func (d *deployment) copy(ctx context.Context, f *fill, claim, node string) (string, error) {
 	start := &transferv1.ImportStart{Namespace: d.Namespace, Claim: claim, Node: node}
 	start.Size = resource.NewQuantity(f.claimSize(gibibyte), resource.BinarySI).String() // Only an external PVC can be missing.
-	progress, stop := volumetransfer.StartProgress(d.Err, false)
+	progress, stop := volumetransfer.StartProgress(d.Report.Log(), false)
 	defer stop()
 	var result volumetransfer.Result
 	send := func(path string, archive io.Reader) error {
@@ -155,18 +155,18 @@ func (d *deployment) copy(ctx context.Context, f *fill, claim, node string) (str
 		if f.tool == "" && !f.committed && f.differsFrom(claimIn(d.before, claim)) && !d.IgnoreLocalChanges {
 			return "", d.outdatedCopy(f, claim)
 		}
-		d.report("volume "+claim, "already has its data")
+		d.Report.Progress("volume "+claim, "already has its data")
 		return node, nil
 	}
 	if err != nil {
 		return "", err
 	}
 	if f.tool == builder.Podman {
-		d.warn("volume %s: its top directory belongs to root and has mode 0777, because Podman exports only the contents", claim)
+		d.Report.Warnf("volume %s: its top directory belongs to root and has mode 0777, because Podman exports only the contents", claim)
 	}
 	for _, warning := range result.Warnings {
-		d.warn("volume %s: %s", claim, warning)
+		d.Report.Warnf("volume %s: %s", claim, warning)
 	}
-	d.report("volume "+claim, fmt.Sprintf("copied %s from %s", bytesize.Format(result.Bytes), f))
+	d.Report.Progress("volume "+claim, fmt.Sprintf("copied %s from %s", bytesize.Format(result.Bytes), f))
 	return result.Node, nil
 }

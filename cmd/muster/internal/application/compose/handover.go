@@ -105,10 +105,10 @@ func (d *deployment) planMove(h *handover, svc workload.Service, target string) 
 		d.warnOfFormerMount(svc, target, from)
 		return true
 	default:
-		d.warn("service %s: the files at %s in pod %s are not copied, because the new mount has other data", svc.Name, target, h.pod.Name)
+		d.Report.Warnf("service %s: the files at %s in pod %s are not copied, because the new mount has other data", svc.Name, target, h.pod.Name)
 		return false
 	}
-	d.report(svc.Name, "keeping the files of the image's VOLUME "+target)
+	d.Report.Progress(svc.Name, "keeping the files of the image's VOLUME "+target)
 	return true
 }
 
@@ -127,7 +127,7 @@ func (d *deployment) warnOfMovedMounts(u *unit) {
 }
 
 func (d *deployment) warnOfFormerMount(svc workload.Service, target string, from imagevolume.Place) {
-	d.warn("service %s: the files at %s stay in directory %q of the former mount, and the new mount does not have them at that path: "+
+	d.Report.Warnf("service %s: the files at %s stay in directory %q of the former mount, and the new mount does not have them at that path: "+
 		"restore the former mount, or move the files", svc.Name, target, path.Clean(from.Below))
 }
 

@@ -16,17 +16,19 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// holdOrphans keeps the orphans of an unattended deployment that need a confirmation, and postpones the removal of the
+func (d *deployment) holdsOrphans() bool { return d.HoldOrphans && d.RemoveOrphans }
+
+// holdOrphans keeps the orphans that need a confirmation, and postpones the removal of the
 // others until the update has succeeded. Only an orphan that is in the way of a new service is removed first.
 func (d *deployment) holdOrphans(ctx context.Context) {
-	if d.Unattended == nil || !d.RemoveOrphans {
+	if !d.holdsOrphans() {
 		return
 	}
 	orphans := slices.DeleteFunc(d.orphans, (*unit).isOneOff)
 	d.rememberMassDeletion(orphans)
 	d.orphans = nil
 	d.lateOrphans = nil
-	d.Unattended.Held = nil
+	d.held = nil
 	for _, u := range orphans {
 		alone := []*unit{u}
 		lossErr := errors.Join(checkTemporaryVolumes(d.before, alone), d.checkAgentsKeepVolumes(ctx, d.before, alone))
@@ -96,7 +98,7 @@ func (d *deployment) holdOrphan(u *unit, reason prune.Reason, detail string) {
 func (d *deployment) hold(o sdk.Object, reason prune.Reason, detail string) {
 	kind := prune.Of(o).Kind
 	ref := inventory.Ref{Group: kind.Group, Kind: kind.Kind, Namespace: d.Namespace, Name: o.GetName()}
-	d.Unattended.Held = append(d.Unattended.Held, inventory.Item{Ref: ref, UID: o.GetUID(), Reason: reason, Detail: detail})
+	d.held = append(d.held, inventory.Item{Ref: ref, UID: o.GetUID(), Reason: reason, Detail: detail})
 }
 
 // abandonedClaims returns the project's PVCs that the file does not have, and that nothing mounts.
@@ -122,34 +124,41 @@ func (d *deployment) holdClaims(s watched.Snapshot) {
 	}
 }
 
-// Prune deletes the confirmed objects if an unattended deployment of the file holds them, and releases those to keep.
-func (c *Client) Prune(ctx context.Context, file File, options UpOptions, confirmed, keep []apitypes.UID) error {
-	return c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
-		d := &deployment{Client: c, UpOptions: options, file: file, view: v, before: v.Now()}
-		if err := d.prepare(ctx); err != nil {
-			return err
-		}
-		if err := d.deleteConfirmed(ctx, confirmed); err != nil {
-			return err
-		}
-		d.holdOrphans(ctx)
-		d.holdClaims(v.Now())
-		var releases []step
-		for _, item := range c.Unattended.Held {
-			o := d.before[watched.Key{Kind: item.Kind, Name: item.Name}]
-			if o != nil && slices.Contains(keep, item.UID) {
-				patch := metadataPatch("annotations", map[string]any{prune.KeepAnnotation: "disabled"})
-				releases = append(releases, step{subject: item.String(), ops: []sdk.Operation{patchOp(o, patch)}})
-			}
-		}
-		c.Unattended.Held = slices.DeleteFunc(c.Unattended.Held, func(item inventory.Item) bool {
-			return slices.Contains(confirmed, item.UID) || slices.Contains(keep, item.UID)
-		})
-		if len(confirmed)+len(keep) == 0 || d.before[d.recordKey()] == nil {
-			return nil
-		}
-		return errors.Join(d.commit(ctx, releases), d.storeHeld(ctx))
+// Prune deletes the confirmed objects if `up` with HoldOrphans holds them, and releases those to keep. It returns what is still held.
+func (c *Client) Prune(ctx context.Context, file File, options UpOptions, confirmed, keep []apitypes.UID) (Result, error) {
+	d := &deployment{Client: c, UpOptions: options, file: file}
+	err := c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+		d.view = v
+		d.before = v.Now()
+		return d.prune(ctx, confirmed, keep)
 	})
+	return Result{Held: d.held}, err
+}
+
+func (d *deployment) prune(ctx context.Context, confirmed, keep []apitypes.UID) error {
+	if err := d.prepare(ctx); err != nil {
+		return err
+	}
+	if err := d.deleteConfirmed(ctx, confirmed); err != nil {
+		return err
+	}
+	d.holdOrphans(ctx)
+	d.holdClaims(d.view.Now())
+	var releases []step
+	for _, item := range d.held {
+		o := d.before[watched.Key{Kind: item.Kind, Name: item.Name}]
+		if o != nil && slices.Contains(keep, item.UID) {
+			patch := metadataPatch("annotations", map[string]any{prune.KeepAnnotation: "disabled"})
+			releases = append(releases, step{subject: item.String(), ops: []sdk.Operation{patchOp(o, patch)}})
+		}
+	}
+	d.held = slices.DeleteFunc(d.held, func(item inventory.Item) bool {
+		return slices.Contains(confirmed, item.UID) || slices.Contains(keep, item.UID)
+	})
+	if len(confirmed)+len(keep) == 0 || d.before[d.recordKey()] == nil {
+		return nil
+	}
+	return errors.Join(d.commit(ctx, releases), d.storeHeld(ctx))
 }
 
 func (d *deployment) deleteConfirmed(ctx context.Context, confirmed []apitypes.UID) error {

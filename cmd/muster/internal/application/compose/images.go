@@ -45,15 +45,11 @@ func (d *deployment) provideImages(ctx context.Context) error {
 
 func (s *imageProvider) provide(ctx context.Context, svc workload.Service) error {
 	config := s.file.Services[svc.Name]
-	if s.Unattended != nil {
-		s.provideUnattended(ctx, config)
-		return nil
-	}
-	if s.Remote != nil {
+	if s.Local == nil {
 		config.Build = nil
 	}
-	isBuilt := s.Remote == nil && s.isBuilt(config)
-	wantsPull := s.Pull || config.PullPolicy == types.PullPolicyAlways
+	isBuilt := s.Local != nil && s.isBuilt(config)
+	wantsPull := (s.Pull || config.PullPolicy == types.PullPolicyAlways) && s.Pins[config.Image] == ""
 	mustBuild := s.Build && isBuilt
 	pulls := wantsPull && config.Image != "" && !mustBuild
 	if !pulls && config.Build == nil {
@@ -70,7 +66,7 @@ func (s *imageProvider) provide(ctx context.Context, svc workload.Service) error
 		case s.Pull && !isBuilt:
 			return fmt.Errorf("service %s: %w", svc.Name, err)
 		case !isBuilt:
-			s.warn("service %s: %v", svc.Name, err)
+			s.Report.Warnf("service %s: %v", svc.Name, err)
 		}
 	}
 	if config.Build == nil {
@@ -82,16 +78,6 @@ func (s *imageProvider) provide(ctx context.Context, svc workload.Service) error
 	return nil
 }
 
-// provideUnattended builds nothing, and leaves a followed tag at its digest.
-func (s *imageProvider) provideUnattended(ctx context.Context, config types.ServiceConfig) {
-	if config.PullPolicy != types.PullPolicyAlways || s.Unattended.Pins[config.Image] != "" {
-		return
-	}
-	if err := s.pull(ctx, config); err != nil {
-		s.warn("service %s: %v", config.Name, err)
-	}
-}
-
 // isBuilt reports whether any service builds a service's image.
 func (s *imageProvider) isBuilt(config types.ServiceConfig) bool {
 	return slices.ContainsFunc(s.file.ServicesWithBuild(), func(name string) bool {
@@ -100,7 +86,7 @@ func (s *imageProvider) isBuilt(config types.ServiceConfig) bool {
 }
 
 func (s *imageProvider) findRegistry(ctx context.Context) (err error) {
-	if s.targets == nil {
+	if s.targets == nil && s.Local != nil {
 		s.targets, err = image.UserTargets(ctx, clusterv1.NewClusterServiceClient(s.API.Conn()), s.Access)
 	}
 	return err
@@ -124,7 +110,7 @@ func (s *imageProvider) pull(ctx context.Context, config types.ServiceConfig) er
 }
 
 func (s *imageProvider) currentDigest(ctx context.Context, config types.ServiceConfig) (string, error) {
-	if s.inCluster() { // Only the nodes have the logins.
+	if s.Local == nil { // Only the nodes have the logins.
 		return s.resolveOnNode(ctx, config)
 	}
 	tag := config.Image
@@ -160,7 +146,7 @@ func (s *imageProvider) resolve(ctx context.Context, tag string) (string, error)
 	if digest, err := image.Digest(ctx, s.targets, tag); digest != "" || err != nil {
 		return digest, err
 	}
-	return builder.RemoteDigest(ctx, tag)
+	return s.Local.RemoteDigest(ctx, tag)
 }
 
 func (s *imageProvider) rebuilds(config types.ServiceConfig) bool {
@@ -178,7 +164,7 @@ func (s *imageProvider) provideLocal(ctx context.Context, config types.ServiceCo
 		return nil // The image was pulled.
 	}
 	var local *builder.Image
-	tool, err := builder.Find(s.Builder)
+	tool, err := s.Local.Builder(s.Builder)
 	if err == nil {
 		local, err = s.build(ctx, tool, config)
 	}
@@ -187,12 +173,12 @@ func (s *imageProvider) provideLocal(ctx context.Context, config types.ServiceCo
 	case local == nil && s.NoBuild && (isDeployed || config.Image != ""):
 		return nil
 	case local == nil && isDeployed && !s.rebuilds(config) && !buildFailed:
-		s.warn("service %s keeps its deployed image: %v", config.Name, err)
+		s.Report.Warnf("service %s keeps its deployed image: %v", config.Name, err)
 		return nil
 	case local == nil:
 		return cmp.Or(err, fmt.Errorf("its image %s does not exist: omit --no-build", tag))
 	case !s.rebuilds(config) && deployed.Created.After(local.Created):
-		s.warn("service %s keeps its deployed image, which is newer than the local image %s: add --build to replace it", config.Name, tag)
+		s.Report.Warnf("service %s keeps its deployed image, which is newer than the local image %s: add --build to replace it", config.Name, tag)
 		return nil
 	}
 	reference, err := s.upload(ctx, tool, config, local)
@@ -225,12 +211,12 @@ func (s *imageProvider) build(ctx context.Context, tool builder.Tool, config typ
 			return nil, err
 		}
 	}
-	s.report(config.Name, "building with "+string(tool))
+	s.Report.Progress(config.Name, "building with "+string(tool))
 	if tool != builder.Docker && len(config.Build.CacheFrom)+len(config.Build.CacheTo) > 0 {
-		s.warn("service %s: cache_from and cache_to have no effect with %s", config.Name, tool)
+		s.Report.Warnf("service %s: cache_from and cache_to have no effect with %s", config.Name, tool)
 	}
 	var captured strings.Builder
-	log := s.Err
+	log := s.Report.Log()
 	if s.QuietBuild {
 		log = &captured
 	}
@@ -251,9 +237,9 @@ func (s *imageProvider) upload(ctx context.Context, tool builder.Tool, config ty
 	tag := repository + ":" + local.ID
 	digest, err := image.Digest(ctx, s.targets, tag)
 	if err == nil && digest == "" {
-		s.report(config.Name, "uploading the image")
+		s.Report.Progress(config.Name, "uploading the image")
 		save := func(to io.Writer) error { return tool.Save(ctx, builder.ImageName(s.file.Project, config), to) }
-		err = image.LoadAs(ctx, tag, save, s.targets, &image.Progress{Out: s.Err})
+		err = image.LoadAs(ctx, tag, save, s.targets, &image.Progress{Out: s.Report.Log()})
 		if err == nil {
 			digest, err = image.Digest(ctx, s.targets, tag)
 		}
@@ -270,11 +256,8 @@ func (s *imageProvider) upload(ctx context.Context, tool builder.Tool, config ty
 
 // adviseLocalImage says how to load an image that the nodes cannot pull, if it exists on this machine.
 func (d *deployment) adviseLocalImage(ctx context.Context, service string) error {
-	if d.inCluster() {
-		return nil
-	}
 	tag := d.file.Services[service].Image
-	tool, err := builder.Find(d.Builder)
+	tool, err := d.Local.Builder(d.Builder)
 	if err != nil || tag == "" {
 		return nil
 	}

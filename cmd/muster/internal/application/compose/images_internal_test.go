@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workstation"
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 )
 
@@ -17,7 +18,7 @@ func TestDeniedTagIsNotResolvedInAnotherRegistry(t *testing.T) {
 		t.Errorf("the image's registry got a request for %s", r.URL)
 	}))
 	defer public.Close()
-	s := &imageProvider{targets: []image.Target{{URL: builtIn.URL, Client: builtIn.Client()}}}
+	s := &imageProvider{deployment: &deployment{Client: &Client{Local: &workstation.Machine{}}}, targets: []image.Target{{URL: builtIn.URL, Client: builtIn.Client()}}}
 	if digest, err := s.resolve(t.Context(), strings.TrimPrefix(public.URL, "http://")+"/shop/web:1"); !errors.Is(err, image.ErrDenied) {
 		t.Errorf("got %q, %v", digest, err)
 	}

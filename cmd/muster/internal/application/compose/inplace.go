@@ -35,7 +35,7 @@ func (d *deployment) choosePlace() error {
 	if previous == "" && d.Directories != InPlaceDirectories {
 		return nil
 	}
-	if d.Remote != nil {
+	if d.Local == nil {
 		return fmt.Errorf("the services' files are in %s on node %s, which is mounted in place: run `muster compose up` there",
 			previous, d.remembered.Node)
 	}
@@ -76,7 +76,7 @@ func (d *deployment) checkSamePlace(machine localnode.Machine) error {
 		return fmt.Errorf("%s: run the command there\nto use the files in this directory instead, run `%s`, "+
 			"bring the services' files here, and add --directories in-place or --directories copy", place, d.downCommand())
 	}
-	d.warn("until now, %s: from now on, the services get the files in %s on this machine", place, d.file.WorkingDir)
+	d.Report.Warnf("until now, %s: from now on, the services get the files in %s on this machine", place, d.file.WorkingDir)
 	return nil
 }
 
@@ -132,7 +132,7 @@ func (d *deployment) checkInPlace(ctx context.Context) error {
 	}
 	err := errors.Join(errs...)
 	if err == nil && d.mounts.entersPlace && len(written) > 0 {
-		d.warn("the services now write to %s on node %s, which backups omit by default: see `muster backup host-path include`",
+		d.Report.Warnf("the services now write to %s on node %s, which backups omit by default: see `muster backup host-path include`",
 			strings.Trim(fmt.Sprint(written), "[]"), d.Node)
 	}
 	return err
@@ -197,7 +197,7 @@ func (d *deployment) createDirectories() error {
 		if err := os.MkdirAll(path, 0o755); err != nil {
 			return fmt.Errorf("%w: create the directory as root", err)
 		}
-		d.report(d.shortPath(path), "created an empty directory")
+		d.Report.Progress(d.shortPath(path), "created an empty directory")
 	}
 	return nil
 }

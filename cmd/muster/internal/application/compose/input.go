@@ -27,7 +27,7 @@ const (
 	beganField    = "began"
 )
 
-// Input is what a Remote client last deployed.
+// Input is what the dashboard last deployed.
 type Input struct {
 	Project string
 	Content []byte
@@ -63,18 +63,18 @@ func (c *Client) inputKey() watched.Key {
 	return watched.Key{Kind: "Secret", Name: c.recordKey().Name + ".input"}
 }
 
-// updateInput stores a Remote client's input, or else marks the stored input as outdated.
+// updateInput stores the pasted input, or else marks the stored input as outdated.
 func (d *deployment) updateInput(ctx context.Context) {
 	stored, exists := d.view.Now()[d.inputKey()].(*corev1.Secret)
 	secret := &corev1.Secret{Type: inputType} // The server rejects the update of a Secret with another type.
 	secret.Namespace = d.Namespace
 	secret.Name = d.inputKey().Name
 	switch {
-	case d.Remote != nil:
+	case d.Paste != nil:
 		secret.Data = map[string][]byte{
-			inputField:   d.Remote.Input,
+			inputField:   d.Paste.Input,
 			projectField: []byte(d.Project),
-			unsetField:   []byte(strings.Join(d.Remote.Unset, " ")),
+			unsetField:   []byte(strings.Join(d.Paste.Unset, " ")),
 			beganField:   []byte(d.began.Format(time.RFC3339Nano)),
 		}
 	case exists && stored.Type == inputType && len(stored.Data) > 0 && len(stored.Data[outdatedField]) == 0:
@@ -88,7 +88,7 @@ func (d *deployment) updateInput(ctx context.Context) {
 		op = sdk.UpdateOp(secret)
 	}
 	if _, err := d.API.Transact(ctx, op); err != nil {
-		d.warn("the dashboard's copy of the Compose file is not up to date, so paste the file for the next update there: %s", sdk.Reason(err))
+		d.Report.Warnf("the dashboard's copy of the Compose file is not up to date, so paste the file for the next update there: %s", sdk.Reason(err))
 	}
 }
 

@@ -187,7 +187,7 @@ func (d *deployment) awaitInspection(ctx context.Context, i *inspection, created
 			return true, err
 		}
 		if time.Since(start) >= slowPull {
-			d.report(i.unit.name(), "pulling")
+			d.Report.Progress(i.unit.name(), "pulling")
 		}
 		if time.Since(lastRead) < eventTimeout {
 			return false, nil

@@ -29,7 +29,7 @@ func (c *Client) withoutNeighboursVolumes(r removal) (claims []sdk.Object) {
 	}
 	for _, claim := range r.claims {
 		if user := users[claim.GetName()]; user != "" {
-			c.warn("volume %s is kept, because service %s uses it", claim.GetName(), user)
+			c.Report.Warnf("volume %s is kept, because service %s uses it", claim.GetName(), user)
 		} else {
 			claims = append(claims, claim)
 		}

@@ -21,7 +21,7 @@ services:
 				c.must(c.client().Stop(c.Context(), compose.Selection{}))
 				claims := names[*corev1.PersistentVolumeClaim](c)
 				if command == "rm" {
-					confirm := func(string, bool) error { return nil }
+					confirm := func(compose.DownPlan) error { return nil }
 					c.must(c.client().Remove(c.Context(), compose.RemoveOptions{Selection: selecting(removed), Volumes: true, Confirm: confirm}))
 				} else {
 					c.down(nil, compose.DownOptions{Services: []string{removed}, Volumes: true})

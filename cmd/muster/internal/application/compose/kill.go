@@ -94,6 +94,6 @@ func (c *Client) killOneOff(ctx context.Context, v *watched.View, u *unit) error
 	if !exited {
 		return c.stop(ctx, v, []*unit{u}, new(int64(0)))
 	}
-	c.report(u.title(), "killed")
+	c.Report.Progress(u.title(), "killed")
 	return nil
 }

@@ -97,7 +97,7 @@ func templateChanged(before, after sdk.Object) bool {
 
 // launch creates or updates a unit's workload, and starts its services.
 func (d *deployment) launch(ctx context.Context, u *unit) error {
-	d.safeguardUnit(u) // An autoscaler may have acted during the wait for the dependencies.
+	d.keepReplicas(u) // An autoscaler may have acted during the wait for the dependencies.
 	m := d.manifests[watched.KeyOf(u.workload)]
 	live := d.view.Now()[m.key()]
 	recreate := d.recreates(u)
@@ -113,7 +113,7 @@ func (d *deployment) launch(ctx context.Context, u *unit) error {
 		job, isJob := live.(*batchv1.Job)
 		onlyScaled := isJob && translate.OnlyScaled(job, m.typed.(*batchv1.Job))
 		if onlyScaled && !recreate && !jobHasEnded(d.view.Now(), job) {
-			d.warn("all replicas of service %s are replaced, because a Job cannot be scaled", u.name())
+			d.Report.Warnf("all replicas of service %s are replaced, because a Job cannot be scaled", u.name())
 		}
 		u.replaced = recreate || (jobChanged(live, m.typed) && !onlyScaled)
 		live = nil
@@ -177,7 +177,7 @@ func (d *deployment) launchKept(ctx context.Context, u *unit, live sdk.Object) e
 	switch {
 	case wanted == present:
 	case watched.KeyOf(live).Kind != "Deployment" || len(u.predecessors) > 0:
-		d.warn("service %s is not scaled, because that would replace its pods: omit --no-recreate", u.name())
+		d.Report.Warnf("service %s is not scaled, because that would replace its pods: omit --no-recreate", u.name())
 	default:
 		u.startedPods = true
 		if err := d.write(ctx, d.view, u, patchOp(live, stopped.StartPatch(live, wanted))); err != nil {

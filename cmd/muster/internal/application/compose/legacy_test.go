@@ -37,7 +37,7 @@ func TestUnchangedServicesKeepTheirTemplates(t *testing.T) {
 			o.BelowLevel5 = true
 			return plain(o)
 		}
-		c.must(c.client().Up(c.Context(), file, compose.UpOptions{}))
+		c.must(errorOf(c.client().Up(c.Context(), file, compose.UpOptions{})))
 		c.expect("+a +b +c +task")
 		for _, advises := range []int{1, 0} {
 			c.must(c.up(text, compose.UpOptions{}))

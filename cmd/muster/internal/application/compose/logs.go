@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -30,6 +31,8 @@ type LogOptions struct {
 	// Tail is the number of lines of each container, or nil for all.
 	Tail                         *int32
 	Follow, Timestamps, NoPrefix bool
+	// Out receives the logs.
+	Out io.Writer
 }
 
 // containerID identifies a container in one pod.
@@ -131,7 +134,7 @@ func (p *logPrinter) print(ctx context.Context) error {
 func (p *logPrinter) search(ctx context.Context, q *logsv1.Query) error {
 	p.tailing = q.Tail != nil
 	format := podlogs.Format{Timestamps: p.Timestamps, NoHints: true, Labeler: p}
-	return podlogs.Print(ctx, logsv1.NewLogServiceClient(p.API.Conn()), q, format, p.Out, p.Err)
+	return podlogs.Print(ctx, logsv1.NewLogServiceClient(p.API.Conn()), q, format, p.Out, p.Report.Log())
 }
 
 // Label implements podlogs.Labeler.

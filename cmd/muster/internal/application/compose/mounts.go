@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/dirimage"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/internal/text/bytesize"
@@ -56,19 +57,19 @@ func (d *deployment) translateWithMounts(ctx context.Context) error {
 }
 
 // describeMounts adds to the output of a dry run.
-func (d *deployment) describeMounts(out *changes) {
+func (d *deployment) describeMounts(out *report.Changes) {
 	for _, u := range d.mounts.uploads {
-		out.add("upload", "%s (%s)", d.shortPath(u.Path), bytesize.Format(u.tree.Bytes))
+		out.Add("upload", "%s (%s)", d.shortPath(u.Path), bytesize.Format(u.tree.Bytes))
 	}
 	for _, path := range d.missingDirectories() {
-		out.add("create", "the directory %s", path)
+		out.Add("create", "the directory %s", path)
 	}
 	_, claims := d.renewal()
 	for _, claim := range claims {
-		out.add("replace", "%s, and move its data to the trash", watched.KeyOf(claim))
+		out.Add("replace", "%s, and move its data to the trash", watched.KeyOf(claim))
 	}
 	for _, claim := range d.mounts.standbys {
-		out.add("apply", "the standby settings of %s", watched.Key{Kind: claimKind, Name: claim})
+		out.Add("apply", "the standby settings of %s", watched.Key{Kind: claimKind, Name: claim})
 	}
 }
 

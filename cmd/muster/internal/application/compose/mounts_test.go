@@ -50,7 +50,7 @@ func (s *site) build(version string) { s.writeRows(version + strings.Repeat(" ",
 func (s *site) deploy(o options) error {
 	client := s.client()
 	client.Registry = s
-	return client.Up(s.Context(), *s.load(strings.Replace(withDirectory, "/data", "/data:ro", 1)), o)
+	return errorOf(client.Up(s.Context(), *s.load(strings.Replace(withDirectory, "/data", "/data:ro", 1)), o))
 }
 
 func (s *site) stores(want int) {
@@ -92,7 +92,7 @@ func TestLargeDirectoryFollows(t *testing.T) {
 
 		client := c.client()
 		client.Registry = s
-		c.must(client.Down(c.Context(), nil, compose.DownOptions{Volumes: true, Confirm: func(string, bool) error { return nil }}))
+		c.must(client.Down(c.Context(), nil, compose.DownOptions{Volumes: true, Confirm: func(compose.DownPlan) error { return nil }}))
 		s.stores(0)
 		c.equal(names[*corev1.Secret](c), "")
 	})

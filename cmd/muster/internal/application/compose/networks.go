@@ -55,15 +55,15 @@ func (d *deployment) joinNetwork(ctx context.Context, network string, mustExist 
 	switch {
 	case len(members) > 0 || !mustExist:
 	case complete:
-		d.warn("no other project is on the external network %s yet: check its name; if it is another project's default network, "+
+		d.Report.Warnf("no other project is on the external network %s yet: check its name; if it is another project's default network, "+
 			"repeat `up` after you have started that project", network)
 	default:
-		d.warn("you may not list the projects on the external network %s: if it has a project's default name, it is private, and %s",
+		d.Report.Warnf("you may not list the projects on the external network %s: if it has a project's default name, it is private, and %s",
 			network, remedy)
 	}
 	for _, m := range members {
 		if m.Nameless {
-			d.warn("project %s exchanges no names on the network %s until its next `up`", m.Project, network)
+			d.Report.Warnf("project %s exchanges no names on the network %s until its next `up`", m.Project, network)
 		}
 		if !m.Private {
 			continue
@@ -71,11 +71,11 @@ func (d *deployment) joinNetwork(ctx context.Context, network string, mustExist 
 		err := m.Share(ctx, d.API)
 		switch {
 		case apierrors.IsForbidden(err):
-			d.warn("the network %s is private to project %s, which you may not change: %s", network, m.Project, remedy)
+			d.Report.Warnf("the network %s is private to project %s, which you may not change: %s", network, m.Project, remedy)
 		case err != nil:
 			return err
 		default:
-			d.note(fmt.Sprintf("Any project can now join the network %s. To undo that, run `kubectl delete configmap -n %s %s`, "+
+			d.Report.Note(fmt.Sprintf("Any project can now join the network %s. To undo that, run `kubectl delete configmap -n %s %s`, "+
 				"and then `up` for project %s.", network, m.Namespace, sharednet.Marker(network), m.Project))
 		}
 	}

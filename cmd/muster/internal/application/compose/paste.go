@@ -21,9 +21,17 @@ import (
 
 var errReplaced = errors.New("a later deployment of the project has replaced this deployment")
 
-// runUntilReplaced ends a Remote deployment, which nobody can interrupt, before it overwrites a later deployment.
+// Paste marks a deployment of files that a user has pasted into the dashboard.
+type Paste struct {
+	// Input is what `up` stores for the next update.
+	Input []byte
+	// Unset has the variables that the project uses without a value.
+	Unset []string
+}
+
+// runUntilReplaced ends the deployment of a Paste, which nobody can interrupt, before it overwrites a later deployment.
 func (d *deployment) runUntilReplaced(ctx context.Context) error {
-	if d.Remote == nil || d.DryRun {
+	if d.Paste == nil || d.DryRun {
 		return d.run(ctx)
 	}
 	first := d.inputIn(d.before)
@@ -53,7 +61,7 @@ func (d *deployment) exists() bool { return len(d.deployed(d.before))+len(d.clai
 
 // staysWithSource reports whether a pasted project's Git source may still exist.
 func (d *deployment) staysWithSource(ctx context.Context) bool {
-	if d.Remote == nil || !d.remembered.FromGit {
+	if d.Paste == nil || !d.remembered.FromGit {
 		return false
 	}
 	return slices.ContainsFunc([]string{d.Namespace, gitstatus.AdminNamespace}, func(namespace string) bool {
@@ -64,6 +72,9 @@ func (d *deployment) staysWithSource(ctx context.Context) bool {
 
 // warnOfPaste says what the diff cannot show.
 func (d *deployment) warnOfPaste() {
+	if d.Paste == nil {
+		return
+	}
 	stored := d.inputIn(d.before)
 	if stored.Content == nil || stored.Outdated {
 		for _, u := range d.units {
@@ -72,11 +83,11 @@ func (d *deployment) warnOfPaste() {
 	}
 	switch {
 	case d.remembered.FromGit:
-		d.warn("a Git source has deployed this project: unless you suspend or remove the source, its next commit replaces this deployment")
+		d.Report.Warnf("a Git source has deployed this project: unless you suspend or remove the source, its next commit replaces this deployment")
 	case d.exists() && (stored.Content == nil || stored.Outdated):
-		d.warn("this project was last deployed outside the dashboard: supply all its variables and files, because they replace the present ones")
-	case len(d.deployed(d.before)) == 0 && stored.Content != nil && !bytes.Equal(stored.Content, d.Remote.Input):
-		d.warn("this replaces the stored file and variables of the deleted project %s: its old volumes may need the old passwords", d.Project)
+		d.Report.Warnf("this project was last deployed outside the dashboard: supply all its variables and files, because they replace the present ones")
+	case len(d.deployed(d.before)) == 0 && stored.Content != nil && !bytes.Equal(stored.Content, d.Paste.Input):
+		d.Report.Warnf("this replaces the stored file and variables of the deleted project %s: its old volumes may need the old passwords", d.Project)
 	}
 }
 
@@ -90,7 +101,7 @@ func (d *deployment) warnOfChangedVariables(u *unit) {
 	changed := d.variablesOf(live)
 	maps.DeleteFunc(changed, func(name, value string) bool { return next[name] == value })
 	if len(changed) > 0 {
-		d.warn("service %s: this changes or removes the variables %s", u.name(), strings.Join(slices.Sorted(maps.Keys(changed)), ", "))
+		d.Report.Warnf("service %s: this changes or removes the variables %s", u.name(), strings.Join(slices.Sorted(maps.Keys(changed)), ", "))
 	}
 }
 
@@ -129,13 +140,13 @@ func (d *deployment) secretData(name string) map[string][]byte {
 
 // checkPaste rejects an update that has only a part of the project's directory.
 func (d *deployment) checkPaste() error {
-	if d.Remote == nil || !d.exists() {
+	if d.Paste == nil || !d.exists() {
 		return nil
 	}
 	var errs []error
 	stored := d.inputIn(d.before)
 	wasUnset := func(name string) bool { return !stored.Outdated && slices.Contains(stored.unset, name) }
-	if lost := slices.DeleteFunc(slices.Clone(d.Remote.Unset), wasUnset); len(lost) > 0 {
+	if lost := slices.DeleteFunc(slices.Clone(d.Paste.Unset), wasUnset); len(lost) > 0 {
 		errs = append(errs, fmt.Errorf("the existing project would get empty values for %s: supply all variables, "+
 			"or write ${%s:-} if the value may be empty", strings.Join(lost, ", "), lost[0]))
 	}

@@ -46,8 +46,14 @@ func (d *deployment) readCluster(ctx context.Context) (err error) {
 	if err := d.selectNode(); err != nil {
 		return err
 	}
-	if err := d.prepareUnattended(ctx); err != nil {
+	if err := d.recordSource(ctx); err != nil {
 		return err
+	}
+	if err := d.findAutoscalers(ctx); err != nil {
+		return err
+	}
+	for tag, reference := range d.Pins {
+		d.remembered.Images[tag] = pinnedImage{Reference: reference}
 	}
 	d.updateDomains()
 	d.pinArchitecture()
@@ -64,7 +70,7 @@ func (d *deployment) selectNode() error {
 	if d.Node == "" {
 		d.Node = previous
 	} else if previous != "" && previous != d.Node {
-		d.warn("the files at the absolute paths stay on node %s: copy them to node %s", previous, d.Node)
+		d.Report.Warnf("the files at the absolute paths stay on node %s: copy them to node %s", previous, d.Node)
 	}
 	if d.Node == "" && len(d.nodes) == 1 {
 		d.Node = d.nodes[0].Name
@@ -77,7 +83,7 @@ func (d *deployment) updateDomains() {
 	d.remembered.Domains = slices.DeleteFunc(mergeDomains(d.remembered.Domains, d.Domains), func(domain string) bool {
 		gone := !d.file.Declares(domainService(domain)) && !slices.Contains(d.Domains, domain)
 		if gone {
-			d.warn("--domain %s no longer applies, because the project has no such service", domain)
+			d.Report.Warnf("--domain %s no longer applies, because the project has no such service", domain)
 		}
 		return gone
 	})
@@ -197,7 +203,8 @@ func (d *deployment) selectUnits() error {
 	d.units = slices.DeleteFunc(d.units, func(u *unit) bool { return !u.hasAny(d.targets) })
 	link(d.units)
 	for _, u := range d.units {
-		d.safeguardUnit(u)
+		d.addChecks(u)
+		d.keepReplicas(u)
 	}
 	return nil
 }
@@ -232,8 +239,8 @@ func (d *deployment) findOrphans() {
 		switch {
 		case d.isUnscheduled(u):
 			d.orphans = append(d.orphans, u)
-		case !planned && declared && successor < 0 && d.Unattended != nil && d.RemoveOrphans:
-			d.warn("service %s is skipped or its profile is not enabled, but keeps running: remove it with `%s %[1]s`", u.name(), d.downCommand())
+		case !planned && declared && successor < 0 && d.holdsOrphans():
+			d.Report.Warnf("service %s is skipped or its profile is not enabled, but keeps running: remove it with `%s %[1]s`", u.name(), d.downCommand())
 		case planned, declared && successor < 0:
 		case declared:
 			d.units[successor].predecessors = append(d.units[successor].predecessors, u)
@@ -254,6 +261,6 @@ func (d *deployment) warnOfOrphans() {
 		if prune.IsKept(u.workload) {
 			remedy = fmt.Sprintf("pruning is disabled for it, so remove it with `%s %s`", d.downCommand(), u.name())
 		}
-		d.warn("service %s is no longer in the Compose file, but keeps running: %s", u.name(), remedy)
+		d.Report.Warnf("service %s is no longer in the Compose file, but keeps running: %s", u.name(), remedy)
 	}
 }

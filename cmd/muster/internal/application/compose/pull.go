@@ -34,13 +34,13 @@ func (c *Client) PullImages(ctx context.Context, sel Selection, o PullOptions) e
 		policy := cmp.Or(o.Policy, config.PullPolicy)
 		isBuilt := s.isBuilt(config)
 		if config.Image == "" || policy == types.PullPolicyNever || policy == types.PullPolicyBuild || (isBuilt && o.IgnoreBuildable) {
-			c.report(config.Name, "skipped")
+			c.Report.Progress(config.Name, "skipped")
 			return nil
 		}
 		before := maps.Clone(s.remembered.Images)
 		err := s.pullService(ctx, config, policy)
 		if err == nil {
-			c.report(config.Name, "pulled")
+			c.Report.Progress(config.Name, "pulled")
 			return nil
 		}
 		s.remembered.Images = before
@@ -48,7 +48,7 @@ func (c *Client) PullImages(ctx context.Context, sel Selection, o PullOptions) e
 			err = fmt.Errorf("%w; the project builds this image, so add --ignore-buildable, and run `muster compose build`", err)
 		}
 		if o.IgnoreFailures {
-			c.warn("%v", err)
+			c.Report.Warnf("%v", err)
 			return nil
 		}
 		return err
@@ -116,7 +116,7 @@ func (s *imageProvider) pullService(ctx context.Context, config types.ServiceCon
 		return err
 	}
 	if i.readErr != nil {
-		s.warn("service %s: the next `up` pulls the image: %v", config.Name, i.readErr)
+		s.Report.Warnf("service %s: the next `up` pulls the image: %v", config.Name, i.readErr)
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func (s *imageProvider) resolveOnNode(ctx context.Context, config types.ServiceC
 	_, digest, found := strings.Cut(i.imageID, "@")
 	if !found {
 		cause := cmp.Or(i.readErr, errors.New("the node reports no digest"))
-		if s.inCluster() {
+		if s.Local == nil {
 			return "", cause
 		}
 		return "", fmt.Errorf("cannot check for a new image %s (%w): change the image's tag, or have an administrator "+

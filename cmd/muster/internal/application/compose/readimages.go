@@ -153,7 +153,7 @@ func (d *deployment) rememberVolumes(i *inspection) {
 		}
 	}
 	if i.volumes == nil {
-		d.warn("service %s: its image was not read, so a VOLUME that the Compose file does not list may lose its files: %v",
+		d.Report.Warnf("service %s: its image was not read, so a VOLUME that the Compose file does not list may lose its files: %v",
 			i.unit.name(), i.readErr)
 	}
 }
@@ -197,7 +197,7 @@ func (d *deployment) warnOfUnimportedImageVolumes() {
 				place, _ := imagevolume.Locate(spec, workload.Container(spec, svc.Container), path)
 				f := d.fills[place.Name]
 				if f != nil && f.tool != "" && place.Below != "" {
-					d.warn("service %s: the files at %s are not copied, because Docker has them in an anonymous volume and not in %s: "+
+					d.Report.Warnf("service %s: the files at %s are not copied, because Docker has them in an anonymous volume and not in %s: "+
 						"see \"Copy an anonymous volume\" in docs/how-to/migrate-from-compose.md", svc.Name, path, f)
 				}
 			}

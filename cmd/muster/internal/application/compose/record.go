@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -72,7 +73,7 @@ func (c *Client) checkName(s watched.Snapshot) error {
 	if r.Project != "" && r.Project != c.Project {
 		return fmt.Errorf("namespace %s has the project %s, whose objects have the same names as those of %s: "+
 			"add %s %[2]s for that project, or choose another name or --namespace",
-			c.Namespace, r.Project, c.Project, c.advice("--project-name", "name:"))
+			c.Namespace, r.Project, c.Project, cmp.Or(c.Advice.NameSetting, "--project-name"))
 	}
 	return nil
 }

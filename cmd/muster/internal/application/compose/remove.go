@@ -32,7 +32,7 @@ func (c *Client) Remove(ctx context.Context, o RemoveOptions) error {
 		}
 		units := slices.DeleteFunc(c.unitsOf(s, names), func(u *unit) bool { return !o.Stop && !u.isIdle(s) })
 		if len(units) == 0 {
-			c.warn("project %s has no stopped services to remove in namespace %s", c.Project, c.Namespace)
+			c.Report.Warnf("project %s has no stopped services to remove in namespace %s", c.Project, c.Namespace)
 			return nil
 		}
 		r := newRemoval(s, units, names)

@@ -18,7 +18,7 @@ import (
 // checkRenames rejects a renamed service that would run alongside its old workload, on the same files. A database's lock
 // file does not prevent that, because the two have separate PID namespaces.
 func (d *deployment) checkRenames() error {
-	if d.Unattended != nil {
+	if d.HoldOrphans {
 		return d.checkHeldOrphans()
 	}
 	var errs []error
@@ -71,10 +71,10 @@ func (d *deployment) warnOfAbandonedVolumes() {
 		switch {
 		case planned, otherUser != "":
 		case d.isLarge(claim.Name) && (usedByRemoved || slices.Contains(d.mounts.outdated, claim.Name)):
-			d.warn("volume %s is no longer mounted, because its read-only directory now follows your changes: "+
+			d.Report.Warnf("volume %s is no longer mounted, because its read-only directory now follows your changes: "+
 				"if you do not need the volume's files, run `kubectl delete pvc %[1]s -n %s`", claim.Name, d.Namespace)
 		case usedByRemoved, addsVolume:
-			d.warn("no enabled service mounts volume %s, and its data is not copied to another volume: "+
+			d.Report.Warnf("no enabled service mounts volume %s, and its data is not copied to another volume: "+
 				"after a rename, move the data with `muster volume export` and `muster volume import`", claim.Name)
 		}
 	}

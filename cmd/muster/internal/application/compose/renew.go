@@ -86,7 +86,7 @@ func (d *deployment) renewVolumes(ctx context.Context) error {
 	}
 	names, ids := d.trashed(ctx, claims)
 	if len(ids) > 0 {
-		_, _ = fmt.Fprintf(d.Err, "The old data of %s is in the trash. To bring it back, run down, and: "+
+		_, _ = fmt.Fprintf(d.Report.Log(), "The old data of %s is in the trash. To bring it back, run down, and: "+
 			"muster volume trash restore %s -n %s --overwrite\n", strings.Join(names, ", "), strings.Join(ids, " "), d.Namespace)
 	}
 	return nil
@@ -100,7 +100,7 @@ func (d *deployment) warnOfUnrenewed() {
 			for _, target := range d.knownVolumes(svc.Name) {
 				place, persists := imagevolume.Locate(spec, workload.Container(spec, svc.Container), target)
 				if d.renews(u) && persists && place.Below != "" {
-					d.warn("service %s: the image's VOLUME %s is not renewed, because its files are in the mount at %s",
+					d.Report.Warnf("service %s: the image's VOLUME %s is not renewed, because its files are in the mount at %s",
 						svc.Name, target, place.Mount.MountPath)
 				}
 			}

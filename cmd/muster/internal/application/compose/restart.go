@@ -42,7 +42,7 @@ func (c *Client) Restart(ctx context.Context, file *File, named []string, depend
 			if u.hasAny(reruns) || !finished(s, u.workload) {
 				return false
 			}
-			c.report(u.name(), "not restarted, because it has finished; name it to run it again")
+			c.Report.Progress(u.name(), "not restarted, because it has finished; name it to run it again")
 			return true
 		})
 		if err := unchanged(c.checkHeld(ctx, s, units), checkTemporaryVolumes(s, units)); err != nil {

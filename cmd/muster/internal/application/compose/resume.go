@@ -61,7 +61,7 @@ func (c *Client) checkDeployed(s watched.Snapshot, names []string) error {
 		}
 	}
 	for _, name := range missing {
-		c.warn("service %s is not deployed: create it with `muster compose up %[1]s`", name)
+		c.Report.Warnf("service %s is not deployed: create it with `muster compose up %[1]s`", name)
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func (c *Client) warnOfNeighbours(u *unit, live sdk.Object, names []string) {
 	}
 	targets, others := u.divide(names)
 	for _, svc := range others {
-		c.warn("service %s starts too, because it shares the pod of %s", svc.Name, targets[0].Name)
+		c.Report.Warnf("service %s starts too, because it shares the pod of %s", svc.Name, targets[0].Name)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -127,10 +126,8 @@ func (c *Client) startDependencies(ctx context.Context, v *watched.View, file Fi
 	if len(c.unitsOf(v.Now(), up.Services)) > 0 { // An earlier command has printed the project's warnings.
 		file = withoutWarnings(file)
 	}
-	out := c.Out
-	c.Out = io.Discard // Standard output is the command's.
-	defer func() { c.Out = out }()
-	if err := c.Up(ctx, file, up); err != nil {
+	up.omitEndpoints = true // Standard output is the command's.
+	if _, err := c.Up(ctx, file, up); err != nil {
 		return err
 	}
 	return c.watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error { // The run's view may lag behind that of `up`.

@@ -29,6 +29,7 @@ func (c *cluster) runOnce(text, service string, o compose.RunOptions) error {
 		wait.Sleep(ctx, time.Hour) // The client reads slowly.
 		return nil
 	}
+	o.Out = &c.output
 	return c.client().Run(c.Context(), *file, o)
 }
 

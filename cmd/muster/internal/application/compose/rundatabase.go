@@ -33,12 +33,12 @@ func (d *deployment) protectDatabase(o RunOptions, template *corev1.PodTemplateS
 			case m.Name != data.Volume || m.ReadOnly:
 			case isDatabase && isShared:
 				mounts[i].ReadOnly = true
-				d.warn("%s is read-only, because service %s has the database open: to write there, run `muster compose stop %[2]s` first",
+				d.Report.Warnf("%s is read-only, because service %s has the database open: to write there, run `muster compose stop %[2]s` first",
 					m.MountPath, name)
 			case isDatabase:
 				template.Annotations[databaseAnnotation] = "true"
 			case isShared && runsService:
-				d.warn("service %s is running, and this second instance writes to the same files at %s", name, m.MountPath)
+				d.Report.Warnf("service %s is running, and this second instance writes to the same files at %s", name, m.MountPath)
 			}
 		}
 	}

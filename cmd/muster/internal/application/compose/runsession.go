@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
@@ -39,6 +40,8 @@ type Session struct {
 	Attach func(context.Context, podexec.Container) error
 	// Signals delivers the client's SIGINT and SIGTERM.
 	Signals <-chan os.Signal
+	// Out receives the name of a detached container.
+	Out io.Writer
 }
 
 // oneOffRun follows a one-off container from the creation of its Job.
@@ -87,7 +90,7 @@ func (r *oneOffRun) pod() *corev1.Pod { return cmp.Or(workload.Pods(r.view.Now()
 func (r *oneOffRun) awaitStart(ctx context.Context) error {
 	svc := workload.Service{Name: r.Config.Name, Container: r.Name}
 	// Progress would mix with the command's output.
-	silent := &Client{API: r.API, Project: r.Project, Namespace: r.Namespace, LastLines: r.LastLines, Err: io.Discard}
+	silent := &Client{API: r.API, Project: r.Project, Namespace: r.Namespace, LastLines: r.LastLines, Report: report.To(report.Terminal{Out: io.Discard, Err: io.Discard})}
 	return silent.await(ctx, r.view, &unit{workload: r.job, services: []workload.Service{svc}}, svc, verdict.Started, false)
 }
 
@@ -96,7 +99,7 @@ func (r *oneOffRun) stream(ctx context.Context) error {
 	start := time.Now()
 	for wait.Sleep(ctx, retryInterval) {
 		if time.Since(start) > patience {
-			r.report(r.Config.Name, "waiting for the image and the volumes")
+			r.Report.Progress(r.Config.Name, "waiting for the image and the volumes")
 		}
 		pod := r.pod()
 		if pod == nil || pod.Spec.NodeName == "" {
@@ -148,7 +151,7 @@ func (r *oneOffRun) awaitExit(ctx context.Context, streamed <-chan struct{}) (ha
 	}
 	wait.For(ctx, streamed, wait.Forever)
 	if isEvicted {
-		r.warn("the container's pod was evicted: the command is not repeated")
+		r.Report.Warnf("the container's pod was evicted: the command is not repeated")
 	}
 	if ctx.Err() != nil || exit.ExitCode == 0 {
 		return true, context.Cause(ctx)
@@ -181,7 +184,7 @@ func (r *oneOffRun) forwardSignals(ctx context.Context) error {
 	case <-ctx.Done():
 	case <-r.Signals:
 	case <-time.After(patience):
-		r.warn("the command is still running after %s: press Ctrl-C again to remove its container", name)
+		r.Report.Warnf("the command is still running after %s: press Ctrl-C again to remove its container", name)
 		wait.For(ctx, r.Signals, wait.Forever)
 	}
 	return errInterrupted
@@ -196,7 +199,7 @@ func (r *oneOffRun) isRunning() bool {
 func (r *oneOffRun) discard(ctx context.Context) {
 	_, err := r.API.Transact(ctx, prune.DeleteOp(r.job, sdk.DeleteOptions{Propagation: metav1.DeletePropagationBackground}))
 	if ignore(err, apierrors.IsNotFound) != nil {
-		r.warn("removing the container failed: %s: run `kubectl delete job -n %s %s`", sdk.Reason(err), r.Namespace, r.Name)
+		r.Report.Warnf("removing the container failed: %s: run `kubectl delete job -n %s %s`", sdk.Reason(err), r.Namespace, r.Name)
 		return
 	}
 	_, _ = r.view.Within(ctx, patience, func(s watched.Snapshot) bool { return !hasObjectsOf(s, r.Name) })

@@ -13,9 +13,9 @@ func TestScalingAJobKeepsItsDependents(t *testing.T) {
 		const text = `services:
   db: {image: app, restart: "no", scale: %d}
   web: {image: app, depends_on: {db: {condition: service_started, restart: true}}}`
-		c.must(c.client().Up(c.Context(), *c.load(fmt.Sprintf(text, 1)), compose.UpOptions{}))
+		c.must(errorOf(c.client().Up(c.Context(), *c.load(fmt.Sprintf(text, 1)), compose.UpOptions{})))
 		c.expect("+db +web")
-		c.must(c.client().Up(c.Context(), *c.load(fmt.Sprintf(text, 0)), compose.UpOptions{}))
+		c.must(errorOf(c.client().Up(c.Context(), *c.load(fmt.Sprintf(text, 0)), compose.UpOptions{})))
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if strings.Contains(fmt.Sprint(c.events), "web") || !strings.Contains(c.output.String(), "a Job cannot be scaled") {

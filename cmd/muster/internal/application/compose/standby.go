@@ -22,10 +22,6 @@ func (d *deployment) standbyVolumes() []translate.Volume {
 	return slices.DeleteFunc(d.volumes(), func(v translate.Volume) bool { return d.plan.Mounts.Standbys[v.Claim] == nil })
 }
 
-func (c *Client) volumeOperator() volumeclient.Operator {
-	return volumeclient.Operator{Client: c.API, Out: c.Out}
-}
-
 // mayAnnotateVolumes tests the permission on a PersistentVolume that need not exist.
 func (c *Client) mayAnnotateVolumes(ctx context.Context) bool {
 	_, err := sdk.MergePatch[*corev1.PersistentVolume](ctx, c.API, "", "permission-check", "", map[string]any{}, sdk.DryRun())
@@ -51,7 +47,7 @@ func (d *deployment) checkStandbys(ctx context.Context) error {
 		hasStandby := claim != nil && !localvolume.StandbyTime(claim).IsZero()
 		switch {
 		case permitted:
-			pv, err := d.volumeOperator().Find(ctx, d.Namespace, v.Claim)
+			pv, err := volumeclient.Operator{Client: d.API}.Find(ctx, d.Namespace, v.Claim)
 			if err != nil || !hasPolicy(pv, policy) {
 				d.mounts.standbys = append(d.mounts.standbys, v.Claim)
 			}
@@ -59,7 +55,7 @@ func (d *deployment) checkStandbys(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("volume %s: x-muster.standby needs permission to get and patch PersistentVolumes: "+
 				"have an administrator run up once, or replace the key with an x-muster.storage_class that has standbys", v.Claim))
 		case len(policy) > 1:
-			d.warn("volume %s keeps its present failover and standby_interval, because you may not patch PersistentVolumes", v.Claim)
+			d.Report.Warnf("volume %s keeps its present failover and standby_interval, because you may not patch PersistentVolumes", v.Claim)
 		}
 	}
 	return errors.Join(errs...)
@@ -80,7 +76,7 @@ func (d *deployment) applyStandbys(ctx context.Context) error {
 		case permitted && claim.Spec.VolumeName != "":
 			err = d.applyStandby(ctx, v)
 		case wanted && localvolume.StandbyTime(claim).IsZero():
-			d.warn("volume %s has no standby yet: once a pod has used the volume, run up again as an administrator", v.Claim)
+			d.Report.Warnf("volume %s has no standby yet: once a pod has used the volume, run up again as an administrator", v.Claim)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("set the standby of volume %s: %w", v.Claim, err))
@@ -92,7 +88,7 @@ func (d *deployment) applyStandbys(ctx context.Context) error {
 func (d *deployment) applyStandby(ctx context.Context, v translate.Volume) error {
 	policy := d.plan.Mounts.Standbys[v.Claim]
 	wanted := localvolume.PolicyOf(policy).Standby
-	pv, err := d.volumeOperator().Find(ctx, d.Namespace, v.Claim)
+	pv, err := volumeclient.Operator{Client: d.API}.Find(ctx, d.Namespace, v.Claim)
 	if errors.Is(err, volumeclient.ErrNotLocal) && !wanted {
 		return nil
 	}
@@ -103,9 +99,9 @@ func (d *deployment) applyStandby(ctx context.Context, v translate.Volume) error
 		return err
 	}
 	if wanted && v.Node != "" {
-		d.warn("volume %s gets no standby while its services are tied to node %s: replace their host paths with volumes", v.Claim, v.Node)
+		d.Report.Warnf("volume %s gets no standby while its services are tied to node %s: replace their host paths with volumes", v.Claim, v.Node)
 	} else if wanted && len(d.nodes) == 1 {
-		d.warn("volume %s gets no standby until the cluster has a second node", v.Claim)
+		d.Report.Warnf("volume %s gets no standby until the cluster has a second node", v.Claim)
 	}
 	if hasPolicy(pv, policy) {
 		return nil
@@ -115,9 +111,9 @@ func (d *deployment) applyStandby(ctx context.Context, v translate.Volume) error
 		return err
 	}
 	if wanted {
-		d.report("volume "+v.Claim, "requested a standby, which `muster volume list` shows")
+		d.Report.Progress("volume "+v.Claim, "requested a standby, which `muster volume list` shows")
 	} else if localvolume.PolicyOf(pv.Annotations).Standby {
-		d.report("volume "+v.Claim, "no longer requests a standby")
+		d.Report.Progress("volume "+v.Claim, "no longer requests a standby")
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func (c *Client) start(ctx context.Context, v *watched.View, units []*unit, g ve
 			}
 			close(u.done)
 			err = c.awaitAll(running, v, u, g, u.startedPods)
-			if c.Unattended != nil && running.Err() == nil { // A service that stays broken must not block the others' updates.
+			if u.checked && running.Err() == nil { // A service that stays broken must not block the others' updates.
 				failures[i] = err
 				return nil
 			}
@@ -160,7 +160,7 @@ func (c *Client) awaitDependencies(ctx context.Context, v *watched.View, u *unit
 			awaited, _ := n.unit.service(n.Service)
 			err := c.await(ctx, v, n.unit, awaited, verdict.Goal(n.Condition), false)
 			if err != nil && !n.Required && ctx.Err() == nil {
-				c.warn("%s starts without an optional dependency: %v", u.name(), err)
+				c.Report.Warnf("%s starts without an optional dependency: %v", u.name(), err)
 				return nil
 			}
 			return err
@@ -199,19 +199,19 @@ func (c *Client) await(ctx context.Context, v *watched.View, u *unit, svc worklo
 		if event != "" {
 			state = verdict.Failing(eventTimeout, "cannot start: %s", event)
 		}
-		if c.Unattended != nil {
+		if u.checked {
 			state = safeguard.Verdict(s, u.workload, state)
 		}
 		if !state.Done {
 			lastIncomplete = time.Now()
 			if timer.Expired(state.Fault, lastIncomplete) {
-				if safeguard.HasFailed(s, u.workload) && c.Unattended != nil { // The diagnosis would repeat the rollout's message.
+				if u.checked && safeguard.HasFailed(s, u.workload) { // The diagnosis would repeat the rollout's message.
 					return false, c.failure(ctx, svc, state.Fault)
 				}
 				return false, errors.Join(c.failure(ctx, svc, state.Fault), c.diagnosis(ctx, u, state.Fault))
 			}
 		}
-		c.report(svc.Name, state.Text)
+		c.Report.Progress(svc.Name, state.Text)
 		hasHeld := !hold || time.Since(lastIncomplete) >= state.Hold
 		return state.Done && hasHeld, nil
 	})
@@ -264,7 +264,7 @@ func (c *Client) warnOfFailure(ctx context.Context, s watched.Snapshot, u *unit)
 	}
 	for _, svc := range u.services {
 		if f := verdict.Of(s, u.workload, svc, verdict.Working).Fault; f != nil && f.Pod != "" {
-			c.warn("%v", c.failure(ctx, svc, f))
+			c.Report.Warnf("%v", c.failure(ctx, svc, f))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
@@ -44,7 +45,7 @@ func (c *Client) stopAll(ctx context.Context, v *watched.View, names []string) e
 
 func (c *Client) warnIfNone(units []*unit, verb string) {
 	if len(units) == 0 {
-		c.warn("project %s has no services to %s in namespace %s", c.Project, verb, c.Namespace)
+		c.Report.Warnf("project %s has no services to %s in namespace %s", c.Project, verb, c.Namespace)
 	}
 }
 
@@ -105,14 +106,8 @@ func (c *Client) stopServices(ctx context.Context, v *watched.View, u *unit, nam
 	return err
 }
 
-// noteLostFiles prints its line once for each command.
 func (c *Client) noteLostFiles() {
-	const note = "unlike in Docker, files outside volumes are not kept"
-	if c.Remote != nil {
-		c.warn(note)
-		return
-	}
-	c.report("Note", note)
+	c.Report.Warn(report.Warning{Kind: report.UnlikeDocker, Message: "unlike in Docker, files outside volumes are not kept"})
 }
 
 // succeeded reports whether a workload has finished its work, so that there is nothing to stop.

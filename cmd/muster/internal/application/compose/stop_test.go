@@ -116,7 +116,7 @@ func TestCreateAndRemove(t *testing.T) {
 		c.must(c.client().Start(c.Context(), nil, compose.StartOptions{Services: []string{"db"}}))
 		c.must(c.up(chain, options{NoStart: true, ForceRecreate: true}))
 		c.expect("+db")
-		remove := compose.RemoveOptions{Volumes: true, Confirm: func(string, bool) error { return nil }}
+		remove := compose.RemoveOptions{Volumes: true, Confirm: func(compose.DownPlan) error { return nil }}
 		c.must(c.client().Remove(c.Context(), remove))
 		c.states("db=running")
 		remove.Stop = true
@@ -148,8 +148,8 @@ func TestAttachedUp(t *testing.T) {
 				for range 2 { // The exits of the first run must not end the second.
 					ctx, cancel := context.WithTimeout(c.Context(), 15*time.Second)
 					client := c.client()
-					client.Out = io.Discard
-					err := client.Up(ctx, *file, options{Attach: &test.attach})
+					test.attach.Out = io.Discard
+					err := errorOf(client.Up(ctx, *file, options{Attach: &test.attach}))
 					cancel()
 					status, isStatus := errors.AsType[podexec.ExitStatus](err)
 					if status != test.status || isStatus != (err != nil) {

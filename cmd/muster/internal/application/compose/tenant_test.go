@@ -56,13 +56,13 @@ func TestNodeResolvesTheTagsOfATenant(t *testing.T) {
 			if pullsFirst {
 				c.must(c.tenant().PullImages(c.Context(), compose.Selection{File: c.load(text)}, compose.PullOptions{}))
 			}
-			c.must(c.tenant().Up(c.Context(), *c.load(text), options{Pull: !pullsFirst}))
+			c.must(errorOf(c.tenant().Up(c.Context(), *c.load(text), options{Pull: !pullsFirst})))
 			pod := list[*appsv1.Deployment](c.Context(), c)[0].Spec.Template.Spec
 			c.equal([]string{pod.Containers[0].Image}, "app@"+currentDigest)
 
-			c.fails(c.tenant().Up(c.Context(), *c.load("services: {web: {image: missing}}"), options{Pull: true}), "cannot pull")
+			c.fails(errorOf(c.tenant().Up(c.Context(), *c.load("services: {web: {image: missing}}"), options{Pull: true})), "cannot pull")
 			c.outdated.Store(true)
-			c.fails(c.tenant().Up(c.Context(), *c.load(text), options{Pull: true}), "upgrade the node", "ClusterRole")
+			c.fails(errorOf(c.tenant().Up(c.Context(), *c.load(text), options{Pull: true})), "upgrade the node", "ClusterRole")
 		})
 	}
 }

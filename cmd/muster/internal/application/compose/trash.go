@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
@@ -53,16 +53,9 @@ func (c *Client) trashed(ctx context.Context, claims []sdk.Object) (names, ids [
 	return names, ids
 }
 
-// reportTrash prints the command that restores deleted PVCs.
+// reportTrash says which deleted PVCs can be restored.
 func (c *Client) reportTrash(ctx context.Context, claims []sdk.Object) {
-	names, ids := c.trashed(ctx, claims)
-	if c.Remote != nil {
-		for _, volume := range c.Remote.Result.Volumes {
-			volume.Trash = slices.Contains(names, volume.Name)
-		}
-	} else if len(ids) > 0 {
-		_, _ = fmt.Fprintf(c.Err,
-			"The data of %s is in the trash. To bring it back before the next up, run: muster volume trash restore %s -n %s\n",
-			strings.Join(names, ", "), strings.Join(ids, " "), c.Namespace)
+	if names, ids := c.trashed(ctx, claims); len(ids) > 0 {
+		c.Report.Show(report.Trash{Namespace: c.Namespace, Claims: names, IDs: ids})
 	}
 }

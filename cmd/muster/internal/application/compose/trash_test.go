@@ -20,7 +20,7 @@ func TestCommandsKeepThePodOfADeletedClaim(t *testing.T) {
 
 		const refusal = "exists only while its pods do"
 		asked := errors.New("asked")
-		down := compose.DownOptions{Confirm: func(string, bool) error { return asked }}
+		down := compose.DownOptions{Confirm: func(compose.DownPlan) error { return asked }}
 		c.fails(c.client().Down(c.Context(), nil, down), refusal)
 		c.fails(c.client().Restart(c.Context(), nil, nil, true), refusal)
 		c.expect("")

@@ -17,6 +17,7 @@ import (
 	apitypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unattended"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
@@ -125,7 +126,7 @@ func TestCommitReportsFilesThatAVolumeDoesNotGet(t *testing.T) {
 		_, err := sdk.Update(c.Context(), c.api, claim)
 		c.must(err)
 		reports := func() string {
-			return fmt.Sprint(slices.ContainsFunc(c.push(file).Warnings, func(w compose.Warning) bool { return w.Kind == compose.FilesNotCopied }))
+			return fmt.Sprint(slices.ContainsFunc(c.push(file).Warnings, func(w report.Warning) bool { return w.Kind == report.FilesNotCopied }))
 		}
 		c.equal([]string{reports()}, "false")
 		c.must(os.Mkdir(filepath.Join(c.dir, "data"), 0o755))

@@ -34,6 +34,8 @@ type unit struct {
 	kept bool
 	// followed is true if the command prints the logs of the unit's services.
 	followed bool
+	// checked is true if the command leaves failed containers to a checked rollout, and updates other units despite them.
+	checked bool
 }
 
 // dependency is a service of another unit that a unit waits for.

@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/autoscaled"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/sdk"
@@ -52,6 +53,34 @@ type UpOptions struct {
 	Build, NoBuild, QuietBuild, Pull              bool
 	ForceRecreate, NoRecreate, AlwaysRecreateDeps bool
 	NoDeps, NoStart, RemoveOrphans, DryRun        bool
+
+	// The remaining options have no flags.
+
+	// Observation, unless it is 0, enables checked rollouts, and is how long they observe new pods by default.
+	Observation time.Duration
+	// KeepAutoscaledReplicas leaves the replicas of a service to its autoscaler.
+	KeepAutoscaledReplicas bool
+	// HoldOrphans makes RemoveOrphans hold what needs a confirmation, and remove the rest after the update has succeeded.
+	HoldOrphans bool
+	// Pins has references with digests for tags, which are then not resolved.
+	Pins map[string]string
+	// At most one of Source and Paste is set.
+	Source *Source
+	Paste  *Paste
+
+	omitEndpoints bool
+}
+
+// Result describes a run of `up`, also after an error.
+type Result struct {
+	// Exists is true if the project had services or volumes.
+	Exists bool
+	// Orphans are the services that have left the file, and keep running.
+	Orphans []string
+	// Held is deleted only after a confirmation. It requires HoldOrphans.
+	Held []inventory.Item
+	// RolledBack is true if a checked rollout was rolled back or has halted.
+	RolledBack bool
 }
 
 // deployment is one run of `up`.
@@ -78,6 +107,7 @@ type deployment struct {
 	targets []string
 	// orphans and keptOrphans are the workloads that have left the file. Only orphans are removed.
 	orphans, keptOrphans []*unit
+	held                 []inventory.Item
 	// lateOrphans are removed once the services work.
 	lateOrphans []*unit
 	// autoscalers decide the replicas of their workloads.
@@ -91,22 +121,33 @@ type deployment struct {
 }
 
 // Up creates or updates a project. It is safe to interrupt at any point, and to run again.
-func (c *Client) Up(ctx context.Context, file File, options UpOptions) error {
+func (c *Client) Up(ctx context.Context, file File, options UpOptions) (result Result, err error) {
 	d := &deployment{Client: c, UpOptions: options, file: file, began: time.Now()}
-	err := c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+	err = c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
 		d.view = v
 		d.before = v.Now()
 		err := d.runUntilReplaced(ctx)
-		d.concludeUnattended(err == nil)
+		if err == nil && d.holdsOrphans() {
+			d.holdClaims(v.Now())
+		}
+		result = d.result()
 		return err
 	})
 	if err != nil && ctx.Err() != nil {
-		return errors.New("interrupted: the services that have started keep running; repeat the command to continue")
+		return result, errors.New("interrupted: the services that have started keep running; repeat the command to continue")
 	}
 	if err != nil || d.Attach == nil || d.DryRun || d.NoStart {
-		return err
+		return result, err
 	}
-	return d.attach(ctx)
+	return result, d.attach(ctx)
+}
+
+func (d *deployment) result() Result {
+	result := Result{Exists: d.exists(), Held: d.held, RolledBack: d.rolledBack()}
+	for _, u := range d.keptOrphans {
+		result.Orphans = append(result.Orphans, u.name())
+	}
+	return result
 }
 
 func (d *deployment) run(ctx context.Context) error {
@@ -116,11 +157,11 @@ func (d *deployment) run(ctx context.Context) error {
 	d.printWarnings(nil)
 	d.holdOrphans(ctx)
 	d.warnOfOrphans()
-	d.describeToRemote()
+	d.warnOfPaste()
 	if err := d.checkAttach(); err != nil {
 		return err
 	}
-	if err := d.checkOwners(); err != nil && d.Unattended != nil { // The other errors would only follow from it.
+	if err := d.checkOtherProjects(); err != nil { // The other errors would only follow from it.
 		return unchanged(err)
 	}
 	volumeErr := d.planVolumes(ctx)
@@ -176,7 +217,7 @@ func (d *deployment) run(ctx context.Context) error {
 func (d *deployment) printWarnings(printed []string) {
 	for _, warning := range d.plan.Warnings {
 		if !slices.Contains(printed, warning) {
-			d.warn("%s", warning)
+			d.Report.Warnf("%s", warning)
 		}
 	}
 }

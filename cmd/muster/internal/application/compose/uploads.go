@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,8 +63,8 @@ func (d *deployment) dropOutdatedCopies(ctx context.Context) error {
 		case err != nil:
 		case isRecreated || f.differsFrom(claim):
 			d.mounts.outdated = append(d.mounts.outdated, v.Claim)
-		case claim.Annotations[digestAnnotation] == "" && d.Unattended == nil:
-			d.warn("%s has no file that is newer than its copy in volume %s, which stays mounted until the directory changes: "+
+		case claim.Annotations[digestAnnotation] == "" && d.Source == nil:
+			d.Report.Warnf("%s has no file that is newer than its copy in volume %s, which stays mounted until the directory changes: "+
 				"to send the present files now, add --force-recreate", d.shortPath(v.Upload), v.Claim)
 		}
 	}
@@ -116,7 +117,7 @@ func (d *deployment) planUpload(ctx context.Context, dir translate.Directory) er
 	if err != nil {
 		return d.unreadable(&fill{name: short}, nil, err)
 	}
-	if d.Unattended != nil {
+	if d.Source != nil {
 		tree.Touch(d.began)
 	}
 	reference, err := d.mounts.store.Find(ctx, dir.Name, tree)
@@ -141,25 +142,25 @@ func (d *deployment) copyInstead(dir translate.Directory, denial error) error {
 	if d.fills != nil || slices.Contains(d.mounts.store.Names(), dir.Name) {
 		return err
 	}
-	d.warn("%v; until then, volume %s has a copy", err, dir.Name)
+	d.Report.Warnf("%v; until then, volume %s has a copy", err, dir.Name)
 	d.mounts.options.Copied = append(d.mounts.options.Copied, dir.Name)
 	return nil
 }
 
 func (c *Client) registryAdvice() string {
 	return fmt.Sprintf("an administrator must bind %s to a ClusterRole with nonResourceURLs [/v2/%s/%s/*] and "+
-		"verbs [get, head, post, put, delete]", c.advice("you", "the source's ServiceAccount"), buildRegistry, c.Namespace)
+		"verbs [get, head, post, put, delete]", cmp.Or(c.Advice.Uploader, "you"), buildRegistry, c.Namespace)
 }
 
 func (d *deployment) warnOfTree(short string, tree *dirimage.Tree) {
 	if len(tree.Outside) > 0 {
-		d.warn("%s has symlinks that leave the directory, such as %q: as in Docker, they resolve inside the container", short, tree.Outside[0])
+		d.Report.Warnf("%s has symlinks that leave the directory, such as %q: as in Docker, they resolve inside the container", short, tree.Outside[0])
 	}
 	if len(tree.Omitted) > 0 {
-		d.warn("%s has sockets, pipes or devices, such as %q, which are omitted", short, tree.Omitted[0])
+		d.Report.Warnf("%s has sockets, pipes or devices, such as %q, which are omitted", short, tree.Omitted[0])
 	}
 	if tree.Bytes > gibibyte {
-		d.warn("each change of %s stores another %s on every server and on the service's nodes: to avoid that, "+
+		d.Report.Warnf("each change of %s stores another %s on every server and on the service's nodes: to avoid that, "+
 			"mount an absolute path of a node, or use --directories in-place", short, bytesize.Format(tree.Bytes))
 	}
 }
@@ -174,8 +175,8 @@ func (d *deployment) uploadDirectories(ctx context.Context) error {
 	}
 	for _, u := range d.mounts.uploads {
 		short := d.shortPath(u.Path)
-		d.report(short, "uploading "+bytesize.Format(u.tree.Bytes))
-		reference, err := d.mounts.store.Upload(ctx, u.Name, short, u.tree, d.Err)
+		d.Report.Progress(short, "uploading "+bytesize.Format(u.tree.Bytes))
+		reference, err := d.mounts.store.Upload(ctx, u.Name, short, u.tree, d.Report.Log())
 		if err != nil {
 			return fmt.Errorf("upload %s: %w", short, err)
 		}
@@ -200,6 +201,6 @@ func (c *Client) collectImages(ctx context.Context, s watched.Snapshot, immediat
 		err = fmt.Errorf("%w: %s", err, c.registryAdvice())
 	}
 	if err != nil {
-		c.warn("old images of read-only directories were not removed: %v", err)
+		c.Report.Warnf("old images of read-only directories were not removed: %v", err)
 	}
 }

@@ -74,14 +74,14 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 		if hasData(claim) || v.Upload != "" {
 			continue
 		}
-		if local == nil && v.DockerName != "" && d.DockerVolumes != IgnoreVolumes && !d.inCluster() {
+		if local == nil && v.DockerName != "" && d.DockerVolumes != IgnoreVolumes {
 			var err error
-			local, err = builder.Volumes(ctx)
+			local, err = d.Local.Volumes(ctx)
 			if err != nil && d.DockerVolumes == ImportVolumes {
 				return err
 			}
 			if err != nil {
-				d.warn("new volumes start empty, and it is unknown whether Docker has their data: %v", err)
+				d.Report.Warnf("new volumes start empty, and it is unknown whether Docker has their data: %v", err)
 			}
 		}
 		f := &fill{tool: local[v.DockerName], volume: v.DockerName}
@@ -97,7 +97,7 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 			} else if f.files > 0 || isMissingExternal {
 				d.fills[v.Claim] = f
 			}
-		case claim != nil && claim.Annotations[unfilledAnnotation] != "" && d.inCluster() && v.DockerName != "":
+		case claim != nil && claim.Annotations[unfilledAnnotation] != "" && d.Local == nil && v.DockerName != "":
 			errs = append(errs, fmt.Errorf("the import into volume %s was interrupted: repeat `muster compose up` where Docker has the data", v.Claim))
 		case claim != nil && claim.Annotations[unfilledAnnotation] != "" && d.DockerVolumes != IgnoreVolumes:
 			undecided = append(undecided,
@@ -122,7 +122,7 @@ func (d *deployment) planVolumes(ctx context.Context) error {
 // checkEarlierImports rejects an import that would start a service on older data than Docker has, as after a rollback to
 // Docker. It does not stop the update of a deployed service.
 func (d *deployment) checkEarlierImports(ctx context.Context) error {
-	if d.DockerVolumes != ImportVolumes || d.IgnoreLocalChanges || d.inCluster() {
+	if d.DockerVolumes != ImportVolumes || d.IgnoreLocalChanges {
 		return nil
 	}
 	unused := slices.DeleteFunc(d.volumes(), func(v translate.Volume) bool {
@@ -132,9 +132,9 @@ func (d *deployment) checkEarlierImports(ctx context.Context) error {
 	if len(unused) == 0 {
 		return nil
 	}
-	local, err := builder.Volumes(ctx)
+	local, err := d.Local.Volumes(ctx)
 	if err != nil {
-		d.warn("it is unknown whether Docker has newer data than the volumes: %v", err)
+		d.Report.Warnf("it is unknown whether Docker has newer data than the volumes: %v", err)
 	}
 	var errs []error
 	for _, v := range unused {
@@ -154,11 +154,11 @@ func (d *deployment) checkEarlierImports(ctx context.Context) error {
 // warnOfAnonymous reports Docker's data that no import copies, until the project is deployed. An anonymous volume can
 // hide the part of a named volume where a database has its files.
 func (d *deployment) warnOfAnonymous(ctx context.Context) {
-	if d.DockerVolumes == IgnoreVolumes || d.inCluster() || len(d.deployed(withoutUnstarted(d.before))) > 0 {
+	if d.DockerVolumes == IgnoreVolumes || len(d.deployed(withoutUnstarted(d.before))) > 0 {
 		return
 	}
-	for _, v := range builder.AnonymousVolumes(ctx, d.Project) {
-		d.warn("container %s keeps %s in an anonymous volume, which is not copied: to keep its data, mount a named volume at that path, "+
+	for _, v := range d.Local.AnonymousVolumes(ctx, d.Project) {
+		d.Report.Warnf("container %s keeps %s in an anonymous volume, which is not copied: to keep its data, mount a named volume at that path, "+
 			"and run `%s cp --archive %[1]s:%[2]s/. - | muster volume import VOLUME - -n %[4]s`", v.Container, v.Path, v.Tool, d.Namespace)
 	}
 }
@@ -168,9 +168,9 @@ func (d *deployment) warnOfUnimported(local map[string]builder.Tool) {
 		switch {
 		case v.DockerName == "":
 		case hasData(claimIn(d.before, v.Claim)):
-			d.warn("volume %s is already in use, so nothing is imported: `muster volume import --overwrite` replaces its data", v.Claim)
+			d.Report.Warnf("volume %s is already in use, so nothing is imported: `muster volume import --overwrite` replaces its data", v.Claim)
 		case local[v.DockerName] == "":
-			d.warn("volume %s starts empty, because Docker has no volume %s", v.Claim, v.DockerName)
+			d.Report.Warnf("volume %s starts empty, because Docker has no volume %s", v.Claim, v.DockerName)
 		}
 	}
 }

@@ -3,11 +3,14 @@ package projecttask
 import (
 	"context"
 	"fmt"
+	"io"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 )
@@ -19,9 +22,38 @@ func (t *task) composeClient(namespace, name string) *compose.Client {
 		Project:   name,
 		Namespace: namespace,
 		LastLines: apply.TailLogs(t.Access),
-		Out:       t,
-		Err:       t,
-		Remote:    &compose.Remote{Progress: t.progress, Warn: t.warn, Result: t.result},
+		Report:    report.To(reporter{task: t}),
+	}
+}
+
+// reporter sends a Compose command's progress as events, and adds its results to the task's result.
+type reporter struct {
+	task *task
+	// prefix precedes each subject.
+	prefix string
+}
+
+// Progress implements report.Reporter.
+func (r reporter) Progress(subject, text string) { r.task.progress(r.prefix+subject, text) }
+
+// Warn implements report.Reporter.
+func (r reporter) Warn(w report.Warning) { r.task.warn(w.Message) }
+
+// Log implements report.Reporter.
+func (r reporter) Log() io.Writer { return r.task }
+
+// Show implements report.Reporter.
+func (r reporter) Show(shown report.Result) {
+	result := r.task.result
+	switch shown := shown.(type) {
+	case report.Changes:
+		result.Changes = shown
+	case report.Endpoints:
+		result.Endpoints = shown
+	case report.Trash:
+		for _, volume := range result.Volumes {
+			volume.Trash = slices.Contains(shown.Claims, volume.Name)
+		}
 	}
 }
 
@@ -36,14 +68,13 @@ func (t *task) deployCompose(ctx context.Context, r *projectv1.DeployComposeRequ
 		return err
 	}
 	t.result.Namespace = client.Namespace
-	client.Remote.Unset = loaded.Unset
-	client.Remote.Input, err = protojson.Marshal(r.Input)
+	input, err := protojson.Marshal(r.Input)
 	if err != nil {
 		return err
 	}
 	plan := func(o translate.Options) (*translate.Plan, error) { return translate.Translate(loaded, o) }
 	flags := r.Input.GetFlags()
-	err = client.Up(ctx, compose.File{Project: loaded.Project, Translate: plan}, compose.UpOptions{
+	outcome, err := client.Up(ctx, compose.File{Project: loaded.Project, Translate: plan}, compose.UpOptions{
 		Domains:            flags.GetDomains(),
 		Skip:               flags.GetSkip(),
 		Node:               flags.GetNode(),
@@ -52,7 +83,10 @@ func (t *task) deployCompose(ctx context.Context, r *projectv1.DeployComposeRequ
 		DryRun:             r.DryRun,
 		RemoveOrphans:      r.RemoveOrphans,
 		IgnoreLocalChanges: r.IgnoreLocalChanges,
+		Paste:              &compose.Paste{Input: input, Unset: loaded.Unset},
 	})
+	t.result.Exists = outcome.Exists
+	t.result.Orphans = outcome.Orphans
 	t.result.Deployed = err == nil && !r.DryRun
 	return err
 }
@@ -67,12 +101,23 @@ func (t *task) actOnCompose(ctx context.Context, r *projectv1.ActRequest) error 
 	if err := client.ResolveName(ctx); err != nil {
 		return err
 	}
-	confirm := func(plan string, _ bool) error { return t.confirm(r.Confirm, plan, client.Remote.Removed) }
+	confirm := func(plan compose.DownPlan) error {
+		t.describeRemoval(plan)
+		return t.confirm(r.Confirm, plan.String(), plan.UIDs)
+	}
 	err := client.Down(ctx, nil, compose.DownOptions{Volumes: r.Volumes, RemoveOrphans: true, Confirm: confirm})
 	if err != nil || !r.ForgetInput {
 		return err
 	}
 	return client.ForgetInput(ctx)
+}
+
+func (t *task) describeRemoval(plan compose.DownPlan) {
+	t.result.Services = append(t.result.Services, plan.Services...)
+	for _, name := range plan.Volumes {
+		t.result.Volumes = append(t.result.Volumes, &projectv1.Volume{Name: name, Deleted: slices.Contains(plan.DeletedVolumes, name)})
+	}
+	t.result.Exists = len(t.result.Services)+len(t.result.Volumes) > 0
 }
 
 // operate starts, stops or restarts all services.

@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource"
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
 	"github.com/musterhq/muster/internal/model/gitstatus"
@@ -82,9 +83,9 @@ func (t *task) operateProjects(ctx context.Context, projects []gitstatus.Target,
 	var errs []error
 	for _, target := range projects {
 		client := t.composeClient(target.Namespace, target.Project)
-		client.Remote.ForSource = true
+		client.ForSource = true
 		if len(projects) > 1 {
-			client.Remote.Progress = func(subject, text string) { t.progress(target.Project+"/"+subject, text) }
+			client.Report = report.To(reporter{task: t, prefix: target.Project + "/"})
 		}
 		if err := operate(ctx, client, action); err != nil {
 			errs = append(errs, fmt.Errorf("project %s: %w", target.Project, err))

@@ -5,9 +5,10 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	"github.com/musterhq/muster/sdk"
 )
@@ -26,23 +27,50 @@ type Cluster struct {
 	Progress io.Writer
 }
 
-func (c Cluster) client(api *sdk.Client, name string) *compose.Client {
+// advice names what the user of a Git source can change.
+var advice = compose.Advice{
+	NameSetting:  "name:",
+	Uploader:     "the source's ServiceAccount",
+	OtherProject: "to take that project over with its data, commit `name: %s`; otherwise rename the service or volume",
+	HostPaths:    "; absolute paths need the Pod Security level privileged: use named volumes, and TZ instead of /etc/localtime",
+}
+
+// reporter logs the progress of one command, and collects its warnings for the source's status.
+type reporter struct {
+	report.Terminal
+	warnings []report.Warning
+}
+
+// Warn implements report.Reporter.
+func (r *reporter) Warn(w report.Warning) {
+	if w.Kind == report.UnlikeDocker {
+		r.Terminal.Warn(w)
+	} else if !slices.Contains(r.warnings, w) {
+		r.warnings = append(r.warnings, w)
+	}
+}
+
+// client returns the client for one command.
+func (c Cluster) client(api *sdk.Client, name string) (*compose.Client, *reporter) {
 	progress := cmp.Or(c.Progress, io.Discard)
+	out := &reporter{Terminal: report.Terminal{Out: progress, Err: progress}}
 	return &compose.Client{
 		API:       api,
 		Registry:  c.registry(),
 		Project:   name,
-		Namespace: cmp.Or(c.Namespace, Namespace(name)),
+		Namespace: c.namespaceOf(name),
 		// A container's log may have credentials.
-		LastLines:  func(context.Context, string, string, string, bool) []string { return nil },
-		Out:        progress,
-		Err:        progress,
-		Unattended: &compose.Unattended{Observation: safeguard.CommitObservation},
-	}
+		LastLines: func(context.Context, string, string, string, bool) []string { return nil },
+		Report:    report.To(out),
+		Advice:    advice,
+	}, out
 }
 
+func (c Cluster) namespaceOf(project string) string { return cmp.Or(c.Namespace, Namespace(project)) }
+
 func (c Cluster) stateClient(name string) *compose.Client {
-	return c.client(cmp.Or(c.State, c.API), name)
+	client, _ := c.client(cmp.Or(c.State, c.API), name)
+	return client
 }
 
 func (c Cluster) registry() (servers image.Servers) {

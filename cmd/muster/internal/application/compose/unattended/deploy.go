@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	apitypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
 )
@@ -23,7 +23,7 @@ type Result struct {
 	Namespace string
 	// Held has left the file, and is deleted only after a confirmation.
 	Held     []inventory.Item
-	Warnings []compose.Warning
+	Warnings []report.Warning
 	// RolledBack is true if a checked rollout has failed. A repetition would fail too.
 	RolledBack bool
 	// Rejected is as in Images.
@@ -38,9 +38,9 @@ func (p *Project) Deploy(ctx context.Context, c Cluster) (Result, error) {
 		err = t.declare(ctx, p.tags, c.Force)
 	}
 	if err != nil {
-		return p.result(c.stateClient(p.Name)), err
+		return p.result(c, compose.Result{}, nil), err
 	}
-	result, err := p.rollOut(ctx, c, t, p.options(), safeguard.CommitObservation)
+	result, err := p.rollOut(ctx, c, t, p.options())
 	if err != nil {
 		return result, err
 	}
@@ -52,12 +52,13 @@ func (p *Project) Deploy(ctx context.Context, c Cluster) (Result, error) {
 // UpdateImages deploys the services whose tags have moved, according to CheckImages. It succeeds if a new image fails and
 // the previous image runs again.
 func (p *Project) UpdateImages(ctx context.Context, c Cluster) (Result, error) {
-	result := p.result(c.stateClient(p.Name))
+	result := p.result(c, compose.Result{}, nil)
 	t, err := loadTags(ctx, c, p.Name)
 	if err != nil {
 		return result, err
 	}
 	options := p.options()
+	options.Observation = safeguard.ImageObservation
 	options.NoDeps = true
 	options.RemoveOrphans = false
 	for name, tag := range t.Tags {
@@ -76,37 +77,36 @@ func (p *Project) UpdateImages(ctx context.Context, c Cluster) (Result, error) {
 		result.Rejected = t.Rejected()
 		return result, t.Save(ctx)
 	}
-	return p.rollOut(ctx, c, t, options, safeguard.ImageObservation)
+	return p.rollOut(ctx, c, t, options)
 }
 
 // rollOut repeats `up` with the stable digests while new digests fail. Each round rejects at least one digest.
-func (p *Project) rollOut(ctx context.Context, c Cluster, t *tags, options compose.UpOptions, observation time.Duration) (Result, error) {
+func (p *Project) rollOut(ctx context.Context, c Cluster, t *tags, options compose.UpOptions) (Result, error) {
 	for {
-		client := c.client(c.API, p.Name)
-		client.Unattended.Pins = t.Pins()
-		client.Unattended.Unset = p.unset
-		client.Unattended.Observation = observation
+		options.Pins = t.Pins()
 		if err := t.Save(ctx); err != nil {
-			return p.result(client), err
+			return p.result(c, compose.Result{}, nil), err
 		}
-		upErr := p.relative(client.Up(ctx, p.file, options))
-		result := p.result(client)
+		client, out := c.client(c.API, p.Name)
+		outcome, upErr := client.Up(ctx, p.file, options)
+		upErr = p.relative(upErr)
+		result := p.result(c, outcome, out.warnings)
 		if err := cmp.Or(ctx.Err(), t.observe(ctx)); err != nil {
 			return result, err
 		}
-		if upErr == nil || maps.Equal(t.Pins(), client.Unattended.Pins) {
+		if upErr == nil || maps.Equal(t.Pins(), options.Pins) {
 			result.Rejected = t.Rejected()
 			return result, errors.Join(upErr, t.Save(ctx))
 		}
-		_, _ = fmt.Fprintf(client.Err, "Returning to the previous image: %v\n", upErr)
+		_, _ = fmt.Fprintf(out.Log(), "Returning to the previous image: %v\n", upErr)
 	}
 }
 
 // Prune deletes the held objects that are confirmed, and stops holding those to keep. It applies nothing.
 func (p *Project) Prune(ctx context.Context, c Cluster, confirmed, keep []apitypes.UID) (Result, error) {
-	client := c.client(c.API, p.Name)
-	err := client.Prune(ctx, p.file, p.options(), confirmed, keep)
-	return p.result(client), p.relative(err)
+	client, out := c.client(c.API, p.Name)
+	outcome, err := client.Prune(ctx, p.file, p.options(), confirmed, keep)
+	return p.result(c, outcome, out.warnings), p.relative(err)
 }
 
 func (p *Project) options() compose.UpOptions {
@@ -118,13 +118,17 @@ func (p *Project) options() compose.UpOptions {
 		Wait:          true,
 		RemoveOrphans: true,
 		IgnoreOrphans: true,
+
+		Observation:            safeguard.CommitObservation,
+		KeepAutoscaledReplicas: true,
+		HoldOrphans:            true,
+		Source:                 &compose.Source{Unset: p.unset},
 	}
 }
 
-func (p *Project) result(client *compose.Client) Result {
-	outcome := client.Unattended
-	result := Result{Namespace: client.Namespace, Held: outcome.Held, RolledBack: outcome.RolledBack}
-	for _, warning := range slices.Concat(p.warnings, outcome.Warnings) {
+func (p *Project) result(c Cluster, outcome compose.Result, warnings []report.Warning) Result {
+	result := Result{Namespace: c.namespaceOf(p.Name), Held: outcome.Held, RolledBack: outcome.RolledBack}
+	for _, warning := range slices.Concat(p.warnings, warnings) {
 		warning.Message = project.RelativeTo(p.source.Root, warning.Message)
 		result.Warnings = append(result.Warnings, warning)
 	}

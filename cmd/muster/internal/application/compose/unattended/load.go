@@ -12,6 +12,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 )
 
@@ -45,7 +46,7 @@ type Project struct {
 	file     compose.File
 	tags     map[string]follow.Tag
 	unset    []string
-	warnings []compose.Warning
+	warnings []report.Warning
 }
 
 // Detect reports whether a directory has a Compose file.
@@ -107,7 +108,7 @@ func (p *Project) applicable(flag string, values, skipped []string) (kept []stri
 			kept = append(kept, value)
 		} else if !p.source.SharedFlags {
 			message := fmt.Sprintf("%s %s has no effect, because the project runs no such service", flag, value)
-			p.warnings = append(p.warnings, compose.Warning{Message: message})
+			p.warnings = append(p.warnings, report.Warning{Message: message})
 		}
 	}
 	return kept

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unattended"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/plan"
 	"github.com/musterhq/muster/internal/model/gitstatus"
@@ -71,7 +71,7 @@ func (j *job) deployProject(ctx context.Context) error {
 	result, err := project.Deploy(ctx, cluster)
 	// The first warnings are the last to be dropped from the status.
 	for _, warning := range result.Warnings {
-		if warning.Kind == compose.FilesNotCopied {
+		if warning.Kind == report.FilesNotCopied {
 			j.warn(warning.Message)
 		}
 	}

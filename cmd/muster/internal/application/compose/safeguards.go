@@ -1,0 +1,69 @@
+package compose
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/autoscaled"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/sdk"
+)
+
+// findAutoscalers lists those that can keep their replicas.
+func (d *deployment) findAutoscalers(ctx context.Context) error {
+	if !d.KeepAutoscaledReplicas {
+		return nil
+	}
+	scalers, err := sdk.List[*autoscalingv2.HorizontalPodAutoscaler](ctx, d.API, sdk.ListOptions{Namespace: d.Namespace})
+	if err != nil {
+		return fmt.Errorf("list autoscalers: %w", err)
+	}
+	d.autoscalers = scalers.Items
+	return nil
+}
+
+// keepReplicas gives a unit's manifest the present replicas, if an autoscaler decides them.
+func (d *deployment) keepReplicas(u *unit) {
+	m := d.manifests[watched.KeyOf(u.workload)]
+	live, exists := d.view.Now()[m.key()].(*appsv1.Deployment)
+	if !exists || stopped.Is(live) {
+		return
+	}
+	config := d.file.Services[u.name()]
+	scaler := autoscaled.Find(d.autoscalers, prune.Of(live).Kind, live.Name)
+	if autoscaled.Decides(scaler, int32(config.GetScale()), stopped.Replicas(live)) {
+		m.typed.(*appsv1.Deployment).Spec.Replicas = live.Spec.Replicas
+		_ = unstructured.SetNestedField(m.fields.Object, int64(stopped.Replicas(live)), "spec", "replicas") // The spec has been decoded.
+	}
+}
+
+// addChecks gives a unit's manifest a checked rollout, if the options ask for that and a rollback is safe.
+func (d *deployment) addChecks(u *unit) {
+	if d.Observation == 0 {
+		return
+	}
+	u.checked = true
+	m := d.manifests[watched.KeyOf(u.workload)]
+	var services []types.ServiceConfig
+	for _, svc := range u.services {
+		services = append(services, d.file.Services[svc.Name])
+	}
+	for name, value := range safeguard.Annotations(d.before, m.typed, services, d.Observation) {
+		m.annotate(name, value)
+	}
+}
+
+// rolledBack reports whether the update of a launched unit was rolled back or has halted.
+func (d *deployment) rolledBack() bool {
+	s := d.view.Now()
+	return slices.ContainsFunc(d.units, func(u *unit) bool { return u.checked && u.launched() && safeguard.HasFailed(s, u.workload) })
+}
