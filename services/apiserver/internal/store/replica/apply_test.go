@@ -100,6 +100,9 @@ func TestWritesShareEntries(t *testing.T) {
 		c := newCluster(t, 3)
 		defer c.stop()
 		const callers, writes = 90, 10
+		// If a commit took no time, only the order of goroutines would decide which writes are concurrent.
+		c.network.delay.Store(int64(time.Millisecond))
+		defer c.network.delay.Store(0)
 		before := c.members[0].Store().View().Index()
 		var working sync.WaitGroup
 		for i := range callers {
