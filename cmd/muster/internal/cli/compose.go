@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workstation"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
@@ -123,10 +124,8 @@ func (f *composeFlags) connect(c *cobra.Command, name string, do func(context.Co
 	}
 	defer api.Close()
 	client := &compose.Client{
-		API:       api,
+		Scope:     scope.Scope{API: api, Project: name, Namespace: f.namespace},
 		Access:    access,
-		Project:   name,
-		Namespace: f.namespace,
 		LastLines: apply.TailLogs(access),
 		Report:    report.To(report.Terminal{Out: c.OutOrStdout(), Err: c.ErrOrStderr()}),
 		Local:     &workstation.Machine{},

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/internal/text/printable"
@@ -84,7 +85,7 @@ func newComposeLs() *cobra.Command {
 				return err
 			}
 			defer api.Close()
-			client := &compose.Client{API: api, Access: access, Namespace: f.namespace}
+			client := &compose.Client{Scope: scope.Scope{API: api, Namespace: f.namespace}, Access: access}
 			projects, err := client.Projects(c.Context(), all)
 			if err != nil {
 				return err

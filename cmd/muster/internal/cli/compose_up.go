@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/internal/text/shell"
 )
@@ -153,8 +154,8 @@ func (f *composeUpFlags) validate() error {
 	return cmp.Or(
 		cmdline.OneOf("pull", f.pull, "always", "missing", "never", "policy"),
 		cmdline.OneOf("builder", cmp.Or(string(f.Builder), "docker"), "docker", "podman", "buildah"),
-		cmdline.OneOf("directories", cmp.Or(f.Directories, compose.CopyDirectories), compose.CopyDirectories, compose.InPlaceDirectories),
-		cmdline.OneOf("docker-volumes", cmp.Or(f.DockerVolumes, compose.ImportVolumes), compose.ImportVolumes, compose.IgnoreVolumes))
+		cmdline.OneOf("directories", cmp.Or(f.Directories, data.CopyDirectories), data.CopyDirectories, data.InPlaceDirectories),
+		cmdline.OneOf("docker-volumes", cmp.Or(f.DockerVolumes, data.ImportVolumes), data.ImportVolumes, data.IgnoreVolumes))
 }
 
 func (f *composeUpFlags) run(c *cobra.Command, services []string) error {
@@ -194,7 +195,7 @@ func (f *composeUpFlags) complete(c *cobra.Command, file *compose.File, args []s
 	f.IgnoreOrphans, _ = strconv.ParseBool(cmdline.Boolean(file.Environment["COMPOSE_IGNORE_ORPHANS"]))
 	f.Pull = f.pull == "always"
 	f.QuietBuild = f.QuietBuild || cmdline.IsSet(c, cmdline.QuietFlag)
-	f.access.KeepServer = f.DockerVolumes == compose.ImportVolumes
+	f.access.KeepServer = f.DockerVolumes == data.ImportVolumes
 	return f.overrideServices(file)
 }
 

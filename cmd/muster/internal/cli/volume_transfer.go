@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumetransfer"
 	"github.com/musterhq/muster/internal/text/bytesize"
@@ -116,7 +116,7 @@ such as device files, is omitted with a warning.`,
 					start.Namespace, start.Claim = f.namespace, args[0]
 					result, err := volumetransfer.Import(c.Context(), transferv1.NewTransferServiceClient(client.Conn()), start, source, progress)
 					if err == nil && args[1] != volumetransfer.Standard {
-						compose.NoteImport(c.Context(), client, f.namespace, args[0], args[1])
+						data.NoteImport(c.Context(), client, f.namespace, args[0], args[1])
 					}
 					return result, err
 				})

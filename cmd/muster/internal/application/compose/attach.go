@@ -11,6 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
@@ -35,56 +37,74 @@ type AttachOptions struct {
 	Out io.Writer
 }
 
+// attachment follows the services that `up` starts.
+type attachment struct {
+	*update.Update
+	*AttachOptions
+	client *Client
+	// named are the services of the command line, and targets those that the command starts.
+	named, targets []string
+}
+
+// attachment requires the option Attach.
+func (d *deployment) attachment() *attachment {
+	return &attachment{Update: d.Update, AttachOptions: d.Attach, client: d.client, named: d.Services, targets: d.targets}
+}
+
 func (d *deployment) checkAttach() error {
 	if d.Attach == nil {
 		return nil
 	}
-	for _, name := range append([]string{d.Attach.ExitCodeFrom}, d.Attach.Only...) {
-		if name != "" && !slices.Contains(d.targets, name) {
-			return fmt.Errorf("no such service: %s: the command starts %s", name, strings.Join(d.targets, ", "))
+	return d.attachment().check()
+}
+
+func (a *attachment) check() error {
+	for _, name := range append([]string{a.ExitCodeFrom}, a.Only...) {
+		if name != "" && !slices.Contains(a.targets, name) {
+			return fmt.Errorf("no such service: %s: the command starts %s", name, strings.Join(a.targets, ", "))
 		}
 	}
 	return nil
 }
 
 // attached returns the services whose logs are printed.
-func (d *deployment) attached() []string {
-	names := d.targets
-	if len(d.Attach.Only) > 0 {
-		names = d.Attach.Only
-	} else if len(d.Services) > 0 && !d.Attach.Dependencies {
-		names = d.Services
+func (a *attachment) attached() []string {
+	names := a.targets
+	if len(a.Only) > 0 {
+		names = a.Only
+	} else if len(a.named) > 0 && !a.Dependencies {
+		names = a.named
 	}
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		wanted := d.file.Services[name].Attach
-		optsOut := wanted != nil && !*wanted && len(d.Attach.Only) == 0
-		return optsOut || slices.Contains(d.Attach.Except, name)
+		wanted := a.File.Services[name].Attach
+		optsOut := wanted != nil && !*wanted && len(a.Only) == 0
+		return optsOut || slices.Contains(a.Except, name)
 	})
 }
 
 // monitored returns the services whose exits end the command.
-func (d *deployment) monitored() []string {
-	names := slices.Clone(d.Services)
+func (a *attachment) monitored() []string {
+	names := slices.Clone(a.named)
 	if len(names) == 0 {
-		names = d.attached()
+		names = a.attached()
 	}
 	if len(names) == 0 {
-		return d.targets
+		return a.targets
 	}
-	if d.Attach.ExitCodeFrom != "" {
-		names = append(names, d.Attach.ExitCodeFrom)
+	if a.ExitCodeFrom != "" {
+		names = append(names, a.ExitCodeFrom)
 	}
 	return names
 }
 
-// attach follows the started services until they have exited, and returns a podexec.ExitStatus unless that is 0. When
+// follow prints the logs of the started services until they have exited, and returns a podexec.ExitStatus unless that is 0. When
 // interrupt ends, it stops the services, as Docker Compose does.
-func (d *deployment) attach(interrupt context.Context) error {
-	return d.watch(context.WithoutCancel(interrupt), watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
-		finishLogs := d.followLogs(ctx, v)
-		status, err := d.supervise(ctx, interrupt, v)
+func (a *attachment) follow(interrupt context.Context) error {
+	return a.Watch(context.WithoutCancel(interrupt), watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
+		finishLogs := a.followLogs(ctx, v)
+		status, err := a.supervise(ctx, interrupt, v)
 		if logErr := finishLogs(); logErr != nil {
-			d.Report.Warnf("the logs may be incomplete: %v", logErr)
+			a.Report.Warnf("the logs may be incomplete: %v", logErr)
 		}
 		if err == nil && status != 0 {
 			return podexec.ExitStatus(status)
@@ -93,49 +113,49 @@ func (d *deployment) attach(interrupt context.Context) error {
 	})
 }
 
-func (d *deployment) supervise(ctx, interrupt context.Context, v *watched.View) (status int32, err error) {
-	monitored := d.monitored()
+func (a *attachment) supervise(ctx, interrupt context.Context, v *watched.View) (status int32, err error) {
+	monitored := a.monitored()
 	var exits []exit
 	err = v.Until(ctx, func(s watched.Snapshot) (bool, error) {
-		exits = d.addExits(exits, s, monitored)
-		return interrupt.Err() != nil || slices.ContainsFunc(exits, d.aborts) || d.allEnded(s, monitored), nil
+		exits = a.addExits(exits, s, monitored)
+		return interrupt.Err() != nil || slices.ContainsFunc(exits, a.aborts) || a.allEnded(s, monitored), nil
 	})
 	if err != nil {
 		return 0, err
 	}
-	trigger := slices.IndexFunc(exits, d.aborts)
+	trigger := slices.IndexFunc(exits, a.aborts)
 	if interrupt.Err() != nil {
-		d.Report.Warnf("stopping the services; interrupt again to leave them as they are")
-		return interruptedStatus, d.stopAttached(ctx, v, monitored)
+		a.Report.Warnf("stopping the services; interrupt again to leave them as they are")
+		return interruptedStatus, a.stopAttached(ctx, v, monitored)
 	}
 	if trigger >= 0 {
 		status = exits[trigger].ExitCode
-		d.Report.Progress(exits[trigger].service, fmt.Sprintf("exited with code %d, which ends the command", status))
-		err = d.stopAttached(ctx, v, monitored)
+		a.Report.Progress(exits[trigger].service, fmt.Sprintf("exited with code %d, which ends the command", status))
+		err = a.stopAttached(ctx, v, monitored)
 	}
-	if err != nil || d.Attach.ExitCodeFrom == "" {
+	if err != nil || a.ExitCodeFrom == "" {
 		return status, err
 	}
-	for _, e := range d.addExits(exits, v.Now(), monitored) {
-		if e.service == d.Attach.ExitCodeFrom {
+	for _, e := range a.addExits(exits, v.Now(), monitored) {
+		if e.service == a.ExitCodeFrom {
 			return e.ExitCode, nil
 		}
 	}
-	return 0, errors.New("service " + d.Attach.ExitCodeFrom + " has no exit code, because it did not run or was removed")
+	return 0, errors.New("service " + a.ExitCodeFrom + " has no exit code, because it did not run or was removed")
 }
 
 // stopAttached leaves the dependencies of named services running.
-func (d *deployment) stopAttached(ctx context.Context, v *watched.View, monitored []string) error {
-	if len(d.Services) > 0 {
-		return d.stopAll(ctx, v, monitored)
+func (a *attachment) stopAttached(ctx context.Context, v *watched.View, monitored []string) error {
+	if len(a.named) > 0 {
+		return a.client.control().StopAll(ctx, v, monitored)
 	}
-	return d.stopAll(ctx, v, d.targets)
+	return a.client.control().StopAll(ctx, v, a.targets)
 }
 
-func (d *deployment) allEnded(s watched.Snapshot, names []string) bool {
-	return !slices.ContainsFunc(d.unitsOf(s, names), func(u *unit) bool {
-		u.services, _ = u.divide(names)
-		return !workload.IsScheduled(u.workload) && !u.isIdle(s)
+func (a *attachment) allEnded(s watched.Snapshot, names []string) bool {
+	return !slices.ContainsFunc(a.UnitsOf(s, names), func(u *unit.Unit) bool {
+		u.Services, _ = u.Divide(names)
+		return !workload.IsScheduled(u.Workload) && !u.IsIdle(s)
 	})
 }
 
@@ -147,9 +167,9 @@ type exit struct {
 
 // addExits appends the new exits of the services since the command began, oldest first. Times have only seconds, so
 // a failure precedes a success of the same second.
-func (d *deployment) addExits(known []exit, s watched.Snapshot, names []string) []exit {
-	earlier := slices.Concat(known, d.exitsIn(d.before, names))
-	added := slices.DeleteFunc(d.exitsIn(s, names), func(e exit) bool { return slices.ContainsFunc(earlier, e.is) })
+func (a *attachment) addExits(known []exit, s watched.Snapshot, names []string) []exit {
+	earlier := slices.Concat(known, a.exitsIn(a.Before, names))
+	added := slices.DeleteFunc(a.exitsIn(s, names), func(e exit) bool { return slices.ContainsFunc(earlier, e.is) })
 	slices.SortStableFunc(added, func(a, b exit) int {
 		return cmp.Or(a.FinishedAt.Compare(b.FinishedAt.Time), cmp.Compare(b.ExitCode, a.ExitCode))
 	})
@@ -160,13 +180,13 @@ func (e exit) is(other exit) bool {
 	return e.service == other.service && e.ContainerID == other.ContainerID && e.FinishedAt.Equal(&other.FinishedAt)
 }
 
-func (d *deployment) exitsIn(s watched.Snapshot, names []string) (exits []exit) {
-	for _, u := range d.unitsOf(s, names) {
-		if workload.IsScheduled(u.workload) {
+func (a *attachment) exitsIn(s watched.Snapshot, names []string) (exits []exit) {
+	for _, u := range a.UnitsOf(s, names) {
+		if workload.IsScheduled(u.Workload) {
 			continue
 		}
-		targets, _ := u.divide(names)
-		for _, pod := range slices.Concat(workload.ProgressOf(s, u.workload).Current, stoppedPods(s, u.workload)) {
+		targets, _ := u.Divide(names)
+		for _, pod := range slices.Concat(workload.ProgressOf(s, u.Workload).Current, stoppedPods(s, u.Workload)) {
 			for _, svc := range targets {
 				if last := podstate.LastExit(workload.Status(pod, svc.Container)); last != nil {
 					exits = append(exits, exit{*last, svc.Name})
@@ -179,12 +199,12 @@ func (d *deployment) exitsIn(s watched.Snapshot, names []string) (exits []exit) 
 
 // aborts reports whether an exit stops the services. The success of a task that another service awaits does not, because
 // the command would succeed although that service has hardly run.
-func (d *deployment) aborts(e exit) bool {
+func (a *attachment) aborts(e exit) bool {
 	if e.ExitCode != 0 {
-		return d.Attach.AbortOnExit || d.Attach.AbortOnFailure
+		return a.AbortOnExit || a.AbortOnFailure
 	}
-	isAwaited := slices.ContainsFunc(d.targets, func(name string) bool {
-		return verdict.Goal(d.file.Services[name].DependsOn[e.service].Condition) == verdict.Completed
+	isAwaited := slices.ContainsFunc(a.targets, func(name string) bool {
+		return verdict.Goal(a.File.Services[name].DependsOn[e.service].Condition) == verdict.Completed
 	})
-	return d.Attach.AbortOnExit && (!isAwaited || e.service == d.Attach.ExitCodeFrom)
+	return a.AbortOnExit && (!isAwaited || e.service == a.ExitCodeFrom)
 }

@@ -11,37 +11,37 @@ import (
 )
 
 // followLogs prints the logs of the attached services in the background. finish prints the lines that are still missing.
-func (d *deployment) followLogs(ctx context.Context, v *watched.View) (finish func() error) {
+func (a *attachment) followLogs(ctx context.Context, v *watched.View) (finish func() error) {
 	p := &logPrinter{
-		Client:   d.Client,
+		Client:   a.client,
 		view:     v,
 		known:    map[containerID]Container{},
 		unwanted: map[containerID]bool{},
 	}
-	p.Services = d.attached()
-	p.NoPrefix = d.Attach.NoPrefix
+	p.Services = a.attached()
+	p.NoPrefix = a.NoPrefix
 	if len(p.Services) == 0 {
 		return func() error { return nil }
 	}
 	lines := &onceLabeler{Labeler: p, printed: map[containerID]position{}}
-	since := d.began
+	since := a.Began
 	for _, c := range p.refresh() {
-		if d.before[watched.Key{Kind: "Pod", Name: c.Name}] != nil {
-			lines.printed[containerID{c.ID, c.container}] = position{at: d.began}
+		if a.Before[watched.Key{Kind: "Pod", Name: c.Name}] != nil {
+			lines.printed[containerID{c.ID, c.container}] = position{at: a.Began}
 		} else if c.created.Before(since) {
 			since = c.created
 		}
 	}
 	search := func(ctx context.Context, follow bool) error {
 		query := &logsv1.Query{
-			Namespace:     d.Namespace,
-			LabelSelector: translate.LabelProject + "=" + translate.Name(d.Project),
+			Namespace:     a.Namespace,
+			LabelSelector: translate.LabelProject + "=" + translate.Name(a.Project),
 			Since:         timestamp(since.Add(-clockSkew)),
 			Follow:        follow,
 		}
 		lines.read = map[containerID]position{}
-		format := podlogs.Format{Timestamps: d.Attach.Timestamps, NoHints: true, Labeler: lines}
-		return podlogs.Print(ctx, logsv1.NewLogServiceClient(d.API.Conn()), query, format, d.Attach.Out, d.Report.Log())
+		format := podlogs.Format{Timestamps: a.Timestamps, NoHints: true, Labeler: lines}
+		return podlogs.Print(ctx, logsv1.NewLogServiceClient(a.API.Conn()), query, format, a.Out, a.Report.Log())
 	}
 	following, cancel := context.WithCancel(ctx)
 	ended := make(chan error)

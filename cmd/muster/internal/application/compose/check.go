@@ -14,7 +14,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
@@ -36,12 +40,12 @@ const (
 
 // plannedKeys returns the objects that the command writes.
 func (d *deployment) plannedKeys() []watched.Key {
-	keys := []watched.Key{d.recordKey()}
-	for _, m := range d.objects {
-		keys = append(keys, m.key())
+	keys := []watched.Key{d.RecordKey()}
+	for _, m := range d.Objects {
+		keys = append(keys, m.Key())
 	}
-	for _, u := range d.units {
-		keys = append(keys, watched.KeyOf(u.workload))
+	for _, u := range d.Units {
+		keys = append(keys, watched.KeyOf(u.Workload))
 	}
 	return keys
 }
@@ -49,12 +53,12 @@ func (d *deployment) plannedKeys() []watched.Key {
 // checkOtherProjects reports the first planned object that belongs to another project.
 func (d *deployment) checkOtherProjects() error {
 	for _, k := range d.plannedKeys() {
-		live := d.before[k]
-		if live == nil || live.GetDeletionTimestamp() != nil || d.owns(live) || live.GetLabels()[translate.LabelManagedBy] != translate.Manager {
+		live := d.Before[k]
+		if live == nil || live.GetDeletionTimestamp() != nil || d.Owns(live) || live.GetLabels()[translate.LabelManagedBy] != translate.Manager {
 			continue
 		}
 		other := live.GetLabels()[translate.LabelProject]
-		advice := strings.ReplaceAll(cmp.Or(d.Advice.OtherProject, "choose another --namespace"), "%s", other)
+		advice := strings.ReplaceAll(cmp.Or(d.client.Advice.OtherProject, "choose another --namespace"), "%s", other)
 		return fmt.Errorf("%s belongs to project %s: %s", k, other, advice)
 	}
 	return nil
@@ -67,18 +71,18 @@ func (d *deployment) checkOwners() error {
 	}
 	var errs []error
 	for _, k := range d.plannedKeys() {
-		live := d.before[k]
+		live := d.Before[k]
 		switch {
 		case live == nil:
-		case live.GetDeletionTimestamp() != nil && k.Kind == claimKind:
+		case live.GetDeletionTimestamp() != nil && k.Kind == update.ClaimKind:
 			errs = append(errs, fmt.Errorf("%s is being deleted: to keep its data, follow %s", k, volumebinding.RescueGuide))
 		case live.GetDeletionTimestamp() != nil && workload.Template(live) == nil:
 			errs = append(errs, fmt.Errorf("%s is being deleted: wait until it is gone", k))
-		case d.owns(live), k.Kind == claimKind && wasImported(live):
+		case d.Owns(live), k.Kind == update.ClaimKind && data.WasImported(live):
 		case live.GetLabels()[translate.LabelManagedBy] == translate.Manager: // The other project's workload is being deleted.
 			errs = append(errs, fmt.Errorf("%s is being deleted: wait until it is gone", k))
 		default:
-			labels := strings.ReplaceAll(d.labels().String(), ",", " ")
+			labels := strings.ReplaceAll(d.Labels().String(), ",", " ")
 			errs = append(errs, fmt.Errorf("%s exists, but is not part of this project: choose another --namespace, or adopt it with "+
 				"`kubectl label --overwrite -n %s %[1]s %[3]s`", k, d.Namespace, labels))
 		}
@@ -87,14 +91,14 @@ func (d *deployment) checkOwners() error {
 }
 
 // publishedPorts returns the planned Services and Ingresses, by the ports of the nodes that they need.
-func (d *deployment) publishedPorts() map[string]manifest {
-	wanted := map[string]manifest{}
-	for _, m := range d.objects {
-		if s, ok := m.typed.(*corev1.Service); ok && s.Spec.Type == corev1.ServiceTypeLoadBalancer {
+func (d *deployment) publishedPorts() map[string]txn.Manifest {
+	wanted := map[string]txn.Manifest{}
+	for _, m := range d.Objects {
+		if s, ok := m.Typed.(*corev1.Service); ok && s.Spec.Type == corev1.ServiceTypeLoadBalancer {
 			for _, p := range s.Spec.Ports {
 				wanted[portName(p.Port, p.Protocol)] = m
 			}
-		} else if m.key().Kind == "Ingress" {
+		} else if m.Key().Kind == "Ingress" {
 			wanted[portName(80, "")] = m
 			wanted[portName(443, "")] = m
 		}
@@ -109,7 +113,7 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 	if len(wanted) == 0 {
 		return nil
 	}
-	services := watched.All[*corev1.Service](d.before)
+	services := watched.All[*corev1.Service](d.Before)
 	if page, err := sdk.List[*corev1.Service](ctx, d.API, sdk.ListOptions{}); err == nil {
 		services = page.Items
 	} else if !apierrors.IsForbidden(err) {
@@ -120,8 +124,8 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 	}
 	var errs []error
 	for _, s := range services {
-		_, isPlanned := d.manifests[watched.KeyOf(s)]
-		isUpdated := s.Namespace == d.Namespace && d.owns(s) && d.updates(workload.ServiceLabel(s)) && (isPlanned || !prune.IsKept(s))
+		_, isPlanned := d.Manifests[watched.KeyOf(s)]
+		isUpdated := s.Namespace == d.Namespace && d.Owns(s) && d.updates(workload.ServiceLabel(s)) && (isPlanned || !prune.IsKept(s))
 		if len(s.Status.LoadBalancer.Ingress) == 0 || isUpdated {
 			continue
 		}
@@ -130,18 +134,18 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 			port := portName(p.Port, p.Protocol)
 			m, conflicts := wanted[port]
 			switch {
-			case !conflicts, p.Error != nil, isIngress && m.key().Kind == "Ingress":
-			case d.HoldOrphans && s.Namespace == d.Namespace && d.owns(s):
+			case !conflicts, p.Error != nil, isIngress && m.Key().Kind == "Ingress":
+			case d.HoldOrphans && s.Namespace == d.Namespace && d.Owns(s):
 				errs = append(errs, fmt.Errorf("service %s: port %s still belongs to service %s: confirm its removal with `muster git prune`",
-					workload.ServiceLabel(m.typed), port, workload.ServiceLabel(s)))
-			case m.key().Kind == "Ingress":
+					workload.ServiceLabel(m.Typed), port, workload.ServiceLabel(s)))
+			case m.Key().Kind == "Ingress":
 				errs = append(errs,
 					fmt.Errorf("service %s: the ingress needs port %s, which belongs to %s: publish that Service on another port",
-						workload.ServiceLabel(m.typed), port, ingressconfig.Holder(s)))
+						workload.ServiceLabel(m.Typed), port, ingressconfig.Holder(s)))
 			default:
 				errs = append(errs,
 					fmt.Errorf("service %s: port %s of the nodes belongs to %s: publish another port, or route a hostname with --domain",
-						workload.ServiceLabel(m.typed), port, ingressconfig.Holder(s)))
+						workload.ServiceLabel(m.Typed), port, ingressconfig.Holder(s)))
 			}
 		}
 	}
@@ -154,13 +158,13 @@ func portName(port int32, protocol corev1.Protocol) string {
 
 // updates reports whether the objects with a service label will be updated or pruned.
 func (d *deployment) updates(label string) bool {
-	has := func(u *unit) bool { return workload.ServiceLabel(u.workload) == label }
-	return slices.ContainsFunc(slices.Concat(d.units, d.orphans, d.lateOrphans), has) || !slices.ContainsFunc(d.deployed(d.before), has)
+	has := func(u *unit.Unit) bool { return workload.ServiceLabel(u.Workload) == label }
+	return slices.ContainsFunc(slices.Concat(d.Units, d.orphans, d.lateOrphans), has) || !slices.ContainsFunc(d.Deployed(d.Before), has)
 }
 
 // result is an object as the server would store it.
 type result struct {
-	manifest
+	txn.Manifest
 	done  *sdk.Done
 	index int
 }
@@ -172,49 +176,49 @@ func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
 	if err != nil {
 		return nil, err
 	}
-	var pods, exempt []step
-	for _, u := range d.units {
-		steps = append(steps, d.manifests[watched.KeyOf(u.workload)].step())
+	var pods, exempt []txn.Step
+	for _, u := range d.Units {
+		steps = append(steps, d.Manifests[watched.KeyOf(u.Workload)].Step())
 		s := d.samplePods(u)
-		if s.mayExceedQuota {
+		if s.MayExceedQuota {
 			exempt = append(exempt, s)
 		} else {
 			pods = append(pods, s)
 		}
 	}
 	for i, s := range steps {
-		if s.applied.typed != nil && d.objectToReplace(s.applied) != nil { // A transaction cannot delete and create one object.
-			placeholder := manifest{s.applied.fields.DeepCopy(), s.applied.typed}
-			placeholder.fields.SetName(s.applied.key().Name + placeholderSuffix)
-			steps[i].ops = []sdk.Operation{placeholder.apply()}
-			steps[i].mayExceedQuota = true
+		if s.Applied.Typed != nil && d.objectToReplace(s.Applied) != nil { // A transaction cannot delete and create one object.
+			placeholder := txn.Manifest{Fields: s.Applied.Fields.DeepCopy(), Typed: s.Applied.Typed}
+			placeholder.Fields.SetName(s.Applied.Key().Name + placeholderSuffix)
+			steps[i].Ops = []sdk.Operation{placeholder.Apply()}
+			steps[i].MayExceedQuota = true
 		}
 	}
-	var prerequisites []step
-	if d.newNamespace {
+	var prerequisites []txn.Step
+	if d.NewNamespace {
 		account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: "default"}}
-		prerequisites = []step{{
-			subject: "namespace " + d.Namespace,
-			ops:     []sdk.Operation{sdk.CreateOp(d.namespace()), sdk.CreateOp(account)},
+		prerequisites = []txn.Step{{
+			Subject: "namespace " + d.Namespace,
+			Ops:     []sdk.Operation{sdk.CreateOp(d.NamespaceObject()), sdk.CreateOp(account)},
 		}}
 	}
 	return d.dryRunSteps(ctx, prerequisites, slices.Concat(steps, pods, exempt))
 }
 
 // dryRunSteps returns the rejections of all steps. Each transaction begins with the prerequisites.
-func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []step) (results []result, _ error) {
+func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []txn.Step) (results []result, _ error) {
 	var errs []error
 	for len(steps) > 0 {
 		remaining := slices.Concat(prerequisites, steps)
-		tx, stepOf := batch(remaining, len(prerequisites)+1)
+		tx, stepOf := txn.Batch(remaining, len(prerequisites)+1)
 		done, err := tx.DryRun(ctx, d.API)
 		if err == nil {
 			for _, warning := range done.Warnings {
 				d.Report.Warnf("%s", warning)
 			}
 			for op, i := range stepOf {
-				if remaining[i].applied.fields != nil {
-					results = append(results, result{manifest: remaining[i].applied, done: done, index: op})
+				if remaining[i].Applied.Fields != nil {
+					results = append(results, result{Manifest: remaining[i].Applied, done: done, index: op})
 				}
 			}
 			lastStep := stepOf[len(stepOf)-1]
@@ -229,9 +233,9 @@ func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []ste
 		case !named && tx.Len() > 1, ctx.Err() != nil:
 			return nil, err
 		case i < len(prerequisites):
-			return nil, fmt.Errorf("%s: %s: choose an existing namespace with --namespace", rejected.subject, reason)
-		case !rejected.mayExceedQuota || cause.OfRejection(err).Code != finding.QuotaExceeded:
-			errs = append(errs, fmt.Errorf("%s: %s%s", rejected.subject, reason, rejected.advice))
+			return nil, fmt.Errorf("%s: %s: choose an existing namespace with --namespace", rejected.Subject, reason)
+		case !rejected.MayExceedQuota || cause.OfRejection(err).Code != finding.QuotaExceeded:
+			errs = append(errs, fmt.Errorf("%s: %s%s", rejected.Subject, reason, rejected.Advice))
 		}
 		steps = slices.Delete(remaining, i, i+1)[len(prerequisites):]
 	}
@@ -239,26 +243,26 @@ func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []ste
 }
 
 // samplePods creates the pods that a unit adds. A pod that replaces others, or that will terminate, may exceed a quota.
-func (d *deployment) samplePods(u *unit) step {
+func (d *deployment) samplePods(u *unit.Unit) txn.Step {
 	count := 1
-	template := workload.Template(u.workload)
-	if w, ok := u.workload.(*appsv1.Deployment); ok {
+	template := workload.Template(u.Workload)
+	if w, ok := u.Workload.(*appsv1.Deployment); ok {
 		count = int(ptr.Deref(w.Spec.Replicas, 1))
 	}
-	if live := d.before[watched.KeyOf(u.workload)]; live != nil {
-		count -= podstate.Count(workload.Pods(d.before, live), podstate.Active)
+	if live := d.Before[watched.KeyOf(u.Workload)]; live != nil {
+		count -= podstate.Count(workload.Pods(d.Before, live), podstate.Active)
 	}
-	s := step{subject: "service " + u.name()}
-	s.mayExceedQuota = count <= 0 || watched.KeyOf(u.workload).Kind == "Job" || len(d.orphans)+len(u.predecessors) > 0
+	s := txn.Step{Subject: "service " + u.Name()}
+	s.MayExceedQuota = count <= 0 || watched.KeyOf(u.Workload).Kind == "Job" || len(d.orphans)+len(u.Predecessors) > 0
 	if slices.ContainsFunc(template.Spec.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil }) {
-		s.advice = d.Advice.HostPaths
+		s.Advice = d.client.Advice.HostPaths
 	}
 	for range min(max(count, 1), maxSamplePods) {
 		pod := &corev1.Pod{ObjectMeta: *template.ObjectMeta.DeepCopy(), Spec: template.Spec}
 		pod.Namespace = d.Namespace
-		pod.GenerateName = u.workload.GetName() + "-"
-		s.ops = append(s.ops, sdk.CreateOp(pod))
-		s.bytes += pod.Size()
+		pod.GenerateName = u.Workload.GetName() + "-"
+		s.Ops = append(s.Ops, sdk.CreateOp(pod))
+		s.Bytes += pod.Size()
 	}
 	return s
 }

@@ -5,20 +5,18 @@ package compose
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/dirimage"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/lifecycle"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workstation"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
@@ -27,12 +25,11 @@ import (
 
 // Client works on one project.
 type Client struct {
-	API    *sdk.Client
+	// The Namespace is set by the user, or else by Locate.
+	scope.Scope
 	Access kubeconfig.Access
 	// Registry replaces the cluster's built-in registry for the images of directories. It may be nil.
 	Registry dirimage.Registry
-	// Project is the project's name. Namespace is set by the user, or else by Locate.
-	Project, Namespace string
 	// LastLines returns the last log lines of a container's current or previous run.
 	LastLines func(ctx context.Context, namespace, pod, container string, previous bool) []string
 	// Grace is the value of --timeout: the seconds that a container gets to stop. It is nil for each service's own period.
@@ -64,7 +61,7 @@ func (c *Client) Locate(ctx context.Context) error {
 	defer cancel()
 	chosen := c.Namespace != ""
 	c.Namespace = cmp.Or(c.Namespace, translate.Name(c.Project))
-	_, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.recordKey().Name)
+	_, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.RecordKey().Name)
 	contextHasNamespace := c.Access.Namespace != "" && c.Access.Namespace != metav1.NamespaceDefault
 	switch {
 	case err == nil, chosen && apierrors.IsNotFound(err):
@@ -78,11 +75,11 @@ func (c *Client) Locate(ctx context.Context) error {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	records, err := sdk.List[*corev1.ConfigMap](ctx, c.API, sdk.ListOptions{
-		LabelSelector: c.labels().String(),
-		FieldSelector: "metadata.name=" + c.recordKey().Name,
+		LabelSelector: c.Labels().String(),
+		FieldSelector: "metadata.name=" + c.RecordKey().Name,
 	})
 	if err != nil || len(records.Items) == 0 {
-		return ignore(err, apierrors.IsForbidden)
+		return txn.Ignore(err, apierrors.IsForbidden)
 	}
 	for _, record := range records.Items {
 		if record.Namespace == c.Access.Namespace {
@@ -95,37 +92,7 @@ func (c *Client) Locate(ctx context.Context) error {
 		c.Project, records.Items[0].Namespace, c.Namespace)
 }
 
-func (c *Client) watch(ctx context.Context, kinds []watched.Kind, do func(context.Context, *watched.View) error) error {
-	return watched.Run(ctx, c.API, c.Namespace, kinds, do)
-}
-
-func (c *Client) labels() labels.Set {
-	return labels.Set{translate.LabelManagedBy: translate.Manager, translate.LabelProject: translate.Name(c.Project)}
-}
-
-// owns reports whether an object belongs to the project. Controllers copy labels to the objects that they own.
-func (c *Client) owns(o metav1.Object) bool {
-	return c.labels().AsSelector().Matches(labels.Set(o.GetLabels())) && metav1.GetControllerOf(o) == nil
-}
-
-func (c *Client) reportAll(services []workload.Service, text string) {
-	for _, svc := range services {
-		c.Report.Progress(svc.Name, text)
-	}
-}
-
-// ignore returns nil for an expected error.
-func ignore(err error, expected func(error) bool) error {
-	if err != nil && expected(err) {
-		return nil
-	}
-	return err
-}
-
-// unchanged is the error for problems that were found before the first write. It is nil if there are none.
-func unchanged(problems ...error) error {
-	if err := errors.Join(problems...); err != nil {
-		return fmt.Errorf("nothing was changed:\n  %s", strings.ReplaceAll(err.Error(), "\n", "\n  "))
-	}
-	return nil
+// control returns the Controller that starts and stops the project's services.
+func (c *Client) control() *lifecycle.Controller {
+	return &lifecycle.Controller{Scope: c.Scope, Report: c.Report, LastLines: c.LastLines, Grace: c.Grace}
 }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/internal/model/podsleep"
@@ -57,12 +58,12 @@ type Container struct {
 // Ps returns the containers of the selected services. Only with all does it include those that have exited or were never
 // started, and those of one-off commands.
 func (c *Client) Ps(ctx context.Context, sel Selection, all bool) (containers []Container, err error) {
-	err = c.watch(ctx, watched.RunningKinds, func(_ context.Context, v *watched.View) error {
+	err = c.Watch(ctx, watched.RunningKinds, func(_ context.Context, v *watched.View) error {
 		s := v.Now()
 		names, err := c.selected(s, sel)
-		units := c.deployed(s)
+		units := c.Deployed(s)
 		if all {
-			units = append(units, c.oneOffUnits(s)...)
+			units = append(units, c.OneOffs(s)...)
 		}
 		containers = slices.DeleteFunc(c.containersOf(s, units), func(one Container) bool {
 			isIdle := one.State == Exited || one.State == Removing || one.unstarted
@@ -74,20 +75,20 @@ func (c *Client) Ps(ctx context.Context, sel Selection, all bool) (containers []
 }
 
 func (c *Client) containers(s watched.Snapshot, names []string) []Container {
-	return slices.DeleteFunc(c.containersOf(s, c.deployed(s)), func(one Container) bool {
+	return slices.DeleteFunc(c.containersOf(s, c.Deployed(s)), func(one Container) bool {
 		isRequested := len(names) == 0 || slices.Contains(names, one.Service)
 		return !isRequested || one.ID == ""
 	})
 }
 
-func (c *Client) containersOf(s watched.Snapshot, units []*unit) []Container {
+func (c *Client) containersOf(s watched.Snapshot, units []*unit.Unit) []Container {
 	containers := []Container{}
 	for _, u := range units {
-		pods := workload.LatestPods(s, u.workload)
-		pods = append(pods, stoppedPods(s, u.workload)...)
+		pods := workload.LatestPods(s, u.Workload)
+		pods = append(pods, stoppedPods(s, u.Workload)...)
 		leaving := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !workload.Terminating(pod) })
 		pods = append(slices.DeleteFunc(pods, workload.Terminating), leaving...)
-		for _, svc := range u.services {
+		for _, svc := range u.Services {
 			for i, pod := range pods {
 				containers = append(containers, c.describe(s, pod, svc, i+1))
 			}
@@ -130,7 +131,7 @@ func (c *Client) describe(s watched.Snapshot, pod *corev1.Pod, svc workload.Serv
 			out.Image = container.Image
 		}
 	}
-	if !hasEnded(pod, svc) {
+	if !unit.HasEnded(pod, svc) {
 		out.Publishers = append(out.Publishers, published.Ports(watched.All[*corev1.Service](s), pod, pod.Status.HostIP)...)
 	}
 	var ports []string

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
@@ -38,12 +39,12 @@ func (c *Client) Copy(ctx context.Context, target CopyTarget, transfer func([]po
 	if notRunning == nil {
 		return transfer(containers)
 	}
-	return c.watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
-		units := c.unitsOf(v.Now(), []string{target.Service})
-		if len(units) != 1 || target.Index > int(max(stopped.Replicas(units[0].workload), 1)) {
+	return c.Watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
+		units := c.UnitsOf(v.Now(), []string{target.Service})
+		if len(units) != 1 || target.Index > int(max(stopped.Replicas(units[0].Workload), 1)) {
 			return notRunning
 		}
-		if watched.KeyOf(units[0].workload).Kind == "DaemonSet" { // Each node has other files.
+		if watched.KeyOf(units[0].Workload).Kind == "DaemonSet" { // Each node has other files.
 			return notRunning
 		}
 		pod := c.copyPod(units[0], target.Service)
@@ -56,7 +57,7 @@ func (c *Client) Copy(ctx context.Context, target CopyTarget, transfer func([]po
 		if err != nil {
 			return errors.New(sdk.Reason(err))
 		}
-		defer c.deleteTemporaryPod(ctx, pod)
+		defer c.DeleteTemporaryPod(ctx, pod)
 		if err := c.awaitCopyPod(ctx, v, pod); err != nil {
 			return fmt.Errorf("service %s is not running, and a pod for the copy %w; use `muster volume export` or `muster volume import`",
 				target.Service, err)
@@ -66,17 +67,17 @@ func (c *Client) Copy(ctx context.Context, target CopyTarget, transfer func([]po
 }
 
 // copyPod returns a pod with the image, user, mounts and placement of a service. It runs only a shell, and no Service selects it.
-func (c *Client) copyPod(u *unit, name string) *corev1.Pod {
-	template := stopped.Template(workload.Template(u.workload)).DeepCopy()
-	svc, _ := u.service(name)
+func (c *Client) copyPod(u *unit.Unit, name string) *corev1.Pod {
+	template := stopped.Template(workload.Template(u.Workload)).DeepCopy()
+	svc, _ := u.Service(name)
 	original := workload.Container(&template.Spec, svc.Container)
 	all := dockercompat.OptionsOf(template.Annotations, svc.Container)
 	options := map[string]dockercompat.Options{svc.Container: {User: all.User, Groups: all.Groups, FillVolumes: all.FillVolumes}}
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace:    c.Namespace,
-			GenerateName: u.workload.GetName() + "-cp-",
-			Labels:       c.labels(),
+			GenerateName: u.Workload.GetName() + "-cp-",
+			Labels:       c.Labels(),
 			Annotations:  map[string]string{copyAnnotation: name, dockercompat.ContainerOptions: dockercompat.EncodeOptions(options)},
 		},
 		Spec: template.Spec,

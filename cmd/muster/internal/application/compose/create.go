@@ -3,37 +3,37 @@ package compose
 import (
 	"context"
 	"fmt"
-	"maps"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
-	"github.com/musterhq/muster/sdk"
 )
 
 // createUnits applies the selected workloads as stopped services.
 func (d *deployment) createUnits(ctx context.Context) error {
-	for _, u := range d.units {
+	for _, u := range d.Units {
 		if err := d.create(ctx, u); err != nil {
-			return fmt.Errorf("service %s: %w", u.name(), err)
+			return fmt.Errorf("service %s: %w", u.Name(), err)
 		}
 	}
 	return nil
 }
 
 // create never stops a service. Docker would replace a changed container with one that does not run.
-func (d *deployment) create(ctx context.Context, u *unit) error {
-	m := d.manifests[watched.KeyOf(u.workload)]
-	r := stopped.Record{Replicas: stopped.Replicas(m.typed)}
-	obsolete := u.predecessors
-	if live := d.view.Now()[m.key()]; live != nil {
+func (d *deployment) create(ctx context.Context, u *unit.Unit) error {
+	m := d.Manifests[watched.KeyOf(u.Workload)]
+	r := stopped.Record{Replicas: stopped.Replicas(m.Typed)}
+	obsolete := u.Predecessors
+	if live := d.View.Now()[m.Key()]; live != nil {
 		changed, err := d.changes(ctx, u, live)
 		if err != nil || d.NoRecreate {
 			return err
 		}
 		switch {
 		case changed || live.GetDeletionTimestamp() != nil:
-			obsolete = append(obsolete, &unit{workload: live, services: u.services})
+			obsolete = append(obsolete, &unit.Unit{Workload: live, Services: u.Services})
 		case stopped.Is(live):
 			r.Pods = stopped.Of(live).Pods
 		default:
@@ -41,24 +41,17 @@ func (d *deployment) create(ctx context.Context, u *unit) error {
 		}
 	}
 	for _, old := range obsolete {
-		if anyRuns(workload.Pods(d.view.Now(), old.workload), old.services) {
-			d.Report.Warnf("service %s keeps running without your changes: apply them with `muster compose up`", u.name())
+		if unit.AnyRuns(workload.Pods(d.View.Now(), old.Workload), old.Services) {
+			d.Report.Warnf("service %s keeps running without your changes: apply them with `muster compose up`", u.Name())
 			return nil
 		}
 	}
 	if err := d.removeObsolete(ctx, obsolete); err != nil {
 		return err
 	}
-	if err := d.write(ctx, d.view, u, m.apply(), patchOp(m.typed, stopped.StopPatch(m.typed, r))); err != nil {
+	if err := d.control.Write(ctx, d.View, u, m.Apply(), txn.PatchOp(m.Typed, stopped.StopPatch(m.Typed, r))); err != nil {
 		return err
 	}
-	d.reportAll(u.services, "created")
+	d.control.ReportAll(u.Services, "created")
 	return nil
-}
-
-// withoutUnstarted omits the workloads that were only created. Their services may still run in Docker.
-func withoutUnstarted(s watched.Snapshot) watched.Snapshot {
-	rest := maps.Clone(s)
-	maps.DeleteFunc(rest, func(_ watched.Key, o sdk.Object) bool { return stopped.NeverStarted(o) })
-	return rest
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/drift"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/internal/model/objectdiff"
@@ -32,7 +34,7 @@ var sensitive = regexp.MustCompile(`(?i)pass|secret|token|key|credential|auth|_p
 // printDiff prints what `up` would do.
 func (d *deployment) printDiff(results []result) error {
 	var out report.Changes
-	if d.newNamespace {
+	if d.NewNamespace {
 		out.Add("create", "namespace/%s", d.Namespace)
 	}
 	mask := d.masker()
@@ -47,18 +49,18 @@ func (d *deployment) printDiff(results []result) error {
 }
 
 func (d *deployment) describeResult(out *report.Changes, r result, mask *strings.Replacer) error {
-	k := r.key()
+	k := r.Key()
 	show := func(verb, subject string, before, after objectdiff.Object) {
 		if diff := objectdiff.Unified(visible(before, k, mask), visible(after, k, mask)); diff != "" {
 			*out = append(*out, &projectv1.Change{Verb: verb, Subject: subject, Diff: diff})
 		}
 	}
-	live := d.before[k]
+	live := d.Before[k]
 	if live == nil {
-		show("create", k.String(), nil, r.fields.Object)
+		show("create", k.String(), nil, r.Fields.Object)
 		return nil
 	}
-	stored, err := storedFields(r.done, r.index)
+	stored, err := txn.StoredFields(r.done, r.index)
 	if err != nil {
 		return err
 	}
@@ -67,11 +69,11 @@ func (d *deployment) describeResult(out *report.Changes, r result, mask *strings
 		return err
 	}
 	switch {
-	case d.objectToReplace(r.manifest) == nil:
+	case d.objectToReplace(r.Manifest) == nil:
 		show("update", k.String(), before, stored.Object)
 		editors := strings.Join(drift.Managers(stored), ", ")
 		show("keep", fmt.Sprintf("changes to %s that are not in the Compose file (by %s)", k, editors), drift.Without(stored), stored.Object)
-	case k.Kind == "Job" && !jobChanged(live, r.typed):
+	case k.Kind == "Job" && !jobChanged(live, r.Typed):
 		out.Add("run", "%s again", k)
 	default:
 		asLive := strings.NewReplacer(stored.GetName(), live.GetName(), string(stored.GetUID()), string(live.GetUID()))
@@ -81,28 +83,28 @@ func (d *deployment) describeResult(out *report.Changes, r result, mask *strings
 }
 
 // wouldStart reports whether `up` would start a deployed service that is stopped or has exited. A Job is replaced instead.
-func (d *deployment) wouldStart(u *unit, svc workload.Service) bool {
-	live := d.before[watched.KeyOf(u.workload)]
+func (d *deployment) wouldStart(u *unit.Unit, svc workload.Service) bool {
+	live := d.Before[watched.KeyOf(u.Workload)]
 	if live == nil || d.NoStart || watched.KeyOf(live).Kind == "Job" || !slices.Contains(d.targets, svc.Name) {
 		return false
 	}
-	alone := unit{workload: live, services: []workload.Service{svc}}
-	hasReplicas := stopped.Replicas(u.workload) > 0 || workload.IsScheduled(live)
-	return hasReplicas && alone.isIdle(d.before)
+	alone := unit.Unit{Workload: live, Services: []workload.Service{svc}}
+	hasReplicas := stopped.Replicas(u.Workload) > 0 || workload.IsScheduled(live)
+	return hasReplicas && alone.IsIdle(d.Before)
 }
 
 // describeActions lists what the differences between objects do not show.
 func (d *deployment) describeActions(out *report.Changes) {
 	removed := slices.Clone(d.orphans)
-	remaining := maps.Clone(d.before)
+	remaining := maps.Clone(d.Before)
 	var updated []string
-	for _, u := range d.units {
-		removed = append(removed, u.predecessors...)
-		updated = append(updated, workload.ServiceLabel(u.workload))
-		if d.recreates(u) && d.before[watched.KeyOf(u.workload)] != nil {
-			out.Add("restart", "%s", watched.KeyOf(u.workload))
+	for _, u := range d.Units {
+		removed = append(removed, u.Predecessors...)
+		updated = append(updated, workload.ServiceLabel(u.Workload))
+		if d.recreates(u) && d.Before[watched.KeyOf(u.Workload)] != nil {
+			out.Add("restart", "%s", watched.KeyOf(u.Workload))
 		}
-		for _, s := range u.services {
+		for _, s := range u.Services {
 			if d.wouldStart(u, s) {
 				out.Add("start", "service %s", s.Name)
 			}
@@ -112,12 +114,9 @@ func (d *deployment) describeActions(out *report.Changes) {
 		}
 	}
 	d.describeMounts(out)
-	for _, claim := range slices.Sorted(maps.Keys(d.fills)) {
-		out.Add("copy", "%s into %s", d.fills[claim], watched.Key{Kind: claimKind, Name: claim})
-	}
 	for _, u := range removed {
-		delete(remaining, watched.KeyOf(u.workload))
-		out.Add("delete", "%s", watched.KeyOf(u.workload))
+		delete(remaining, watched.KeyOf(u.Workload))
+		out.Add("delete", "%s", watched.KeyOf(u.Workload))
 	}
 	for _, o := range d.outdated(remaining, updated) {
 		out.Add("delete", "%s", watched.KeyOf(o))
@@ -175,21 +174,21 @@ func (d *deployment) masker() *strings.Replacer {
 	for name, value := range d.file.Environment {
 		add(name, value)
 	}
-	secrets := watched.All[*corev1.Secret](d.before)
-	for _, m := range d.objects {
-		if s, ok := m.typed.(*corev1.Secret); ok {
+	secrets := watched.All[*corev1.Secret](d.Before)
+	for _, m := range d.Objects {
+		if s, ok := m.Typed.(*corev1.Secret); ok {
 			secrets = append(secrets, s)
 		}
 	}
-	for _, u := range d.deployed(d.before) { // kubectl set env puts values into the template.
-		for _, container := range workload.Template(u.workload).Spec.Containers {
+	for _, u := range d.Deployed(d.Before) { // kubectl set env puts values into the template.
+		for _, container := range workload.Template(u.Workload).Spec.Containers {
 			for _, variable := range container.Env {
 				add(variable.Name, variable.Value)
 			}
 		}
 	}
 	for _, s := range secrets {
-		if !d.owns(s) {
+		if !d.Owns(s) {
 			continue
 		}
 		for name, value := range s.Data {

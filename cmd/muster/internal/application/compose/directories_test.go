@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -87,7 +88,7 @@ func TestDirectoryOfARunningContainerIsNotCopied(t *testing.T) {
 			c.fails(c.up(withDirectory, options{}), "nothing was changed", "./state/db", advice)
 		}
 		c.fakeDocker(`"Type": "volume", "RW": true, "Name": "bound", "Source": "/var/lib/docker/volumes/bound/_data"`)
-		c.fails(c.up(withDirectory, options{DockerVolumes: compose.ImportVolumes}), advice)
+		c.fails(c.up(withDirectory, options{DockerVolumes: data.ImportVolumes}), advice)
 		for mount, warns := range map[string]bool{
 			`"RW": true, "Source": "DIR/state/db"`: true, `"RW": false, "Source": "DIR/state/db"`: false,
 			`"RW": true, "Source": "DIR/state/db2"`: false,
@@ -110,12 +111,12 @@ func TestFilesOfAnEarlierTrial(t *testing.T) {
 		c.writeRows("monday")
 		c.must(c.up(withDirectory, options{}))
 		c.says(changed, true)
-		c.fails(c.up(withDirectory, options{DockerVolumes: compose.ImportVolumes}), changed)
+		c.fails(c.up(withDirectory, options{DockerVolumes: data.ImportVolumes}), changed)
 		c.down(nil, compose.DownOptions{})
 		c.fails(c.up(withDirectory, options{}), changed, "muster volume import "+claim, "--ignore-local-changes")
 		c.equal(names[*appsv1.Deployment](c), "")
 
-		compose.NoteImport(c.Context(), c.api, namespace, claim, filepath.Join(c.dir, "state/db"))
+		data.NoteImport(c.Context(), c.api, namespace, claim, filepath.Join(c.dir, "state/db"))
 		c.must(c.up(withDirectory, options{}))
 		c.says("is not copied again", true)
 		c.writeRows("monday") // Only the time changes.
@@ -126,7 +127,7 @@ func TestFilesOfAnEarlierTrial(t *testing.T) {
 		c.down(nil, compose.DownOptions{})
 		c.fails(c.up(withDirectory, options{}), changed)
 		c.must(c.up(withDirectory, options{IgnoreLocalChanges: true}))
-		c.must(c.up(withDirectory, options{DockerVolumes: compose.ImportVolumes}))
+		c.must(c.up(withDirectory, options{DockerVolumes: data.ImportVolumes}))
 	})
 }
 
@@ -186,7 +187,7 @@ func TestUpReportsDockersAnonymousVolumes(t *testing.T) {
 
 func TestSecondMigrationDoesNotStartOnOlderData(t *testing.T) {
 	const file = "{services: {db: {image: runs, volumes: ['data:/data']}}, volumes: {data: }}"
-	importing := options{DockerVolumes: compose.ImportVolumes}
+	importing := options{DockerVolumes: data.ImportVolumes}
 	simulate(t, func(c *cluster) {
 		c.must(c.up(file, options{}))
 		c.bindClaim(func(*corev1.PersistentVolumeClaim) {})

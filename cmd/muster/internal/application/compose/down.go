@@ -2,21 +2,18 @@ package compose
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
-	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -32,17 +29,17 @@ type Confirm func(DownPlan) error
 
 // removal is what `down` or `rm` does.
 type removal struct {
-	units  []*unit
+	units  []*unit.Unit
 	claims []sdk.Object
 	// shared also run services that are not among names, so the command only stops a part of them.
-	shared []*unit
+	shared []*unit.Unit
 	names  []string
 }
 
-func newRemoval(s watched.Snapshot, units []*unit, names []string) removal {
+func newRemoval(s watched.Snapshot, units []*unit.Unit, names []string) removal {
 	r := removal{names: names}
 	for _, u := range units {
-		if _, others := u.divide(names); !slices.Contains(names, u.name()) && anyRuns(workload.Pods(s, u.workload), others) {
+		if _, others := u.Divide(names); !slices.Contains(names, u.Name()) && unit.AnyRuns(workload.Pods(s, u.Workload), others) {
 			r.shared = append(r.shared, u)
 		} else {
 			r.units = append(r.units, u)
@@ -54,7 +51,7 @@ func newRemoval(s watched.Snapshot, units []*unit, names []string) removal {
 // Down removes a project's workloads, and the objects that only they need. With a file, it leaves the services and
 // volumes that the file does not enable, as Docker Compose does.
 func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
-	return c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+	return c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
 		s := v.Now()
 		c.warnOfSource(ctx)
 		if err := c.checkName(s); err != nil {
@@ -64,12 +61,12 @@ func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
 		if err != nil {
 			return err
 		}
-		r := newRemoval(s, c.unitsOf(s, names), names)
-		for _, u := range c.oneOffUnits(s) {
-			if o.RemoveOrphans && (u.hasAny(names) || u.isIdle(s)) {
+		r := newRemoval(s, c.UnitsOf(s, names), names)
+		for _, u := range c.OneOffs(s) {
+			if o.RemoveOrphans && (u.HasAny(names) || u.IsIdle(s)) {
 				r.units = append(r.units, u)
-			} else if u.hasAny(names) {
-				c.Report.Warnf("the one-off command %s stays: add --remove-orphans", u.title())
+			} else if u.HasAny(names) {
+				c.Report.Warnf("the one-off command %s stays: add --remove-orphans", u.Title())
 			}
 		}
 		if len(o.Services) == 0 {
@@ -89,7 +86,7 @@ func (c *Client) Down(ctx context.Context, file *File, o DownOptions) error {
 func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confirm Confirm) error {
 	before := v.Now()
 	r.claims = c.withoutNeighboursVolumes(r)
-	if err := unchanged(c.checkHeld(ctx, before, r.units, r.claims...)); err != nil {
+	if err := txn.Unchanged(c.control().CheckHeld(ctx, before, r.units, r.claims...)); err != nil {
 		return err
 	}
 	c.warnOfRemovedNeighbours(r)
@@ -97,16 +94,16 @@ func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confi
 		return err
 	}
 	for _, u := range r.shared {
-		if err := c.stopServices(ctx, v, u, r.names, c.Grace); err != nil {
+		if err := c.control().StopServices(ctx, v, u, r.names, c.Grace); err != nil {
 			return err
 		}
 	}
-	if err := c.stop(ctx, v, r.units, c.Grace, r.claims...); err != nil {
+	if err := c.control().RemoveAll(ctx, v, r.units, c.Grace, r.claims...); err != nil {
 		return err
 	}
 	objects := c.leftovers(v.Now())
 	objects = append(objects, r.claims...)
-	isEmpty := len(c.deployed(v.Now())) == 0 && len(c.claims(before)) == len(r.claims)
+	isEmpty := len(c.Deployed(v.Now())) == 0 && len(c.Claims(before)) == len(r.claims)
 	if stored := c.disposableRecord(before); stored != nil && isEmpty {
 		objects = append(objects, stored)
 	}
@@ -114,7 +111,7 @@ func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confi
 		return err
 	}
 	if len(objects) == 0 {
-		c.warnIfNone(slices.Concat(r.units, r.shared), "remove")
+		c.control().WarnIfNone(slices.Concat(r.units, r.shared), "remove")
 	}
 	if err := c.awaitClaims(ctx, v, r.claims); err != nil {
 		return err
@@ -126,10 +123,10 @@ func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confi
 // warnOfRemovedNeighbours reports the services that a removal includes only because they share a pod.
 func (c *Client) warnOfRemovedNeighbours(r removal) {
 	for _, u := range r.units {
-		if u.isOneOff() {
+		if u.IsOneOff() {
 			continue
 		}
-		targets, others := u.divide(r.names)
+		targets, others := u.Divide(r.names)
 		for _, svc := range others {
 			c.Report.Warnf("service %s is removed too, because it shares the pod of %s: `muster compose up %[1]s` creates it again",
 				svc.Name, targets[0].Name)
@@ -139,8 +136,8 @@ func (c *Client) warnOfRemovedNeighbours(r removal) {
 
 // disposableRecord returns the ConfigMap of the project's record, or nil if the record has flags to remember.
 func (c *Client) disposableRecord(s watched.Snapshot) sdk.Object {
-	stored := s[c.recordKey()]
-	if stored == nil || !c.owns(stored) {
+	stored := s[c.RecordKey()]
+	if stored == nil || !c.Owns(stored) {
 		return nil
 	}
 	r, err := c.record(s)
@@ -156,25 +153,19 @@ func (c *Client) disposableRecord(s watched.Snapshot) sdk.Object {
 }
 
 func (c *Client) warnOfRemaining(s watched.Snapshot, file *File, removed []string) {
-	for _, u := range c.deployed(s) {
+	for _, u := range c.Deployed(s) {
 		switch {
-		case u.hasAny(removed):
-		case file.Declares(u.name()):
-			c.Report.Warnf("service %s keeps running, because its profile is not enabled: add --profile '*'", u.name())
+		case u.HasAny(removed):
+		case file.Declares(u.Name()):
+			c.Report.Warnf("service %s keeps running, because its profile is not enabled: add --profile '*'", u.Name())
 		default:
-			c.Report.Warnf("service %s is not in the Compose file, and keeps running: add --remove-orphans", u.name())
+			c.Report.Warnf("service %s is not in the Compose file, and keeps running: add --remove-orphans", u.Name())
 		}
 	}
 }
 
-func (c *Client) claims(s watched.Snapshot) []*corev1.PersistentVolumeClaim {
-	return slices.DeleteFunc(watched.All[*corev1.PersistentVolumeClaim](s), func(claim *corev1.PersistentVolumeClaim) bool {
-		return !c.owns(claim)
-	})
-}
-
 // claimsToDelete needs no translation, which fails for a project that runs only with --skip.
-func (c *Client) claimsToDelete(s watched.Snapshot, file *File, removed []*unit, o DownOptions) (claims []sdk.Object) {
+func (c *Client) claimsToDelete(s watched.Snapshot, file *File, removed []*unit.Unit, o DownOptions) (claims []sdk.Object) {
 	declared := map[string]types.VolumeConfig{}
 	enabled := map[string]bool{}
 	if file != nil {
@@ -188,8 +179,8 @@ func (c *Client) claimsToDelete(s watched.Snapshot, file *File, removed []*unit,
 			enabled[name] = enabled[name] || mounted[key].Name != ""
 		}
 	}
-	for _, claim := range c.claims(s) {
-		usedByRemoved, otherUser := usersOf(s, claim.Name, removed)
+	for _, claim := range c.Claims(s) {
+		usedByRemoved, otherUser := unit.UsersOf(s, claim.Name, removed)
 		volume, isDeclared := declared[claim.Name]
 		mount := claim.Annotations[translate.AnnotationMount]
 		switch {
@@ -207,32 +198,6 @@ func (c *Client) claimsToDelete(s watched.Snapshot, file *File, removed []*unit,
 	return claims
 }
 
-// usersOf reports whether one of the removed units uses a PVC, and names another workload or pod that does.
-func usersOf(s watched.Snapshot, claim string, removed []*unit) (usedByRemoved bool, otherUser string) {
-	leaving := map[watched.Key]bool{}
-	for _, u := range removed {
-		leaving[watched.KeyOf(u.workload)] = true
-		for _, pod := range workload.Pods(s, u.workload) {
-			leaving[watched.KeyOf(pod)] = true
-		}
-	}
-	for _, o := range watched.All[sdk.Object](s) {
-		pod, _ := o.(*corev1.Pod)
-		if template := workload.Template(o); template != nil && metav1.GetControllerOf(o) == nil {
-			pod = &corev1.Pod{Spec: template.Spec}
-		}
-		if pod == nil || !slices.Contains(volumebinding.ClaimNames(pod), claim) {
-			continue
-		}
-		if leaving[watched.KeyOf(o)] {
-			usedByRemoved = true
-		} else {
-			otherUser = watched.KeyOf(o).String()
-		}
-	}
-	return usedByRemoved, otherUser
-}
-
 func (c *Client) awaitClaims(ctx context.Context, v *watched.View, claims []sdk.Object) error {
 	for _, claim := range claims {
 		gone, err := v.Within(ctx, verdict.ProgressTimeout, func(s watched.Snapshot) bool { return s[watched.KeyOf(claim)] == nil })
@@ -245,47 +210,4 @@ func (c *Client) awaitClaims(ctx context.Context, v *watched.View, claims []sdk.
 		c.Report.Progress("volume "+claim.GetName(), "deleted")
 	}
 	return nil
-}
-
-// stop removes each unit after those that depend on it. discarded are the PVCs that the user deletes too.
-func (c *Client) stop(ctx context.Context, v *watched.View, units []*unit, grace *int64, discarded ...sdk.Object) error {
-	return inReverseOrder(ctx, units, func(ctx context.Context, u *unit) error {
-		if !u.isIdle(v.Now()) {
-			c.Report.Progress(u.title(), "stopping")
-		}
-		if err := c.remove(ctx, v, u, grace, discarded...); err != nil {
-			return err
-		}
-		c.Report.Progress(u.title(), "removed")
-		return nil
-	})
-}
-
-// remove deletes a workload, and waits for its pods. The workload outlasts them, so that an interrupted command cannot
-// lead to a second pod on the same volume.
-func (c *Client) remove(ctx context.Context, v *watched.View, u *unit, grace *int64, discarded ...sdk.Object) error {
-	if err := c.checkHeld(ctx, v.Now(), []*unit{u}, discarded...); err != nil {
-		return err
-	}
-	if grace != nil {
-		if err := c.stopInPlace(ctx, v, u, grace); err != nil {
-			return err
-		}
-	}
-	w := u.workload
-	_, err := c.API.Transact(ctx, prune.DeleteOp(w, sdk.DeleteOptions{Propagation: metav1.DeletePropagationForeground}))
-	if ignore(err, apierrors.IsNotFound) != nil {
-		return errors.New(sdk.Reason(err))
-	}
-	if err := c.awaitPods(ctx, v, grace, func(s watched.Snapshot) []*corev1.Pod { return workload.Pods(s, w) }); err != nil {
-		return err
-	}
-	remains := func(o sdk.Object) bool { return o.GetUID() == w.GetUID() || metav1.IsControlledBy(o, w) }
-	gone, err := v.Within(ctx, verdict.ProgressTimeout, func(s watched.Snapshot) bool {
-		return !slices.ContainsFunc(watched.All[sdk.Object](s), remains)
-	})
-	if err == nil && !gone {
-		return fmt.Errorf("%s is still being deleted: check its finalizers, and run `muster status`", watched.KeyOf(w))
-	}
-	return err
 }

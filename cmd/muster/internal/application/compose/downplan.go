@@ -19,14 +19,14 @@ type DownPlan struct {
 func (c *Client) downPlan(s watched.Snapshot, r removal) DownPlan {
 	plan := DownPlan{Namespace: c.Namespace}
 	for _, u := range r.units {
-		plan.Services = append(plan.Services, u.title())
-		plan.UIDs = append(plan.UIDs, string(u.workload.GetUID()))
+		plan.Services = append(plan.Services, u.Title())
+		plan.UIDs = append(plan.UIDs, string(u.Workload.GetUID()))
 	}
 	for _, claim := range r.claims {
 		plan.DeletedVolumes = append(plan.DeletedVolumes, claim.GetName())
 		plan.UIDs = append(plan.UIDs, string(claim.GetUID()))
 	}
-	for _, claim := range c.claims(s) {
+	for _, claim := range c.Claims(s) {
 		plan.Volumes = append(plan.Volumes, claim.Name)
 	}
 	return plan

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
@@ -30,7 +31,7 @@ type FailoverOptions struct {
 // Failover promotes the standbys of a project's volumes, and waits until their services have started.
 func (c *Client) Failover(ctx context.Context, o FailoverOptions) error {
 	kinds := slices.Concat(watched.RunningKinds, []watched.Kind{watched.Follow[*corev1.PersistentVolumeClaim]})
-	return c.watch(ctx, kinds, func(ctx context.Context, v *watched.View) error {
+	return c.Watch(ctx, kinds, func(ctx context.Context, v *watched.View) error {
 		before := v.Now()
 		volumes, err := c.localVolumes(ctx, before)
 		if err != nil {
@@ -50,9 +51,9 @@ func (c *Client) Failover(ctx context.Context, o FailoverOptions) error {
 // awaitDeployments also waits for the services without volumes, which a host path can tie to the failed node.
 func (c *Client) awaitDeployments(ctx context.Context, v *watched.View) error {
 	var errs []error
-	for _, u := range c.deployed(v.Now()) {
-		if w, ok := u.workload.(*appsv1.Deployment); ok && ptr.Deref(w.Spec.Replicas, 1) > 0 {
-			errs = append(errs, c.awaitAll(ctx, v, u, verdict.Started, false))
+	for _, u := range c.Deployed(v.Now()) {
+		if w, ok := u.Workload.(*appsv1.Deployment); ok && ptr.Deref(w.Spec.Replicas, 1) > 0 {
+			errs = append(errs, c.control().AwaitAll(ctx, v, u, verdict.Started, false))
 		}
 	}
 	return errors.Join(errs...)
@@ -61,8 +62,8 @@ func (c *Client) awaitDeployments(ctx context.Context, v *watched.View) error {
 // localVolumes returns the local volumes that a project owns or mounts.
 func (c *Client) localVolumes(ctx context.Context, s watched.Snapshot) (volumes []*corev1.PersistentVolume, _ error) {
 	for _, claim := range watched.All[*corev1.PersistentVolumeClaim](s) {
-		mounted, _ := usersOf(s, claim.Name, c.deployed(s))
-		if claim.Spec.VolumeName == "" || (!mounted && !c.owns(claim)) {
+		mounted, _ := unit.UsersOf(s, claim.Name, c.Deployed(s))
+		if claim.Spec.VolumeName == "" || (!mounted && !c.Owns(claim)) {
 			continue
 		}
 		pv, err := volumeclient.Operator{Client: c.API}.Find(ctx, c.Namespace, claim.Name)

@@ -9,7 +9,10 @@ import (
 
 	apitypes "k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/lifecycle"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
@@ -24,18 +27,18 @@ func (d *deployment) holdOrphans(ctx context.Context) {
 	if !d.holdsOrphans() {
 		return
 	}
-	orphans := slices.DeleteFunc(d.orphans, (*unit).isOneOff)
+	orphans := slices.DeleteFunc(d.orphans, (*unit.Unit).IsOneOff)
 	d.rememberMassDeletion(orphans)
 	d.orphans = nil
 	d.lateOrphans = nil
 	d.held = nil
 	for _, u := range orphans {
-		alone := []*unit{u}
-		lossErr := errors.Join(checkTemporaryVolumes(d.before, alone), d.checkAgentsKeepVolumes(ctx, d.before, alone))
+		alone := []*unit.Unit{u}
+		lossErr := errors.Join(lifecycle.CheckTemporaryVolumes(d.Before, alone), d.control.CheckAgentsKeepVolumes(ctx, d.Before, alone))
 		switch {
 		case lossErr != nil:
 			d.holdOrphan(u, prune.HasData, "its pod may have the only copy of the files in its image's VOLUME")
-		case slices.Contains(d.remembered.Held, u.name()):
+		case slices.Contains(d.remembered.Held, u.Name()):
 			d.holdOrphan(u, prune.MassDeletion, "it left the file together with most of the services")
 		case d.isInTheWay(u):
 			d.orphans = append(d.orphans, u)
@@ -47,23 +50,23 @@ func (d *deployment) holdOrphans(ctx context.Context) {
 
 // rememberMassDeletion records the orphans that have left the file together with most services, so that neither a
 // partial confirmation nor a later commit releases them.
-func (d *deployment) rememberMassDeletion(orphans []*unit) {
+func (d *deployment) rememberMassDeletion(orphans []*unit.Unit) {
 	var held, leaving []string
 	var census prune.Census
 	for _, u := range slices.Concat(orphans, d.keptOrphans) {
-		obsolete := prune.NewCandidate(prune.Of(u.workload))
+		obsolete := prune.NewCandidate(prune.Of(u.Workload))
 		switch {
 		case obsolete.Verdict == prune.Keep:
 			census.Drop(obsolete)
-		case slices.Contains(d.remembered.Held, u.name()):
-			held = append(held, u.name())
+		case slices.Contains(d.remembered.Held, u.Name()):
+			held = append(held, u.Name())
 		default:
-			leaving = append(leaving, u.name())
+			leaving = append(leaving, u.Name())
 			census.Drop(obsolete)
 		}
 	}
-	for _, u := range d.units {
-		census.Declare(prune.Of(u.workload).Kind, d.before[watched.KeyOf(u.workload)] == nil)
+	for _, u := range d.Units {
+		census.Declare(prune.Of(u.Workload).Kind, d.Before[watched.KeyOf(u.Workload)] == nil)
 	}
 	d.remembered.Held = held
 	if census.IsMassDeletion() {
@@ -71,10 +74,10 @@ func (d *deployment) rememberMassDeletion(orphans []*unit) {
 	}
 }
 
-func (d *deployment) isInTheWay(old *unit) bool {
-	return slices.ContainsFunc(d.units, func(u *unit) bool {
-		live := d.before[watched.KeyOf(u.workload)]
-		return prune.Conflicts{UndeclaredPorts: true}.Needs(prune.Of(old.workload), prune.Of(live), prune.Of(u.workload)) != ""
+func (d *deployment) isInTheWay(old *unit.Unit) bool {
+	return slices.ContainsFunc(d.Units, func(u *unit.Unit) bool {
+		live := d.Before[watched.KeyOf(u.Workload)]
+		return prune.Conflicts{UndeclaredPorts: true}.Needs(prune.Of(old.Workload), prune.Of(live), prune.Of(u.Workload)) != ""
 	})
 }
 
@@ -84,15 +87,15 @@ func (d *deployment) checkHeldOrphans() error {
 	for _, old := range d.keptOrphans {
 		if d.isInTheWay(old) {
 			errs = append(errs, fmt.Errorf("service %s has left the file, but still uses another service's volume or host port: "+
-				"confirm its removal with `muster git prune`", old.name()))
+				"confirm its removal with `muster git prune`", old.Name()))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (d *deployment) holdOrphan(u *unit, reason prune.Reason, detail string) {
+func (d *deployment) holdOrphan(u *unit.Unit, reason prune.Reason, detail string) {
 	d.keptOrphans = append(d.keptOrphans, u)
-	d.hold(u.workload, reason, detail)
+	d.hold(u.Workload, reason, detail)
 }
 
 func (d *deployment) hold(o sdk.Object, reason prune.Reason, detail string) {
@@ -104,13 +107,13 @@ func (d *deployment) hold(o sdk.Object, reason prune.Reason, detail string) {
 // abandonedClaims returns the project's PVCs that the file does not have, and that nothing mounts.
 func (d *deployment) abandonedClaims(s watched.Snapshot) (claims []sdk.Object) {
 	wanted := slices.Collect(maps.Values(translate.ClaimNames(d.file.Project)))
-	for _, v := range d.plan.Volumes {
+	for _, v := range d.Plan.Volumes {
 		wanted = append(wanted, v.Claim)
 	}
 	s = maps.Clone(s)
 	maps.DeleteFunc(s, func(_ watched.Key, o sdk.Object) bool { return o.GetDeletionTimestamp() != nil })
-	for _, claim := range d.claims(s) {
-		_, user := usersOf(s, claim.Name, nil)
+	for _, claim := range d.Claims(s) {
+		_, user := unit.UsersOf(s, claim.Name, nil)
 		if user == "" && !slices.Contains(wanted, claim.Name) && !prune.IsKept(claim) {
 			claims = append(claims, claim)
 		}
@@ -125,14 +128,14 @@ func (d *deployment) holdClaims(s watched.Snapshot) {
 }
 
 // Prune deletes the confirmed objects if `up` with HoldOrphans holds them, and releases those to keep. It returns what is still held.
-func (c *Client) Prune(ctx context.Context, file File, options UpOptions, confirmed, keep []apitypes.UID) (Result, error) {
-	d := &deployment{Client: c, UpOptions: options, file: file}
-	err := c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
-		d.view = v
-		d.before = v.Now()
-		return d.prune(ctx, confirmed, keep)
+func (c *Client) Prune(ctx context.Context, file File, options UpOptions, confirmed, keep []apitypes.UID) (result Result, err error) {
+	err = c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+		d := c.newDeployment(v, file, options)
+		err := d.prune(ctx, confirmed, keep)
+		result.Held = d.held
+		return err
 	})
-	return Result{Held: d.held}, err
+	return result, err
 }
 
 func (d *deployment) prune(ctx context.Context, confirmed, keep []apitypes.UID) error {
@@ -143,45 +146,45 @@ func (d *deployment) prune(ctx context.Context, confirmed, keep []apitypes.UID) 
 		return err
 	}
 	d.holdOrphans(ctx)
-	d.holdClaims(d.view.Now())
-	var releases []step
+	d.holdClaims(d.View.Now())
+	var releases []txn.Step
 	for _, item := range d.held {
-		o := d.before[watched.Key{Kind: item.Kind, Name: item.Name}]
+		o := d.Before[watched.Key{Kind: item.Kind, Name: item.Name}]
 		if o != nil && slices.Contains(keep, item.UID) {
-			patch := metadataPatch("annotations", map[string]any{prune.KeepAnnotation: "disabled"})
-			releases = append(releases, step{subject: item.String(), ops: []sdk.Operation{patchOp(o, patch)}})
+			patch := txn.MetadataPatch("annotations", map[string]any{prune.KeepAnnotation: "disabled"})
+			releases = append(releases, txn.Step{Subject: item.String(), Ops: []sdk.Operation{txn.PatchOp(o, patch)}})
 		}
 	}
 	d.held = slices.DeleteFunc(d.held, func(item inventory.Item) bool {
 		return slices.Contains(confirmed, item.UID) || slices.Contains(keep, item.UID)
 	})
-	if len(confirmed)+len(keep) == 0 || d.before[d.recordKey()] == nil {
+	if len(confirmed)+len(keep) == 0 || d.Before[d.RecordKey()] == nil {
 		return nil
 	}
-	return errors.Join(d.commit(ctx, releases), d.storeHeld(ctx))
+	return errors.Join(d.Commit(ctx, releases), d.storeHeld(ctx))
 }
 
 func (d *deployment) deleteConfirmed(ctx context.Context, confirmed []apitypes.UID) error {
 	isKept := func(o sdk.Object) bool { return !slices.Contains(confirmed, o.GetUID()) }
-	units := slices.DeleteFunc(slices.Clone(d.orphans), func(u *unit) bool { return isKept(u.workload) })
-	if err := d.stop(ctx, d.view, units, nil); err != nil {
+	units := slices.DeleteFunc(slices.Clone(d.orphans), func(u *unit.Unit) bool { return isKept(u.Workload) })
+	if err := d.control.RemoveAll(ctx, d.View, units, nil); err != nil {
 		return err
 	}
-	s := d.view.Now()
+	s := d.View.Now()
 	claims := slices.DeleteFunc(d.abandonedClaims(s), isKept)
 	return prune.Delete(ctx, d.API, append(d.outdated(s, nil), claims...))
 }
 
 // storeHeld records a mass deletion whose deployment has failed before its first write.
 func (d *deployment) storeHeld(ctx context.Context) error {
-	current, err := d.record(d.before)
+	current, err := d.client.record(d.Before)
 	if err != nil {
 		return err
 	}
 	current.Held = d.remembered.Held
-	m, err := newManifest(d.recordManifest(current))
+	m, err := txn.NewManifest(d.client.recordManifest(current))
 	if err != nil {
 		return err
 	}
-	return d.commit(ctx, []step{m.step()})
+	return d.Commit(ctx, []txn.Step{m.Step()})
 }

@@ -9,6 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/sdk"
@@ -60,22 +61,22 @@ func (c *Client) inputIn(s watched.Snapshot) Input {
 
 // inputKey has a dot, unlike the names of a project's objects.
 func (c *Client) inputKey() watched.Key {
-	return watched.Key{Kind: "Secret", Name: c.recordKey().Name + ".input"}
+	return watched.Key{Kind: "Secret", Name: c.RecordKey().Name + ".input"}
 }
 
 // updateInput stores the pasted input, or else marks the stored input as outdated.
 func (d *deployment) updateInput(ctx context.Context) {
-	stored, exists := d.view.Now()[d.inputKey()].(*corev1.Secret)
+	stored, exists := d.View.Now()[d.client.inputKey()].(*corev1.Secret)
 	secret := &corev1.Secret{Type: inputType} // The server rejects the update of a Secret with another type.
 	secret.Namespace = d.Namespace
-	secret.Name = d.inputKey().Name
+	secret.Name = d.client.inputKey().Name
 	switch {
 	case d.Paste != nil:
 		secret.Data = map[string][]byte{
 			inputField:   d.Paste.Input,
 			projectField: []byte(d.Project),
 			unsetField:   []byte(strings.Join(d.Paste.Unset, " ")),
-			beganField:   []byte(d.began.Format(time.RFC3339Nano)),
+			beganField:   []byte(d.Began.Format(time.RFC3339Nano)),
 		}
 	case exists && stored.Type == inputType && len(stored.Data) > 0 && len(stored.Data[outdatedField]) == 0:
 		secret = stored.DeepCopy()
@@ -96,7 +97,7 @@ func (d *deployment) updateInput(ctx context.Context) {
 func (c *Client) inputSecret(ctx context.Context) (*corev1.Secret, error) {
 	secret, err := sdk.Get[*corev1.Secret](ctx, c.API, c.Namespace, c.inputKey().Name)
 	if err != nil || secret.Type != inputType {
-		return nil, ignore(err, apierrors.IsNotFound)
+		return nil, txn.Ignore(err, apierrors.IsNotFound)
 	}
 	return secret, nil
 }
@@ -118,11 +119,11 @@ func (c *Client) ForgetInput(ctx context.Context) error {
 
 // ResolveName replaces the name in a project's labels, such as my-app, with the project's own name, such as my_app.
 func (c *Client) ResolveName(ctx context.Context) error {
-	stored, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.recordKey().Name)
+	stored, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.RecordKey().Name)
 	if err != nil {
-		return ignore(err, apierrors.IsNotFound)
+		return txn.Ignore(err, apierrors.IsNotFound)
 	}
-	r, _ := c.record(watched.Snapshot{c.recordKey(): stored}) // Only `up` needs a readable record.
+	r, _ := c.record(watched.Snapshot{c.RecordKey(): stored}) // Only `up` needs a readable record.
 	if translate.Name(r.Project) == c.Project {
 		c.Project = r.Project
 	}

@@ -10,20 +10,17 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
-	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/sdk"
 )
 
 // translation is the type of File.Translate.
 type translation = func(translate.Options) (*translate.Plan, error)
-
-// isLegacy reports whether a deployed unit has a pod template of v0.4.0. Every later template has options of level 5.
-func isLegacy(u *unit) bool {
-	return !dockercompat.NeedsLevel5(workload.Template(u.workload).Annotations)
-}
 
 // keepingTemplates returns a translation that suits the cluster's feature level, and keeps the pod templates of v0.4.0 for
 // unchanged services. A new template would restart databases and rerun finished tasks.
@@ -51,20 +48,20 @@ func (d *deployment) keepingTemplates(ctx context.Context, plain translation) tr
 }
 
 // legacyUnits returns the deployed units that have a template of v0.4.0, unless the flags recreate them.
-func (d *deployment) legacyUnits() []*unit {
-	return slices.DeleteFunc(d.deployed(d.before), func(u *unit) bool {
-		return !isLegacy(u) || u.workload.GetDeletionTimestamp() != nil || d.recreates(u)
+func (d *deployment) legacyUnits() []*unit.Unit {
+	return slices.DeleteFunc(d.Deployed(d.Before), func(u *unit.Unit) bool {
+		return !unit.IsLegacy(u) || u.Workload.GetDeletionTimestamp() != nil || d.recreates(u)
 	})
 }
 
 // unchangedServices returns the services of the units whose translation for v0.4.0 is the deployed one.
-func (d *deployment) unchangedServices(ctx context.Context, plain translation, options translate.Options, units []*unit) (names []string) {
+func (d *deployment) unchangedServices(ctx context.Context, plain translation, options translate.Options, units []*unit.Unit) (names []string) {
 	if len(units) == 0 {
 		return nil
 	}
 	options.Kept = nil
 	for _, u := range units {
-		options.Kept = append(options.Kept, u.name())
+		options.Kept = append(options.Kept, u.Name())
 	}
 	plan, err := plain(options)
 	if err != nil && len(units) == 1 { // The service has a setting that v0.4.0 rejects, or the caller reports the error.
@@ -75,12 +72,12 @@ func (d *deployment) unchangedServices(ctx context.Context, plain translation, o
 		return append(d.unchangedServices(ctx, plain, options, units[:half]), d.unchangedServices(ctx, plain, options, units[half:])...)
 	}
 	for _, s := range plan.Services {
-		m, err := newManifest(s.Workload)
+		m, err := txn.NewManifest(s.Workload)
 		if err != nil {
 			continue
 		}
-		i := slices.IndexFunc(units, func(u *unit) bool { return watched.KeyOf(u.workload) == m.key() })
-		if i >= 0 && !d.changesTemplate(ctx, units[i].workload, m) {
+		i := slices.IndexFunc(units, func(u *unit.Unit) bool { return watched.KeyOf(u.Workload) == m.Key() })
+		if i >= 0 && !d.client.changesTemplate(ctx, units[i].Workload, m) {
 			names = append(names, s.Name)
 		}
 	}
@@ -89,11 +86,11 @@ func (d *deployment) unchangedServices(ctx context.Context, plain translation, o
 
 // changesTemplate reports whether a manifest replaces a workload's pods. Only the server knows the defaults, and the fields of
 // other clients. After an error the template stays, and the dry run of all writes reports the error.
-func (c *Client) changesTemplate(ctx context.Context, live sdk.Object, m manifest) bool {
+func (c *Client) changesTemplate(ctx context.Context, live sdk.Object, m txn.Manifest) bool {
 	if _, isJob := live.(*batchv1.Job); isJob {
-		return jobChanged(live, m.typed)
+		return jobChanged(live, m.Typed)
 	}
-	done, err := new(sdk.Transaction).Add(m.apply()).DryRun(ctx, c.API)
+	done, err := new(sdk.Transaction).Add(m.Apply()).DryRun(ctx, c.API)
 	if err != nil {
 		return false
 	}
@@ -107,4 +104,25 @@ func (c *Client) changesTemplate(ctx context.Context, live sdk.Object, m manifes
 		return true
 	}
 	return err == nil && !equality.Semantic.DeepEqual(workload.Template(live), workload.Template(stored))
+}
+
+// level5Remedy returns why the project cannot use feature level 5 and what to do, or "" if it can. A project never returns
+// to a lower level.
+func (d *deployment) level5Remedy(ctx context.Context) string {
+	if d.UsesLevel5(d.Before) {
+		return ""
+	}
+	var prerequisites []sdk.Operation
+	if d.NewNamespace {
+		prerequisites = append(prerequisites, sdk.CreateOp(d.NamespaceObject()))
+	}
+	if d.BelowLevel5(ctx, d.Before, prerequisites...) {
+		return "the cluster is below feature level 5: upgrade it, and run `muster member raise-level`"
+	}
+	for _, node := range d.Nodes { // An updated service could not return to its volume on such a node.
+		if scope.IsOutdated(node) {
+			return "node " + node.Name + " has an older version: upgrade or remove the node"
+		}
+	}
+	return ""
 }

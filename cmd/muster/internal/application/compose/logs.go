@@ -55,7 +55,7 @@ type logPrinter struct {
 
 // Logs prints the logs of the services' current pods.
 func (c *Client) Logs(ctx context.Context, o LogOptions) error {
-	return c.watch(ctx, watched.RunningKinds, func(watching context.Context, v *watched.View) error {
+	return c.Watch(ctx, watched.RunningKinds, func(watching context.Context, v *watched.View) error {
 		names, err := c.selected(v.Now(), o.Selection)
 		if err != nil {
 			return err
@@ -126,7 +126,7 @@ func (p *logPrinter) print(ctx context.Context) error {
 	query.LabelSelector = translate.LabelProject + "=" + translate.Name(p.Project)
 	units, _ := p.named(p.view.Now(), p.Services)
 	if len(p.Services) > 0 && len(units) == 1 {
-		query.LabelSelector += "," + translate.LabelService + "=" + workload.ServiceLabel(units[0].workload)
+		query.LabelSelector += "," + translate.LabelService + "=" + workload.ServiceLabel(units[0].Workload)
 	}
 	return p.search(ctx, query)
 }

@@ -13,6 +13,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/localnode"
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -104,7 +105,7 @@ func TestLargeDirectoryKeepsItsPVCUntilItChanges(t *testing.T) {
 		c.must(c.up(withDirectory, options{}))
 		claim := c.bindClaim(func(*corev1.PersistentVolumeClaim) {})
 		s.build("1")
-		compose.NoteImport(c.Context(), c.api, namespace, claim, filepath.Join(c.dir, "state/db"))
+		data.NoteImport(c.Context(), c.api, namespace, claim, filepath.Join(c.dir, "state/db"))
 		c.must(s.deploy(options{}))
 		c.must(s.deploy(options{ForceRecreate: true, DryRun: true}))
 		c.says("Would upload", true)
@@ -131,7 +132,7 @@ func TestDirectoriesInPlace(t *testing.T) {
 		node.Name = "n1"
 		node, err := sdk.Create(c.Context(), c.api, node)
 		c.must(err)
-		inPlace := options{Directories: compose.InPlaceDirectories}
+		inPlace := options{Directories: data.InPlaceDirectories}
 		c.fails(c.up(withDirectory, inPlace), "this machine is not a node")
 		node.Status.NodeInfo.BootID = localnode.This().BootID
 		_, err = sdk.UpdateStatus(c.Context(), c.api, node)
@@ -148,7 +149,7 @@ func TestDirectoriesInPlace(t *testing.T) {
 		_, err = os.Stat(c.firstVolume().HostPath.Path)
 		c.must(err)
 
-		copies := options{Directories: compose.CopyDirectories}
+		copies := options{Directories: data.CopyDirectories}
 		c.fails(c.up(withDirectory, copies), "service db can write to ./state/db")
 		original := c.dir
 		c.dir = c.TempDir()

@@ -17,14 +17,14 @@ import (
 
 // joinedByOthers returns the project's networks that another project's `up` has shared.
 func (d *deployment) joinedByOthers() []string {
-	return sharednet.Shared(watched.All[*corev1.ConfigMap](d.before))
+	return sharednet.Shared(watched.All[*corev1.ConfigMap](d.Before))
 }
 
 // joinNetworks connects the selected services to the other projects on their networks, or reports why it cannot.
 func (d *deployment) joinNetworks(ctx context.Context) error {
 	mustExist := map[string]bool{}
-	for _, m := range d.objects {
-		if service, ok := m.typed.(*corev1.Service); ok {
+	for _, m := range d.Objects {
+		if service, ok := m.Typed.(*corev1.Service); ok {
 			for _, network := range exposure.SharedNetworks(service) {
 				mustExist[network] = true
 			}
@@ -49,7 +49,7 @@ func (d *deployment) joinNetwork(ctx context.Context, network string, mustExist 
 		return fmt.Errorf("find the projects on network %s: %w", network, err)
 	}
 	members = slices.DeleteFunc(members, func(m *sharednet.Member) bool {
-		return m.Namespace == d.Namespace && m.Project == translate.Name(d.plan.Project)
+		return m.Namespace == d.Namespace && m.Project == translate.Name(d.Plan.Project)
 	})
 	remedy := fmt.Sprintf("its owner must give it `name: %s` and `external: true`, and run `up`", network)
 	switch {

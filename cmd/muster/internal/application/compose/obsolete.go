@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/follow"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/images"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
@@ -13,9 +15,9 @@ import (
 // outdated returns the objects that the plan has superseded. updated has the labels of the services that run the plan.
 func (d *deployment) outdated(s watched.Snapshot, updated []string) []sdk.Object {
 	var candidates []*prune.Candidate
-	for _, o := range d.disposable(s, updated) {
-		_, isPlanned := d.manifests[watched.KeyOf(o)]
-		isConcurrent := d.before[watched.KeyOf(o)] == nil // Another `up` has created it.
+	for _, o := range d.client.disposable(s, updated) {
+		_, isPlanned := d.Manifests[watched.KeyOf(o)]
+		isConcurrent := d.Before[watched.KeyOf(o)] == nil // Another `up` has created it.
 		if !isPlanned && !isConcurrent && o.GetLabels()[follow.Label] == "" {
 			candidates = append(candidates, new(prune.NewCandidate(prune.Of(o))))
 		}
@@ -57,8 +59,8 @@ func deletable(s watched.Snapshot, candidates []*prune.Candidate) (objects []sdk
 // keeps all objects of its service.
 func (c *Client) disposable(s watched.Snapshot, updated []string) []sdk.Object {
 	untouched := map[string]bool{}
-	for _, u := range c.deployed(s) {
-		if label := workload.ServiceLabel(u.workload); !slices.Contains(updated, label) {
+	for _, u := range c.Deployed(s) {
+		if label := workload.ServiceLabel(u.Workload); !slices.Contains(updated, label) {
 			untouched[label] = true
 			untouched[""] = true
 		}
@@ -72,10 +74,10 @@ func (c *Client) disposable(s watched.Snapshot, updated []string) []sdk.Object {
 func (c *Client) isPrunable(o sdk.Object) bool {
 	k := watched.KeyOf(o)
 	switch {
-	case workload.Template(o) != nil, k == c.recordKey(), k.Kind == claimKind, len(o.GetOwnerReferences()) > 0:
+	case workload.Template(o) != nil, k == c.RecordKey(), k.Kind == update.ClaimKind, len(o.GetOwnerReferences()) > 0:
 		return false
-	case k.Kind == "Pod" && !isInspection(o) && o.GetAnnotations()[copyAnnotation] == "":
+	case k.Kind == "Pod" && !images.IsInspection(o) && o.GetAnnotations()[copyAnnotation] == "":
 		return false
 	}
-	return c.owns(o)
+	return c.Owns(o)
 }

@@ -13,6 +13,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/internal/model/gitstatus"
@@ -34,18 +35,18 @@ func (d *deployment) runUntilReplaced(ctx context.Context) error {
 	if d.Paste == nil || d.DryRun {
 		return d.run(ctx)
 	}
-	first := d.inputIn(d.before)
+	first := d.client.inputIn(d.Before)
 	isReplaced := func(s watched.Snapshot) (bool, error) {
-		now := d.inputIn(s)
+		now := d.client.inputIn(s)
 		hasChanged := now.Outdated != first.Outdated || !now.began.Equal(first.began)
-		return hasChanged && (now.Outdated || now.began.After(d.began)), nil
+		return hasChanged && (now.Outdated || now.began.After(d.Began)), nil
 	}
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	watching.Go(func() {
-		if err := d.view.Until(ctx, isReplaced); err == nil {
+		if err := d.View.Until(ctx, isReplaced); err == nil {
 			cancel(errReplaced)
 		}
 	})
@@ -57,7 +58,7 @@ func (d *deployment) runUntilReplaced(ctx context.Context) error {
 }
 
 // exists reports whether the project had services or volumes at the start.
-func (d *deployment) exists() bool { return len(d.deployed(d.before))+len(d.claims(d.before)) > 0 }
+func (d *deployment) exists() bool { return len(d.Deployed(d.Before))+len(d.Claims(d.Before)) > 0 }
 
 // staysWithSource reports whether a pasted project's Git source may still exist.
 func (d *deployment) staysWithSource(ctx context.Context) bool {
@@ -75,9 +76,9 @@ func (d *deployment) warnOfPaste() {
 	if d.Paste == nil {
 		return
 	}
-	stored := d.inputIn(d.before)
+	stored := d.client.inputIn(d.Before)
 	if stored.Content == nil || stored.Outdated {
-		for _, u := range d.units {
+		for _, u := range d.Units {
 			d.warnOfChangedVariables(u)
 		}
 	}
@@ -86,22 +87,22 @@ func (d *deployment) warnOfPaste() {
 		d.Report.Warnf("a Git source has deployed this project: unless you suspend or remove the source, its next commit replaces this deployment")
 	case d.exists() && (stored.Content == nil || stored.Outdated):
 		d.Report.Warnf("this project was last deployed outside the dashboard: supply all its variables and files, because they replace the present ones")
-	case len(d.deployed(d.before)) == 0 && stored.Content != nil && !bytes.Equal(stored.Content, d.Paste.Input):
+	case len(d.Deployed(d.Before)) == 0 && stored.Content != nil && !bytes.Equal(stored.Content, d.Paste.Input):
 		d.Report.Warnf("this replaces the stored file and variables of the deleted project %s: its old volumes may need the old passwords", d.Project)
 	}
 }
 
 // warnOfChangedVariables also finds a missing variable that has a default.
-func (d *deployment) warnOfChangedVariables(u *unit) {
-	live := d.before[watched.KeyOf(u.workload)]
+func (d *deployment) warnOfChangedVariables(u *unit.Unit) {
+	live := d.Before[watched.KeyOf(u.Workload)]
 	if live == nil {
 		return
 	}
-	next := d.variablesOf(u.workload)
+	next := d.variablesOf(u.Workload)
 	changed := d.variablesOf(live)
 	maps.DeleteFunc(changed, func(name, value string) bool { return next[name] == value })
 	if len(changed) > 0 {
-		d.Report.Warnf("service %s: this changes or removes the variables %s", u.name(), strings.Join(slices.Sorted(maps.Keys(changed)), ", "))
+		d.Report.Warnf("service %s: this changes or removes the variables %s", u.Name(), strings.Join(slices.Sorted(maps.Keys(changed)), ", "))
 	}
 }
 
@@ -131,7 +132,7 @@ func (d *deployment) variablesOf(w sdk.Object) map[string]string {
 // secretData returns a deployed or planned Secret's content, which its name identifies.
 func (d *deployment) secretData(name string) map[string][]byte {
 	key := watched.Key{Kind: "Secret", Name: name}
-	secret, exists := cmp.Or(d.before[key], d.manifests[key].typed).(*corev1.Secret)
+	secret, exists := cmp.Or(d.Before[key], d.Manifests[key].Typed).(*corev1.Secret)
 	if !exists {
 		return nil
 	}
@@ -144,19 +145,19 @@ func (d *deployment) checkPaste() error {
 		return nil
 	}
 	var errs []error
-	stored := d.inputIn(d.before)
+	stored := d.client.inputIn(d.Before)
 	wasUnset := func(name string) bool { return !stored.Outdated && slices.Contains(stored.unset, name) }
 	if lost := slices.DeleteFunc(slices.Clone(d.Paste.Unset), wasUnset); len(lost) > 0 {
 		errs = append(errs, fmt.Errorf("the existing project would get empty values for %s: supply all variables, "+
 			"or write ${%s:-} if the value may be empty", strings.Join(lost, ", "), lost[0]))
 	}
-	for _, u := range d.units {
-		live := d.before[watched.KeyOf(u.workload)]
+	for _, u := range d.Units {
+		live := d.Before[watched.KeyOf(u.Workload)]
 		if live == nil {
 			continue
 		}
 		had := readOnlyMounts(live, false)
-		for _, m := range readOnlyMounts(u.workload, true) {
+		for _, m := range readOnlyMounts(u.Workload, true) {
 			if slices.Contains(had, m) {
 				errs = append(errs, fmt.Errorf("service %s would lose its files at %s: add the files, or remove the mount", m.container, m.path))
 			}

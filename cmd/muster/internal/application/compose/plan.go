@@ -10,12 +10,24 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/images"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/sdk"
 )
+
+// isUnscheduled reports whether a unit is the CronJob of a selected job that no longer has a schedule.
+func (d *deployment) isUnscheduled(u *unit.Unit) bool {
+	job, isJob := d.file.AllJobs()[u.Name()]
+	hasSchedule := job.Triggers != nil && len(job.Triggers.Schedule) > 0
+	isSelected := len(d.Services) == 0 && !slices.Contains(d.Skip, u.Name())
+	return isJob && isSelected && !hasSchedule && workload.IsScheduled(u.Workload)
+}
 
 // prepare reads the facts about the cluster, and translates the project.
 func (d *deployment) prepare(ctx context.Context) error {
@@ -26,20 +38,20 @@ func (d *deployment) prepare(ctx context.Context) error {
 }
 
 func (d *deployment) readCluster(ctx context.Context) (err error) {
-	if err := d.checkName(d.before); err != nil {
+	if err := d.client.checkName(d.Before); err != nil {
 		return err
 	}
-	d.remembered, err = d.record(d.before)
+	d.remembered, err = d.client.record(d.Before)
 	if err != nil {
 		return err
 	}
 	_, err = sdk.Get[*corev1.Namespace](ctx, d.API, "", d.Namespace)
-	d.newNamespace = apierrors.IsNotFound(err)
-	if err != nil && !d.newNamespace && !apierrors.IsForbidden(err) {
+	d.NewNamespace = apierrors.IsNotFound(err)
+	if err != nil && !d.NewNamespace && !apierrors.IsForbidden(err) {
 		return err
 	}
 	if nodes, err := sdk.List[*corev1.Node](ctx, d.API, sdk.ListOptions{}); err == nil {
-		d.nodes = nodes.Items
+		d.Nodes = nodes.Items
 	} else if !apierrors.IsForbidden(err) {
 		return err
 	}
@@ -53,17 +65,17 @@ func (d *deployment) readCluster(ctx context.Context) (err error) {
 		return err
 	}
 	for tag, reference := range d.Pins {
-		d.remembered.Images[tag] = pinnedImage{Reference: reference}
+		d.remembered.Images[tag] = images.Pinned{Reference: reference}
 	}
 	d.updateDomains()
-	d.pinArchitecture()
+	d.images.PinArchitecture()
 	d.file.Translate = d.keepingTemplates(ctx, d.file.Translate)
 	return nil
 }
 
 // selectNode sets the node that has the project's absolute paths, if it is known.
 func (d *deployment) selectNode() error {
-	if d.Node != "" && d.nodes != nil && d.node(d.Node) == nil {
+	if d.Node != "" && d.Nodes != nil && d.NodeNamed(d.Node) == nil {
 		return fmt.Errorf("--node %s: the cluster has no such node (`kubectl get nodes` lists them)", d.Node)
 	}
 	previous := d.remembered.Node
@@ -72,8 +84,8 @@ func (d *deployment) selectNode() error {
 	} else if previous != "" && previous != d.Node {
 		d.Report.Warnf("the files at the absolute paths stay on node %s: copy them to node %s", previous, d.Node)
 	}
-	if d.Node == "" && len(d.nodes) == 1 {
-		d.Node = d.nodes[0].Name
+	if d.Node == "" && len(d.Nodes) == 1 {
+		d.Node = d.Nodes[0].Name
 	}
 	return nil
 }
@@ -96,20 +108,13 @@ func (f File) Declares(service string) bool {
 	return enabled || disabled
 }
 
-func (d *deployment) node(name string) *corev1.Node {
-	if i := slices.IndexFunc(d.nodes, func(n *corev1.Node) bool { return n.Name == name }); i >= 0 {
-		return d.nodes[i]
-	}
-	return nil
-}
-
 func (d *deployment) translateOptions() translate.Options {
 	options := translate.Options{
 		Namespace:    d.Namespace,
 		Skip:         d.Skip,
 		Node:         d.Node,
 		Images:       map[string]string{},
-		Mounts:       d.mounts.options,
+		Mounts:       d.data.MountOptions(),
 		ReadsImages:  true,
 		ImageVolumes: d.remembered.Volumes,
 	}
@@ -121,7 +126,7 @@ func (d *deployment) translateOptions() translate.Options {
 	for name, image := range d.remembered.Images {
 		options.Images[name] = image.Reference
 	}
-	for _, claim := range d.claims(d.before) {
+	for _, claim := range d.Claims(d.Before) {
 		options.Claims = append(options.Claims, claim.Name)
 	}
 	return options
@@ -130,36 +135,36 @@ func (d *deployment) translateOptions() translate.Options {
 // translate sets the plan, and selects from it.
 func (d *deployment) translate() (err error) {
 	options := d.translateOptions()
-	if node := d.node(d.Node); node != nil {
+	if node := d.NodeNamed(d.Node); node != nil {
 		for _, address := range slices.Backward(node.Status.Addresses) {
 			if address.Type == corev1.NodeInternalIP {
 				options.NodeIP = address.Address
 			}
 		}
 	}
-	d.plan, err = d.file.Translate(options)
+	d.Plan, err = d.file.Translate(options)
 	if err != nil {
 		return err
 	}
-	if d.plan.Pinned {
+	if d.Plan.Pinned {
 		d.remembered.Node = d.Node
 	}
-	d.manifests = map[watched.Key]manifest{}
-	d.objects = nil
-	d.units = nil
+	d.Manifests = map[watched.Key]txn.Manifest{}
+	d.Objects = nil
+	d.Units = nil
 	d.orphans = nil
 	d.keptOrphans = nil
 	if err := d.selectUnits(); err != nil {
 		return err
 	}
-	for _, object := range d.plan.Objects {
-		m, err := newManifest(object)
+	for _, object := range d.Plan.Objects {
+		m, err := txn.NewManifest(object)
 		if err != nil {
 			return err
 		}
-		d.manifests[m.key()] = m
+		d.Manifests[m.Key()] = m
 		if d.selects(m) {
-			d.objects = append(d.objects, m)
+			d.Objects = append(d.Objects, m)
 		}
 	}
 	d.findOrphans()
@@ -167,42 +172,42 @@ func (d *deployment) translate() (err error) {
 }
 
 func (d *deployment) selectUnits() error {
-	for _, s := range d.plan.Services {
-		m, err := newManifest(s.Workload)
+	for _, s := range d.Plan.Services {
+		m, err := txn.NewManifest(s.Workload)
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(d.units, func(u *unit) bool { return watched.KeyOf(u.workload) == m.key() })
+		i := slices.IndexFunc(d.Units, func(u *unit.Unit) bool { return watched.KeyOf(u.Workload) == m.Key() })
 		if i < 0 {
-			i = len(d.units)
-			d.units = append(d.units, &unit{workload: m.typed})
+			i = len(d.Units)
+			d.Units = append(d.Units, &unit.Unit{Workload: m.Typed})
 		}
-		u := d.units[i]
-		u.services = append(u.services, workload.Service{
+		u := d.Units[i]
+		u.Services = append(u.Services, workload.Service{
 			Name:      s.Name,
 			Container: s.Container,
 			DependsOn: s.DependsOn,
 			Retries:   restartsOnFailure(d.file.Services[s.Name]),
 		})
-		m.annotate(servicesAnnotation, toJSON(u.services))
-		d.manifests[m.key()] = m
+		m.Annotate(unit.ServicesAnnotation, txn.JSON(u.Services))
+		d.Manifests[m.Key()] = m
 	}
 	for _, name := range d.Services {
-		if !slices.ContainsFunc(d.units, func(u *unit) bool { return u.hasAny([]string{name}) }) {
+		if !slices.ContainsFunc(d.Units, func(u *unit.Unit) bool { return u.HasAny([]string{name}) }) {
 			return fmt.Errorf("the project has no service %s to start", name)
 		}
 	}
-	if len(d.units) == 0 {
+	if len(d.Units) == 0 {
 		return errors.New("no service is selected: name one, or enable its profile with --profile")
 	}
 	selection := Selection{Services: d.Services, With: Dependencies}
 	if d.NoDeps {
 		selection.With = Alone
 	}
-	d.targets = selection.from(graphOf(d.units)) // The plan lacks the skipped services.
-	d.units = slices.DeleteFunc(d.units, func(u *unit) bool { return !u.hasAny(d.targets) })
-	link(d.units)
-	for _, u := range d.units {
+	d.targets = selection.from(graphOf(d.Units)) // The plan lacks the skipped services.
+	d.Units = slices.DeleteFunc(d.Units, func(u *unit.Unit) bool { return !u.HasAny(d.targets) })
+	unit.Link(d.Units)
+	for _, u := range d.Units {
 		d.addChecks(u)
 		d.keepReplicas(u)
 	}
@@ -217,34 +222,34 @@ func restartsOnFailure(config types.ServiceConfig) bool {
 }
 
 // selects reports whether the selected services need an object.
-func (d *deployment) selects(m manifest) bool {
-	if m.key().Kind == claimKind {
-		return slices.ContainsFunc(d.volumes(), func(v translate.Volume) bool { return v.Claim == m.key().Name })
+func (d *deployment) selects(m txn.Manifest) bool {
+	if m.Key().Kind == update.ClaimKind {
+		return slices.ContainsFunc(d.Volumes(), func(v translate.Volume) bool { return v.Claim == m.Key().Name })
 	}
-	label := workload.ServiceLabel(m.typed)
-	return label == "" || slices.ContainsFunc(d.units, func(u *unit) bool { return workload.ServiceLabel(u.workload) == label })
+	label := workload.ServiceLabel(m.Typed)
+	return label == "" || slices.ContainsFunc(d.Units, func(u *unit.Unit) bool { return workload.ServiceLabel(u.Workload) == label })
 }
 
 // findOrphans looks for workloads whose services have left the file, or now run in another service's pod.
 func (d *deployment) findOrphans() {
-	for _, u := range d.oneOffUnits(d.before) {
-		if d.RemoveOrphans && u.isIdle(d.before) {
+	for _, u := range d.OneOffs(d.Before) {
+		if d.RemoveOrphans && u.IsIdle(d.Before) {
 			d.orphans = append(d.orphans, u)
 		}
 	}
-	for _, u := range d.deployed(d.before) {
-		successor := slices.IndexFunc(d.units, func(next *unit) bool { return next.hasAny([]string{u.name()}) })
-		_, planned := d.manifests[watched.KeyOf(u.workload)]
-		declared := d.file.Declares(u.name())
+	for _, u := range d.Deployed(d.Before) {
+		successor := slices.IndexFunc(d.Units, func(next *unit.Unit) bool { return next.HasAny([]string{u.Name()}) })
+		_, planned := d.Manifests[watched.KeyOf(u.Workload)]
+		declared := d.file.Declares(u.Name())
 		switch {
 		case d.isUnscheduled(u):
 			d.orphans = append(d.orphans, u)
 		case !planned && declared && successor < 0 && d.holdsOrphans():
-			d.Report.Warnf("service %s is skipped or its profile is not enabled, but keeps running: remove it with `%s %[1]s`", u.name(), d.downCommand())
+			d.Report.Warnf("service %s is skipped or its profile is not enabled, but keeps running: remove it with `%s %[1]s`", u.Name(), d.DownCommand())
 		case planned, declared && successor < 0:
 		case declared:
-			d.units[successor].predecessors = append(d.units[successor].predecessors, u)
-		case d.RemoveOrphans && !prune.IsKept(u.workload):
+			d.Units[successor].Predecessors = append(d.Units[successor].Predecessors, u)
+		case d.RemoveOrphans && !prune.IsKept(u.Workload):
 			d.orphans = append(d.orphans, u)
 		default:
 			d.keptOrphans = append(d.keptOrphans, u)
@@ -258,9 +263,9 @@ func (d *deployment) warnOfOrphans() {
 	}
 	for _, u := range d.keptOrphans {
 		remedy := "remove it with --remove-orphans"
-		if prune.IsKept(u.workload) {
-			remedy = fmt.Sprintf("pruning is disabled for it, so remove it with `%s %s`", d.downCommand(), u.name())
+		if prune.IsKept(u.Workload) {
+			remedy = fmt.Sprintf("pruning is disabled for it, so remove it with `%s %s`", d.DownCommand(), u.Name())
 		}
-		d.Report.Warnf("service %s is no longer in the Compose file, but keeps running: %s", u.name(), remedy)
+		d.Report.Warnf("service %s is no longer in the Compose file, but keeps running: %s", u.Name(), remedy)
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/images"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 )
 
@@ -35,34 +35,19 @@ type record struct {
 	Unset   []string `json:"unset,omitempty"`
 	// InPlace is the project's directory on Node, if relative paths are mounted in place.
 	InPlace string `json:"inPlace,omitempty"`
-	// Images has the images that were built or pulled, by their names in the Compose file.
-	Images map[string]pinnedImage `json:"images,omitempty"`
-	// Volumes has the VOLUMEs of the images that were read, in the order of the services' first deployment.
-	Volumes []translate.ImageVolumes `json:"imageVolumes,omitempty"`
-	// Checked has a hash of the pod template whose images were last pulled and read, by service.
-	Checked map[string]string `json:"checked,omitempty"`
+	images.Record
 	// AdvisedRecreate is true once `up` has said that services keep their templates of v0.4.0.
 	AdvisedRecreate bool `json:"advisedRecreate,omitempty"`
 }
 
-// pinnedImage is an image with a digest. Created is set if the image was built.
-type pinnedImage struct {
-	Reference string    `json:"reference"`
-	Created   time.Time `json:"created,omitzero"`
-}
-
-func (c *Client) recordKey() watched.Key {
-	return watched.Key{Kind: "ConfigMap", Name: "compose-" + translate.Name(c.Project)}
-}
-
 func (c *Client) record(s watched.Snapshot) (record, error) {
-	r := record{Images: map[string]pinnedImage{}, Checked: map[string]string{}}
-	stored, ok := s[c.recordKey()].(*corev1.ConfigMap)
-	if !ok || !c.owns(stored) {
+	r := record{Record: images.Record{Images: map[string]images.Pinned{}, Checked: map[string]string{}}}
+	stored, ok := s[c.RecordKey()].(*corev1.ConfigMap)
+	if !ok || !c.Owns(stored) {
 		return r, nil
 	}
 	if err := json.Unmarshal([]byte(stored.Data[recordField]), &r); err != nil {
-		return r, fmt.Errorf("read %s: %w: delete the ConfigMap, and repeat your --domain and --node flags", c.recordKey(), err)
+		return r, fmt.Errorf("read %s: %w: delete the ConfigMap, and repeat your --domain and --node flags", c.RecordKey(), err)
 	}
 	return r, nil
 }
@@ -83,11 +68,11 @@ func (c *Client) recordManifest(r record) *unstructured.Unstructured {
 	u := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "v1",
 		"kind":       "ConfigMap",
-		"data":       map[string]any{recordField: toJSON(r)},
+		"data":       map[string]any{recordField: txn.JSON(r)},
 	}}
 	u.SetNamespace(c.Namespace)
-	u.SetName(c.recordKey().Name)
-	u.SetLabels(c.labels())
+	u.SetName(c.RecordKey().Name)
+	u.SetLabels(c.Labels())
 	return u
 }
 
@@ -103,9 +88,3 @@ func mergeDomains(remembered, given []string) []string {
 
 // domainService returns the service of SERVICE:PORT=HOST or SERVICE=HOST.
 func domainService(domain string) string { return domain[:strings.IndexAny(domain+"=", ":=")] }
-
-// toJSON encodes a value whose type always has an encoding.
-func toJSON(value any) string {
-	encoded, _ := json.Marshal(value)
-	return string(encoded)
-}

@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/internal/model/poddata"
@@ -22,14 +24,14 @@ func (d *deployment) checkRenames() error {
 		return d.checkHeldOrphans()
 	}
 	var errs []error
-	for _, u := range d.units {
-		written := writableMounts(&workload.Template(u.workload).Spec)
+	for _, u := range d.Units {
+		written := writableMounts(&workload.Template(u.Workload).Spec)
 		conflicts := func(m writableMount) bool { return slices.Contains(written, m) }
 		for _, old := range d.keptOrphans {
-			isNew := d.before[watched.KeyOf(u.workload)] == nil
-			if isNew && slices.ContainsFunc(writableMounts(&workload.Template(old.workload).Spec), conflicts) {
+			isNew := d.Before[watched.KeyOf(u.Workload)] == nil
+			if isNew && slices.ContainsFunc(writableMounts(&workload.Template(old.Workload).Spec), conflicts) {
 				errs = append(errs, fmt.Errorf("service %s would run the same image on the same volume as service %s: "+
-					"add --remove-orphans, or run `muster compose down %[2]s`", u.name(), old.name()))
+					"add --remove-orphans, or run `muster compose down %[2]s`", u.Name(), old.Name()))
 			}
 		}
 	}
@@ -63,14 +65,14 @@ func writableMounts(pod *corev1.PodSpec) (list []writableMount) {
 // warnOfAbandonedVolumes reports the data that a renamed volume, directory or service leaves behind. It does so when
 // the last service stops mounting a PVC, or when a new PVC may be taking its place.
 func (d *deployment) warnOfAbandonedVolumes() {
-	addsVolume := slices.ContainsFunc(d.volumes(), func(v translate.Volume) bool { return claimIn(d.before, v.Claim) == nil })
-	changing := slices.DeleteFunc(d.deployed(d.before), func(u *unit) bool { return !d.updates(workload.ServiceLabel(u.workload)) })
-	for _, claim := range d.claims(d.before) {
-		planned := slices.ContainsFunc(d.plan.Volumes, func(v translate.Volume) bool { return v.Claim == claim.Name })
-		usedByRemoved, otherUser := usersOf(d.before, claim.Name, changing)
+	addsVolume := slices.ContainsFunc(d.Volumes(), func(v translate.Volume) bool { return update.ClaimIn(d.Before, v.Claim) == nil })
+	changing := slices.DeleteFunc(d.Deployed(d.Before), func(u *unit.Unit) bool { return !d.updates(workload.ServiceLabel(u.Workload)) })
+	for _, claim := range d.Claims(d.Before) {
+		planned := slices.ContainsFunc(d.Plan.Volumes, func(v translate.Volume) bool { return v.Claim == claim.Name })
+		usedByRemoved, otherUser := unit.UsersOf(d.Before, claim.Name, changing)
 		switch {
 		case planned, otherUser != "":
-		case d.isLarge(claim.Name) && (usedByRemoved || slices.Contains(d.mounts.outdated, claim.Name)):
+		case d.data.IsLarge(claim.Name) && (usedByRemoved || d.data.IsOutdated(claim.Name)):
 			d.Report.Warnf("volume %s is no longer mounted, because its read-only directory now follows your changes: "+
 				"if you do not need the volume's files, run `kubectl delete pvc %[1]s -n %s`", claim.Name, d.Namespace)
 		case usedByRemoved, addsVolume:

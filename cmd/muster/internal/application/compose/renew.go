@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
@@ -16,32 +19,32 @@ import (
 )
 
 // renews reports whether --renew-anon-volumes applies to a unit.
-func (d *deployment) renews(u *unit) bool {
-	return d.RenewAnonymous && (len(d.Services) == 0 || u.hasAny(d.Services) || d.AlwaysRecreateDeps)
+func (d *deployment) renews(u *unit.Unit) bool {
+	return d.RenewAnonymous && (len(d.Services) == 0 || u.HasAny(d.Services) || d.AlwaysRecreateDeps)
 }
 
 // renewal returns the PVCs that --renew-anon-volumes replaces, and the deployed workloads that must stop for that.
-func (d *deployment) renewal() (stopping []*unit, claims []sdk.Object) {
+func (d *deployment) renewal() (stopping []*unit.Unit, claims []sdk.Object) {
 	var renewed, users []string
-	for _, u := range d.units {
-		for _, svc := range u.services {
+	for _, u := range d.Units {
+		for _, svc := range u.Services {
 			// A service keeps its volumes if it only shares the pod of a named service.
-			isNeighbour := u.hasAny(d.Services) && !slices.Contains(d.Services, svc.Name)
+			isNeighbour := u.HasAny(d.Services) && !slices.Contains(d.Services, svc.Name)
 			if d.renews(u) && !isNeighbour {
 				renewed = append(renewed, svc.Name)
 			}
 		}
 	}
-	for _, v := range d.volumes() {
-		if !slices.Contains(renewed, d.plan.Mounts.Anonymous[v.Claim]) {
+	for _, v := range d.Volumes() {
+		if !slices.Contains(renewed, d.Plan.Mounts.Anonymous[v.Claim]) {
 			continue
 		}
 		users = append(users, v.Services...)
-		if claim := claimIn(d.before, v.Claim); claim != nil {
+		if claim := update.ClaimIn(d.Before, v.Claim); claim != nil {
 			claims = append(claims, claim)
 		}
 	}
-	stopping = slices.DeleteFunc(d.deployed(d.before), func(u *unit) bool { return !u.hasAny(renewed) || !u.hasAny(users) })
+	stopping = slices.DeleteFunc(d.Deployed(d.Before), func(u *unit.Unit) bool { return !u.HasAny(renewed) || !u.HasAny(users) })
 	return stopping, claims
 }
 
@@ -49,7 +52,7 @@ func (d *deployment) checkRenewal() error {
 	stopping, claims := d.renewal()
 	var errs []error
 	for _, claim := range claims {
-		if _, user := usersOf(d.before, claim.GetName(), slices.Concat(stopping, d.orphans)); user != "" {
+		if _, user := unit.UsersOf(d.Before, claim.GetName(), slices.Concat(stopping, d.orphans)); user != "" {
 			errs = append(errs, fmt.Errorf("volume %s cannot be renewed, because %s uses it: name that service too, or remove it",
 				claim.GetName(), user))
 		}
@@ -65,26 +68,26 @@ func (d *deployment) renewVolumes(ctx context.Context) error {
 		return nil
 	}
 	stopping = append(stopping, d.orphans...)
-	if err := unchanged(d.checkRenewal(), d.checkHeld(ctx, d.before, stopping)); err != nil {
+	if err := txn.Unchanged(d.checkRenewal(), d.control.CheckHeld(ctx, d.Before, stopping)); err != nil {
 		return err
 	}
-	if err := d.stop(ctx, d.view, stopping, nil); err != nil {
+	if err := d.control.RemoveAll(ctx, d.View, stopping, nil); err != nil {
 		return err
 	}
 	if err := prune.Delete(ctx, d.API, claims); err != nil {
 		return err
 	}
-	if err := d.awaitClaims(ctx, d.view, claims); err != nil {
+	if err := d.client.awaitClaims(ctx, d.View, claims); err != nil {
 		return err
 	}
-	d.before = maps.Clone(d.before)
+	d.Before = maps.Clone(d.Before)
 	for _, claim := range claims {
-		delete(d.before, watched.KeyOf(claim))
+		delete(d.Before, watched.KeyOf(claim))
 	}
-	for _, u := range d.units {
-		u.replaced = slices.ContainsFunc(stopping, func(old *unit) bool { return old.name() == u.name() })
+	for _, u := range d.Units {
+		u.Replaced = slices.ContainsFunc(stopping, func(old *unit.Unit) bool { return old.Name() == u.Name() })
 	}
-	names, ids := d.trashed(ctx, claims)
+	names, ids := d.client.trashed(ctx, claims)
 	if len(ids) > 0 {
 		_, _ = fmt.Fprintf(d.Report.Log(), "The old data of %s is in the trash. To bring it back, run down, and: "+
 			"muster volume trash restore %s -n %s --overwrite\n", strings.Join(names, ", "), strings.Join(ids, " "), d.Namespace)
@@ -94,10 +97,10 @@ func (d *deployment) renewVolumes(ctx context.Context) error {
 
 // warnOfUnrenewed reports the VOLUMEs that Docker has in an anonymous volume, and Muster in the mount above them.
 func (d *deployment) warnOfUnrenewed() {
-	for _, u := range d.units {
-		spec := &workload.Template(u.workload).Spec
-		for _, svc := range u.services {
-			for _, target := range d.knownVolumes(svc.Name) {
+	for _, u := range d.Units {
+		spec := &workload.Template(u.Workload).Spec
+		for _, svc := range u.Services {
+			for _, target := range d.images.KnownVolumes(svc.Name) {
 				place, persists := imagevolume.Locate(spec, workload.Container(spec, svc.Container), target)
 				if d.renews(u) && persists && place.Below != "" {
 					d.Report.Warnf("service %s: the image's VOLUME %s is not renewed, because its files are in the mount at %s",

@@ -16,11 +16,11 @@ import (
 
 // running returns at least one running container of a service. An index other than 0 selects one replica.
 func (c *Client) running(ctx context.Context, name string, index int, withOneOffs bool) (containers []Container, err error) {
-	err = c.watch(ctx, watched.RunningKinds, func(_ context.Context, v *watched.View) error {
+	err = c.Watch(ctx, watched.RunningKinds, func(_ context.Context, v *watched.View) error {
 		s := v.Now()
-		units := c.deployed(s)
+		units := c.Deployed(s)
 		if withOneOffs && index == 0 {
-			units = append(units, c.oneOffUnits(s)...)
+			units = append(units, c.OneOffs(s)...)
 		}
 		containers = slices.DeleteFunc(c.containersOf(s, units), func(one Container) bool {
 			return one.Service != name || (index > 0 && one.index != index)
@@ -74,10 +74,10 @@ type ContainerImage struct{ ID, ContainerName, Repository, Tag string }
 // Images returns the images of the selected services' containers.
 func (c *Client) Images(ctx context.Context, sel Selection) ([]ContainerImage, error) {
 	images := []ContainerImage{}
-	err := c.watch(ctx, watched.RunningKinds, func(_ context.Context, v *watched.View) error {
+	err := c.Watch(ctx, watched.RunningKinds, func(_ context.Context, v *watched.View) error {
 		s := v.Now()
 		names, err := c.selected(s, sel)
-		for _, one := range c.containersOf(s, slices.Concat(c.deployed(s), c.oneOffUnits(s))) {
+		for _, one := range c.containersOf(s, slices.Concat(c.Deployed(s), c.OneOffs(s))) {
 			if slices.Contains(names, one.Service) && one.State != Removing {
 				images = append(images, imageOf(s, one))
 			}

@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
@@ -44,7 +46,7 @@ func (c *Client) Run(ctx context.Context, file File, o RunOptions) error {
 	o.Name = translate.Name(cmp.Or(o.Name, name+"-run-"+rand.String(6)))
 	o.Up.Services = []string{name}
 	// The view outlasts an interruption, which the container's command may handle.
-	return c.watch(context.WithoutCancel(ctx), watched.AllKinds, func(watching context.Context, v *watched.View) error {
+	return c.Watch(context.WithoutCancel(ctx), watched.AllKinds, func(watching context.Context, v *watched.View) error {
 		starting, cancel := context.WithCancel(watching)
 		defer cancel()
 		stop := context.AfterFunc(ctx, cancel)
@@ -69,12 +71,12 @@ func (c *Client) createOneOff(ctx context.Context, v *watched.View, file File, o
 		d, err = c.planOneOff(ctx, v, file, o)
 	}
 	if err != nil {
-		return nil, unchanged(err)
+		return nil, txn.Unchanged(err)
 	}
-	if o.Attached && d.plan.BelowLevel5 {
+	if o.Attached && d.Plan.BelowLevel5 {
 		return nil, errors.New("the cluster needs feature level 5 to attach to a new container: finish its upgrade, or add --detach")
 	}
-	if err := c.startDependencies(ctx, v, file, o, d.units[0].services[0].DependsOn); err != nil {
+	if err := c.startDependencies(ctx, v, file, o, d.Units[0].Services[0].DependsOn); err != nil {
 		return nil, err
 	}
 	d, err = c.planOneOff(ctx, v, file, o) // The dependencies have changed the record and the volumes.
@@ -89,8 +91,8 @@ func (c *Client) createOneOff(ctx context.Context, v *watched.View, file File, o
 
 // planOneOff returns a deployment whose only unit is the one-off container.
 func (c *Client) planOneOff(ctx context.Context, v *watched.View, file File, o RunOptions) (*deployment, error) {
-	d := &deployment{Client: c, UpOptions: o.Up, file: file, view: v, before: v.Now()}
-	isTaken := hasObjectsOf(d.before, o.Name)
+	d := c.newDeployment(v, file, o.Up)
+	isTaken := hasObjectsOf(d.Before, o.Name)
 	for name := range file.AllServices() {
 		isTaken = isTaken || translate.Name(name) == o.Name
 	}
@@ -109,7 +111,7 @@ func (c *Client) planOneOff(ctx context.Context, v *watched.View, file File, o R
 func (c *Client) bystanders(s watched.Snapshot, file File, o RunOptions) []string {
 	needed, _ := Selection{File: &file, Services: o.Up.Services, With: Dependencies}.Names() // The service exists.
 	return slices.DeleteFunc(file.ServiceNames(), func(name string) bool {
-		return slices.Contains(needed, name) || len(c.unitsOf(s, []string{name})) > 0
+		return slices.Contains(needed, name) || len(c.UnitsOf(s, []string{name})) > 0
 	})
 }
 
@@ -123,21 +125,21 @@ func (c *Client) startDependencies(ctx context.Context, v *watched.View, file Fi
 	for _, n := range needed {
 		up.Services = append(up.Services, n.Service)
 	}
-	if len(c.unitsOf(v.Now(), up.Services)) > 0 { // An earlier command has printed the project's warnings.
+	if len(c.UnitsOf(v.Now(), up.Services)) > 0 { // An earlier command has printed the project's warnings.
 		file = withoutWarnings(file)
 	}
 	up.omitEndpoints = true // Standard output is the command's.
 	if _, err := c.Up(ctx, file, up); err != nil {
 		return err
 	}
-	return c.watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error { // The run's view may lag behind that of `up`.
-		waiting := &unit{services: []workload.Service{{Name: o.Config.Name, DependsOn: needed}}}
-		units := c.unitsOf(v.Now(), up.Services)
-		link(append(units, waiting))
+	return c.Watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error { // The run's view may lag behind that of `up`.
+		waiting := &unit.Unit{Services: []workload.Service{{Name: o.Config.Name, DependsOn: needed}}}
+		units := c.UnitsOf(v.Now(), up.Services)
+		unit.Link(append(units, waiting))
 		for _, u := range units {
-			close(u.done)
+			close(u.Done)
 		}
-		return c.awaitDependencies(ctx, v, waiting)
+		return c.control().AwaitDependencies(ctx, v, waiting)
 	})
 }
 
@@ -156,18 +158,18 @@ func withoutWarnings(file File) File {
 // provideForOneOff takes those steps of `up` that create the images, volumes and Secrets of a pod, and change no other pod.
 func (d *deployment) provideForOneOff(ctx context.Context) error {
 	d.printWarnings(nil)
-	volumeErr := d.planVolumes(ctx)
+	volumeErr := d.data.PlanVolumes(ctx)
 	_, dryRunErr := d.dryRun(ctx)
 	if err := errors.Join(d.checkOwners(), d.checkRenames(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {
 		return err
 	}
-	if err := d.provideImages(ctx); err != nil {
+	if err := d.images.Provide(ctx); err != nil {
 		return err
 	}
 	if err := d.translate(); err != nil {
 		return err
 	}
-	if err := d.createNamespace(ctx); err != nil {
+	if err := d.CreateNamespace(ctx); err != nil {
 		return err
 	}
 	if err := d.completeMounts(ctx); err != nil {
@@ -176,17 +178,17 @@ func (d *deployment) provideForOneOff(ctx context.Context) error {
 	if err := d.applyObjects(ctx); err != nil {
 		return err
 	}
-	return d.fillVolumes(ctx)
+	return d.data.FillVolumes(ctx)
 }
 
 // createJob creates the Job, and makes it the owner of its other objects. Until then, `up` and `down` prune those.
 func (d *deployment) createJob(ctx context.Context, o RunOptions) (*batchv1.Job, error) {
 	ctx, cancel := context.WithTimeout(ctx, verdict.ProgressTimeout)
 	defer cancel()
-	job := d.units[0].workload.(*batchv1.Job).DeepCopy()
+	job := d.Units[0].Workload.(*batchv1.Job).DeepCopy()
 	for _, meta := range []*metav1.ObjectMeta{&job.ObjectMeta, &job.Spec.Template.ObjectMeta} {
 		meta.Labels[composemeta.OneOffLabel] = "True"
-		metav1.SetMetaDataAnnotation(meta, oneOffAnnotation, o.Config.Name)
+		metav1.SetMetaDataAnnotation(meta, unit.OneOffAnnotation, o.Config.Name)
 	}
 	job.Labels[translate.LabelManagedBy] = translate.Manager + "-run" // The Job is not a service.
 	if o.AutoRemove {
@@ -197,12 +199,12 @@ func (d *deployment) createJob(ctx context.Context, o RunOptions) (*batchv1.Job,
 	if err != nil {
 		return nil, errors.New(sdk.Reason(err))
 	}
-	var steps []step
-	for _, m := range d.objects {
-		if workload.ServiceLabel(m.typed) == o.Name {
-			m.fields.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: job.Name, UID: job.UID}})
-			steps = append(steps, m.step())
+	var steps []txn.Step
+	for _, m := range d.Objects {
+		if workload.ServiceLabel(m.Typed) == o.Name {
+			m.Fields.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: job.Name, UID: job.UID}})
+			steps = append(steps, m.Step())
 		}
 	}
-	return job, d.commit(ctx, steps)
+	return job, d.Commit(ctx, steps)
 }

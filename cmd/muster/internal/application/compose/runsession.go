@@ -17,6 +17,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
@@ -33,6 +35,9 @@ const errInterrupted = podexec.ExitStatus(interruptedStatus)
 
 // patience is how long a step of a run may take before the client reports it or moves on.
 const patience = 3 * time.Second
+
+// retryInterval is the delay between two attempts to attach.
+const retryInterval = 50 * time.Millisecond
 
 // Session connects a one-off container with the user.
 type Session struct {
@@ -90,8 +95,9 @@ func (r *oneOffRun) pod() *corev1.Pod { return cmp.Or(workload.Pods(r.view.Now()
 func (r *oneOffRun) awaitStart(ctx context.Context) error {
 	svc := workload.Service{Name: r.Config.Name, Container: r.Name}
 	// Progress would mix with the command's output.
-	silent := &Client{API: r.API, Project: r.Project, Namespace: r.Namespace, LastLines: r.LastLines, Report: report.To(report.Terminal{Out: io.Discard, Err: io.Discard})}
-	return silent.await(ctx, r.view, &unit{workload: r.job, services: []workload.Service{svc}}, svc, verdict.Started, false)
+	silent := r.control()
+	silent.Report = report.To(report.Terminal{Out: io.Discard, Err: io.Discard})
+	return silent.Await(ctx, r.view, &unit.Unit{Workload: r.job, Services: []workload.Service{svc}}, svc, verdict.Started, false)
 }
 
 // stream attaches as soon as the node has created the container, which starts only then.
@@ -177,7 +183,7 @@ func (r *oneOffRun) forwardSignals(ctx context.Context) error {
 		return errInterrupted
 	}
 	request := dockercompat.Request{Action: dockercompat.Signal, Signal: name}
-	if _, err := r.sendRequest(ctx, pod.Name, []workload.Service{{Container: r.Name}}, request); err != nil {
+	if _, err := r.control().SendRequest(ctx, pod.Name, []workload.Service{{Container: r.Name}}, request); err != nil {
 		return errInterrupted
 	}
 	select {
@@ -198,7 +204,7 @@ func (r *oneOffRun) isRunning() bool {
 // discard deletes the Job, and waits briefly for its objects, so that the next command can use their names and volumes.
 func (r *oneOffRun) discard(ctx context.Context) {
 	_, err := r.API.Transact(ctx, prune.DeleteOp(r.job, sdk.DeleteOptions{Propagation: metav1.DeletePropagationBackground}))
-	if ignore(err, apierrors.IsNotFound) != nil {
+	if txn.Ignore(err, apierrors.IsNotFound) != nil {
 		r.Report.Warnf("removing the container failed: %s: run `kubectl delete job -n %s %s`", sdk.Reason(err), r.Namespace, r.Name)
 		return
 	}

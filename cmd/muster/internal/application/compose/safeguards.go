@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/autoscaled"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
@@ -32,38 +33,38 @@ func (d *deployment) findAutoscalers(ctx context.Context) error {
 }
 
 // keepReplicas gives a unit's manifest the present replicas, if an autoscaler decides them.
-func (d *deployment) keepReplicas(u *unit) {
-	m := d.manifests[watched.KeyOf(u.workload)]
-	live, exists := d.view.Now()[m.key()].(*appsv1.Deployment)
+func (d *deployment) keepReplicas(u *unit.Unit) {
+	m := d.Manifests[watched.KeyOf(u.Workload)]
+	live, exists := d.View.Now()[m.Key()].(*appsv1.Deployment)
 	if !exists || stopped.Is(live) {
 		return
 	}
-	config := d.file.Services[u.name()]
+	config := d.file.Services[u.Name()]
 	scaler := autoscaled.Find(d.autoscalers, prune.Of(live).Kind, live.Name)
 	if autoscaled.Decides(scaler, int32(config.GetScale()), stopped.Replicas(live)) {
-		m.typed.(*appsv1.Deployment).Spec.Replicas = live.Spec.Replicas
-		_ = unstructured.SetNestedField(m.fields.Object, int64(stopped.Replicas(live)), "spec", "replicas") // The spec has been decoded.
+		m.Typed.(*appsv1.Deployment).Spec.Replicas = live.Spec.Replicas
+		_ = unstructured.SetNestedField(m.Fields.Object, int64(stopped.Replicas(live)), "spec", "replicas") // The spec has been decoded.
 	}
 }
 
 // addChecks gives a unit's manifest a checked rollout, if the options ask for that and a rollback is safe.
-func (d *deployment) addChecks(u *unit) {
+func (d *deployment) addChecks(u *unit.Unit) {
 	if d.Observation == 0 {
 		return
 	}
-	u.checked = true
-	m := d.manifests[watched.KeyOf(u.workload)]
+	u.Checked = true
+	m := d.Manifests[watched.KeyOf(u.Workload)]
 	var services []types.ServiceConfig
-	for _, svc := range u.services {
+	for _, svc := range u.Services {
 		services = append(services, d.file.Services[svc.Name])
 	}
-	for name, value := range safeguard.Annotations(d.before, m.typed, services, d.Observation) {
-		m.annotate(name, value)
+	for name, value := range safeguard.Annotations(d.Before, m.Typed, services, d.Observation) {
+		m.Annotate(name, value)
 	}
 }
 
 // rolledBack reports whether the update of a launched unit was rolled back or has halted.
 func (d *deployment) rolledBack() bool {
-	s := d.view.Now()
-	return slices.ContainsFunc(d.units, func(u *unit) bool { return u.checked && u.launched() && safeguard.HasFailed(s, u.workload) })
+	s := d.View.Now()
+	return slices.ContainsFunc(d.Units, func(u *unit.Unit) bool { return u.Checked && u.Launched() && safeguard.HasFailed(s, u.Workload) })
 }

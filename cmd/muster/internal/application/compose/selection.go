@@ -9,6 +9,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 )
 
@@ -57,7 +58,7 @@ func listServices(names []string) string { return cmp.Or(strings.Join(names, ", 
 // selected returns the selected services, sorted. A service of the file need not be deployed, and a deployed service
 // can be named although it has left the file.
 func (c *Client) selected(s watched.Snapshot, sel Selection) ([]string, error) {
-	deployed := graphOf(slices.Concat(c.oneOffUnits(s), c.deployed(s)))
+	deployed := graphOf(slices.Concat(c.OneOffs(s), c.Deployed(s)))
 	for _, name := range sel.Services {
 		switch {
 		case deployed[name] != nil:
@@ -81,21 +82,16 @@ func (c *Client) selected(s watched.Snapshot, sel Selection) ([]string, error) {
 	return slices.Compact(names), nil
 }
 
-// unitsOf returns the deployed units that have any of the services.
-func (c *Client) unitsOf(s watched.Snapshot, names []string) []*unit {
-	return slices.DeleteFunc(c.deployed(s), func(u *unit) bool { return !u.hasAny(names) })
-}
-
-func graphOf(units []*unit) serviceGraph {
+func graphOf(units []*unit.Unit) serviceGraph {
 	graph := serviceGraph{}
 	for _, u := range units {
-		for _, svc := range u.services {
+		for _, svc := range u.Services {
 			graph[svc.Name] = types.DependsOnConfig{}
 			for _, d := range svc.DependsOn {
 				graph[svc.Name][d.Service] = types.ServiceDependency{Restart: d.Restart}
 			}
-			if svc.Name != u.name() { // The service has joined the namespaces of the pod's first service.
-				graph[svc.Name][u.name()] = types.ServiceDependency{Restart: true}
+			if svc.Name != u.Name() { // The service has joined the namespaces of the pod's first service.
+				graph[svc.Name][u.Name()] = types.ServiceDependency{Restart: true}
 			}
 		}
 	}
@@ -145,4 +141,10 @@ func (r Relation) adds(graph serviceGraph, selected, other string) bool {
 		return graph[other][selected].Restart
 	}
 	return false
+}
+
+// named returns the deployed units that have the services, or all units if there are no names.
+func (c *Client) named(s watched.Snapshot, names []string) ([]*unit.Unit, error) {
+	selected, err := c.selected(s, Selection{Services: names})
+	return c.UnitsOf(s, selected), err
 }

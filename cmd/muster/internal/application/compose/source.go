@@ -27,7 +27,7 @@ func (d *deployment) recordSource(ctx context.Context) error {
 	d.remembered.FromGit = true
 	if d.remembered.InPlace != "" {
 		return fmt.Errorf("the services' files are in %s on node %s, and a Git source cannot mount them in place: in that directory, "+
-			"run `%s` and `muster compose up --directories copy`", d.remembered.InPlace, d.remembered.Node, d.downCommand())
+			"run `%s` and `muster compose up --directories copy`", d.remembered.InPlace, d.remembered.Node, d.DownCommand())
 	}
 	if err := d.checkUnset(); err != nil {
 		return err
@@ -55,11 +55,11 @@ func (c *Client) warnOfSource(ctx context.Context) {
 	if c.ForSource {
 		return
 	}
-	stored, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.recordKey().Name)
+	stored, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.RecordKey().Name)
 	if err != nil {
 		return
 	}
-	if r, _ := c.record(watched.Snapshot{c.recordKey(): stored}); r.FromGit {
+	if r, _ := c.record(watched.Snapshot{c.RecordKey(): stored}); r.FromGit {
 		c.Report.Warnf("a Git source has deployed this project, and a commit can start its services again: " +
 			"if `muster git list` still has the source, run `muster git suspend` or `muster git remove`")
 	}

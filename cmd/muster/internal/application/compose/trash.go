@@ -2,38 +2,13 @@ package compose
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	"github.com/musterhq/muster/internal/text/printable"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	"github.com/musterhq/muster/sdk"
 )
-
-// checkHeld returns an error if removing the units' pods would complete the deletion of a PVC and delete its data,
-// unless the user discards that PVC. The server rejects updates for this reason, but cannot tell what a deletion is for.
-func (c *Client) checkHeld(ctx context.Context, s watched.Snapshot, units []*unit, discarded ...sdk.Object) error {
-	var errs []error
-	for _, u := range units {
-		held, err := volumeclient.HeldBy(ctx, c.API, workload.Pods(s, u.workload)...)
-		if err != nil {
-			return err
-		}
-		for _, h := range held {
-			isDiscarded := slices.ContainsFunc(discarded, func(o sdk.Object) bool { return o.GetUID() == h.Claim.UID })
-			if h.Destroys() && !isDiscarded {
-				errs = append(errs,
-					fmt.Errorf("service %s keeps running: %s. To discard the data, delete the pods with kubectl", u.name(), h))
-			}
-		}
-	}
-	return errors.Join(errs...)
-}
 
 // trashed returns the names and the IDs in the trash of the deleted PVCs whose data has arrived there.
 func (c *Client) trashed(ctx context.Context, claims []sdk.Object) (names, ids []string) {

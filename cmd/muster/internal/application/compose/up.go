@@ -8,15 +8,14 @@ import (
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/builder"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/images"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
-	"github.com/musterhq/muster/cmd/muster/internal/application/policy/autoscaled"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/sdk"
 )
@@ -31,9 +30,9 @@ type File struct {
 type UpOptions struct {
 	Services, Domains, Skip []string
 	Node                    string
-	// DockerVolumes is ImportVolumes, IgnoreVolumes, or "" if the user has not decided.
+	// DockerVolumes is data.ImportVolumes, data.IgnoreVolumes, or "" if the user has not decided.
 	DockerVolumes string
-	// Directories is CopyDirectories, InPlaceDirectories, or "" for the project's last choice.
+	// Directories is data.CopyDirectories, data.InPlaceDirectories, or "" for the project's last choice.
 	Directories string
 	// RenewAnonymous replaces the anonymous volumes of the named services, or of all.
 	RenewAnonymous bool
@@ -83,49 +82,11 @@ type Result struct {
 	RolledBack bool
 }
 
-// deployment is one run of `up`.
-type deployment struct {
-	*Client
-	UpOptions
-	file File
-	view *watched.View
-	// before is the namespace at the start.
-	before watched.Snapshot
-	began  time.Time
-	// nodes is nil if the user may not list them.
-	nodes []*corev1.Node
-	// newNamespace is true if the namespace must be created.
-	newNamespace bool
-	remembered   record
-
-	plan *translate.Plan
-	// manifests has all objects of the plan. objects and units are those of the selected services.
-	manifests map[watched.Key]manifest
-	objects   []manifest
-	units     []*unit
-	// targets are the selected services.
-	targets []string
-	// orphans and keptOrphans are the workloads that have left the file. Only orphans are removed.
-	orphans, keptOrphans []*unit
-	held                 []inventory.Item
-	// lateOrphans are removed once the services work.
-	lateOrphans []*unit
-	// autoscalers decide the replicas of their workloads.
-	autoscalers []autoscaled.Scaler
-	// mounts has the decisions about relative paths and standbys.
-	mounts mountState
-	// fills has the data for the volumes that have none yet, by PVC.
-	fills map[string]*fill
-	// digests has the new values of digestAnnotation, by PVC.
-	digests map[string]string
-}
-
 // Up creates or updates a project. It is safe to interrupt at any point, and to run again.
 func (c *Client) Up(ctx context.Context, file File, options UpOptions) (result Result, err error) {
-	d := &deployment{Client: c, UpOptions: options, file: file, began: time.Now()}
-	err = c.watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
-		d.view = v
-		d.before = v.Now()
+	var d *deployment
+	err = c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+		d = c.newDeployment(v, file, options)
 		err := d.runUntilReplaced(ctx)
 		if err == nil && d.holdsOrphans() {
 			d.holdClaims(v.Now())
@@ -139,20 +100,20 @@ func (c *Client) Up(ctx context.Context, file File, options UpOptions) (result R
 	if err != nil || d.Attach == nil || d.DryRun || d.NoStart {
 		return result, err
 	}
-	return result, d.attach(ctx)
+	return result, d.attachment().follow(ctx)
 }
 
 func (d *deployment) result() Result {
 	result := Result{Exists: d.exists(), Held: d.held, RolledBack: d.rolledBack()}
 	for _, u := range d.keptOrphans {
-		result.Orphans = append(result.Orphans, u.name())
+		result.Orphans = append(result.Orphans, u.Name())
 	}
 	return result
 }
 
 func (d *deployment) run(ctx context.Context) error {
 	if err := d.prepare(ctx); err != nil {
-		return unchanged(err)
+		return txn.Unchanged(err)
 	}
 	d.printWarnings(nil)
 	d.holdOrphans(ctx)
@@ -162,40 +123,40 @@ func (d *deployment) run(ctx context.Context) error {
 		return err
 	}
 	if err := d.checkOtherProjects(); err != nil { // The other errors would only follow from it.
-		return unchanged(err)
+		return txn.Unchanged(err)
 	}
-	volumeErr := d.planVolumes(ctx)
+	volumeErr := d.data.PlanVolumes(ctx)
 	results, dryRunErr := d.dryRun(ctx)
-	if err := unchanged(d.checkOwners(), d.checkRenames(), d.checkPaste(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {
+	if err := txn.Unchanged(d.checkOwners(), d.checkRenames(), d.checkPaste(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {
 		return err
 	}
 	if d.DryRun {
 		d.warnOfAbandonedVolumes()
 		return d.printDiff(results)
 	}
-	if err := d.provideImages(ctx); err != nil {
+	if err := d.images.Provide(ctx); err != nil {
 		return err
 	}
 	if err := d.readImages(ctx); err != nil {
-		return unchanged(err)
+		return txn.Unchanged(err)
 	}
 	d.holdOrphans(ctx) // The images have changed the plan.
 	d.warnOfAbandonedVolumes()
 	if err := d.renewVolumes(ctx); err != nil {
 		return err
 	}
-	handovers := d.planHandovers()
+	handovers := d.handovers.Find()
 	if err := d.applyObjects(ctx); err != nil {
 		return err
 	}
 	d.updateInput(ctx)
-	if err := d.requestHandovers(ctx, handovers); err != nil {
+	if err := d.handovers.Request(ctx, handovers); err != nil {
 		return err
 	}
-	if err := d.fillVolumes(ctx); err != nil {
+	if err := d.data.FillVolumes(ctx); err != nil {
 		return err
 	}
-	if err := d.provisionHandovers(ctx, handovers); err != nil {
+	if err := d.handovers.Provision(ctx, handovers); err != nil {
 		return err
 	}
 	if d.NoStart {
@@ -203,19 +164,19 @@ func (d *deployment) run(ctx context.Context) error {
 	}
 	updated, startErr := d.startUnits(ctx)
 	if startErr == nil {
-		startErr = d.stop(ctx, d.view, d.lateOrphans, d.Grace)
+		startErr = d.control.RemoveAll(ctx, d.View, d.lateOrphans, d.client.Grace)
 	}
-	pruneErr := prune.Delete(ctx, d.API, d.outdated(d.view.Now(), updated))
+	pruneErr := prune.Delete(ctx, d.API, d.outdated(d.View.Now(), updated))
 	mountErr := d.finishMounts(ctx)
 	if err := errors.Join(startErr, pruneErr, mountErr); err != nil {
 		return err
 	}
-	return d.printAddresses(ctx)
+	return d.announcer.Announce(ctx)
 }
 
 // printWarnings prints the warnings of the plan that are not among the printed ones.
 func (d *deployment) printWarnings(printed []string) {
-	for _, warning := range d.plan.Warnings {
+	for _, warning := range d.Plan.Warnings {
 		if !slices.Contains(printed, warning) {
 			d.Report.Warnf("%s", warning)
 		}
@@ -223,53 +184,40 @@ func (d *deployment) printWarnings(printed []string) {
 }
 
 // objectSteps returns the writes that precede the workloads.
-func (d *deployment) objectSteps() ([]step, error) {
+func (d *deployment) objectSteps() ([]txn.Step, error) {
 	names := map[string]bool{}
 	for _, s := range d.file.AllServices() {
 		names[builder.ImageName(d.file.Project, s)] = true
 	}
-	maps.DeleteFunc(d.remembered.Images, func(name string, _ pinnedImage) bool { return !names[name] })
+	maps.DeleteFunc(d.remembered.Images, func(name string, _ images.Pinned) bool { return !names[name] })
 	maps.DeleteFunc(d.remembered.Checked, func(service, _ string) bool { return !d.file.Declares(service) })
 	d.remembered.Volumes = slices.DeleteFunc(d.remembered.Volumes, func(v translate.ImageVolumes) bool {
 		return !d.file.Declares(v.Service)
 	})
-	record, err := newManifest(d.recordManifest(d.remembered))
+	record, err := txn.NewManifest(d.client.recordManifest(d.remembered))
 	if err != nil {
 		return nil, err
 	}
-	steps := []step{record.step()}
-	for _, m := range d.objects {
-		if m.key().Kind == claimKind {
-			d.completeClaim(m)
+	steps := []txn.Step{record.Step()}
+	for _, m := range d.Objects {
+		if m.Key().Kind == update.ClaimKind {
+			d.data.CompleteClaim(m)
 		}
-		steps = append(steps, m.step())
+		steps = append(steps, m.Step())
 	}
-	return append(steps, d.releaseExternal()...), nil
-}
-
-func (d *deployment) namespace() *corev1.Namespace {
-	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: d.Namespace}}
-}
-
-func (d *deployment) createNamespace(ctx context.Context) error {
-	if !d.newNamespace {
-		return nil
-	}
-	d.newNamespace = false
-	_, err := sdk.Create(ctx, d.API, d.namespace())
-	return ignore(err, apierrors.IsAlreadyExists)
+	return append(steps, d.data.ReleaseExternal()...), nil
 }
 
 func (d *deployment) applyObjects(ctx context.Context) error {
-	d.warnOfWiderPorts()
+	d.announcer.WarnOfWiderPorts()
 	if err := d.joinNetworks(ctx); err != nil {
 		return err
 	}
-	if err := d.stop(ctx, d.view, d.orphans, d.Grace); err != nil {
+	if err := d.control.RemoveAll(ctx, d.View, d.orphans, d.client.Grace); err != nil {
 		return err
 	}
 	var replaced []sdk.Object
-	for _, m := range d.objects {
+	for _, m := range d.Objects {
 		if o := d.objectToReplace(m); o != nil {
 			replaced = append(replaced, o)
 		}
@@ -281,5 +229,5 @@ func (d *deployment) applyObjects(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return d.commit(ctx, steps)
+	return d.Commit(ctx, steps)
 }

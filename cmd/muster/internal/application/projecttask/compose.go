@@ -11,16 +11,15 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 )
 
 func (t *task) composeClient(namespace, name string) *compose.Client {
 	return &compose.Client{
-		API:       t.api,
+		Scope:     scope.Scope{API: t.api, Project: name, Namespace: namespace},
 		Access:    t.Access,
-		Project:   name,
-		Namespace: namespace,
 		LastLines: apply.TailLogs(t.Access),
 		Report:    report.To(reporter{task: t}),
 	}

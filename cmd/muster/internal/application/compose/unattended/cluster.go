@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	"github.com/musterhq/muster/sdk"
 )
@@ -55,10 +56,8 @@ func (c Cluster) client(api *sdk.Client, name string) (*compose.Client, *reporte
 	progress := cmp.Or(c.Progress, io.Discard)
 	out := &reporter{Terminal: report.Terminal{Out: progress, Err: progress}}
 	return &compose.Client{
-		API:       api,
-		Registry:  c.registry(),
-		Project:   name,
-		Namespace: c.namespaceOf(name),
+		Scope:    scope.Scope{API: api, Project: name, Namespace: c.namespaceOf(name)},
+		Registry: c.registry(),
 		// A container's log may have credentials.
 		LastLines: func(context.Context, string, string, string, bool) []string { return nil },
 		Report:    report.To(out),

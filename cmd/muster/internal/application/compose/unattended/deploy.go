@@ -11,6 +11,7 @@ import (
 	apitypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
@@ -114,7 +115,7 @@ func (p *Project) options() compose.UpOptions {
 		Domains:       p.source.Domains,
 		Skip:          p.source.Skip,
 		Node:          p.source.Node,
-		DockerVolumes: compose.IgnoreVolumes,
+		DockerVolumes: data.IgnoreVolumes,
 		Wait:          true,
 		RemoveOrphans: true,
 		IgnoreOrphans: true,

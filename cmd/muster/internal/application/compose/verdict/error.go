@@ -1,0 +1,36 @@
+package verdict
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/text/printable"
+)
+
+// EventTimeout is how long a warning event may delay a pod.
+const EventTimeout = 30 * time.Second
+
+// ServiceError is the failure of a service.
+type ServiceError struct {
+	Service string
+	Fault   *Fault
+	Logs    []string
+}
+
+func (e *ServiceError) Error() string {
+	text := printable.Escape("service " + e.Service + ": " + e.Fault.Text)
+	for _, line := range e.Logs {
+		text += "\n    | " + printable.Escape(strings.TrimSuffix(line, "\r"))
+	}
+	return text
+}
+
+// PullFailure returns the service whose image could not be pulled, or "".
+func PullFailure(err error) string {
+	if failed, ok := errors.AsType[*ServiceError](err); ok && failed.Fault.Cause == podstate.ImagePull {
+		return failed.Service
+	}
+	return ""
+}
