@@ -1,4 +1,4 @@
-# Start with `make up` and `make test`. `make help` lists all targets.
+# Start with `make up` and `make test`. `make help-all` lists all targets.
 # With CDPATH, cd prints its directory into the output of scripts.
 SHELL      := /usr/bin/env -u CDPATH /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
@@ -21,10 +21,11 @@ KUBECTL     = $(foreach m,component-base/version client-go/pkg/version,-X k8s.io
 TOOL       := scripts/tool
 ISOLATE    := -exec "'$(CURDIR)/scripts/isolate'"
 INPLACE    := $(foreach p,muster/store muster/api muster/cluster/v1/replica.proto muster/history/v1/journal.proto,--path proto/$p)
-GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/endpoints/openapi ./services/apiserver/internal/endpoints/descriptors ./cmd/muster/internal/{application/apply/gatewayapi,application/apply/snapshotapi,docgen} \
+GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/endpoints/openapi ./services/apiserver/internal/endpoints/descriptors \
+	./services/apiserver/internal/features/alerts/receiver/typelist ./cmd/muster/internal/{application/apply/gatewayapi,application/apply/snapshotapi,docgen} \
 	./services/apiserver/internal/features/dashboard/jsonrpc/typegen && scripts/dashboard run build
-GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/endpoints/openapi/markers.txt; echo services/apiserver/internal/endpoints/descriptors/kubernetes.binpb.gz; ls cmd/muster/internal/application/apply/{gatewayapi/standard,snapshotapi/crds}.yaml.gz; ls docs/reference/{annotations,commands,configuration}.md; \
-	find dashboard/src/api/messages.ts services/apiserver/internal/features/dashboard/dist -type f; } | sort
+GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/endpoints/openapi/markers.txt; echo services/apiserver/internal/endpoints/descriptors/kubernetes.binpb.gz; ls cmd/muster/internal/application/apply/{gatewayapi/standard,snapshotapi/crds}.yaml.gz; ls docs/reference/{annotations,commands,compatibility-policy,configuration}.md; \
+	find cmd/muster/internal/cli/alerts_types.go dashboard/src/api/{messages,receiverTypes}.ts services/apiserver/internal/features/dashboard/dist -type f; } | sort
 # The slowest packages come first, so that they do not run alone at the end.
 PACKAGES   := ./integration/sim ./cmd/muster/internal/cli ./integration/... ./...
 RANDOMIZED  = $$(go list -f '{{.ImportPath}} {{.Deps}} {{.TestImports}} {{.XTestImports}}' $(PACKAGES) | awk '/internal\/testing\/randtest/ {print $$1}')
@@ -46,9 +47,15 @@ MAKEFLAGS += --no-print-directory
 .DEFAULT_GOAL := help
 .PHONY: $(shell sed -nE 's/^([a-z][a-z0-9-]*):( .*)?$$/\1/p' Makefile scripts/suites.mk)
 
-help: ## List the targets
-	@echo 'Start with make up and make test. Targets:'
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+DAILY := up down build test test-unit test-e2e test-repeat lint proto site-preview install machine setup help-all
+help:
+	@echo 'Start with make up and make test. Daily targets:'
+	@for target in $(DAILY); do $(call DESCRIBE,$$target); done
+
+help-all: ## List all targets, with the long suites and the benchmarks
+	@$(call DESCRIBE,[a-z0-9-]+)
+
+DESCRIBE = awk -F ':.*\#\# ' "/^$1:.*\#\# / {printf \"  %-24s %s\\n\", \$$1, \$$2}" $(MAKEFILE_LIST)
 
 setup: ## Install Go and the Debian packages for all of CI; other targets install only what they need
 	@scripts/setup @cluster @volumes @machines @clients @lint

@@ -1,20 +1,23 @@
-# The Compose cluster, and the suites and benchmarks that CI does not run. The Makefile includes this file.
+# The cluster in containers, and the suites and benchmarks that CI does not run. The Makefile includes this file.
 
-compose-setup:
+containers-setup:
 	@scripts/setup @cluster $$(deploy/compose/engine packages)
 
 # Tests have no route to this machine's engine or to the outside, so they start an engine.
-compose-engine: compose-setup
+containers-engine: containers-setup
 	@command -v dockerd >/dev/null || scripts/setup docker.io
 	@deploy/compose/images base
 
-compose-up: compose-setup images ## Start a cluster in Docker containers: 3 API servers, 2 schedulers, 2 controller managers, 3 nodes
+containers-up: containers-setup images ## Start a cluster in Docker containers: 3 API servers, 2 schedulers, 2 controller managers, 3 nodes
 	@deploy/compose/up
 
-compose-down: ## Remove the Compose cluster and its data
+containers-down: ## Remove the cluster in containers and its data
 	@deploy/compose/down
 
-compose-check: compose-engine images ## Start the Compose cluster, inject faults and check that its removal leaves nothing; needs root
+# The names that earlier releases documented.
+compose-up compose-down compose-check: compose-%: containers-%
+
+containers-check: containers-engine images ## Start the cluster in containers, inject faults and check that its removal leaves nothing; needs root
 	@scripts/go-test $@ long integration/containers -- -tags long $(ISOLATE) -count 1 -timeout 15m
 
 test-differential: setup-cluster build ## Send the same requests to Kubernetes and to Muster, and compare; needs root and micromamba
@@ -72,7 +75,7 @@ test-power: setup setup-vm ## Cut the power of a machine in QEMU that runs a clu
 test-package: setup setup-vm images ## Install the .deb on a Debian with systemd under QEMU, use it, upgrade and remove it
 	@scripts/setup mmdebstrap && scripts/test-package
 
-test-compose-vm: setup setup-vm images ## Test the Compose cluster with cgroup v2 and IPVS on Debian's kernel, under QEMU; slow
+test-containers-vm: setup setup-vm images ## Test the cluster in containers with cgroup v2 and IPVS on Debian's kernel, under QEMU; slow
 	@scripts/setup mmdebstrap && deploy/compose/images base
 	scripts/vm-compose
 
@@ -170,7 +173,7 @@ chaos: setup-volumes images ## Inject faults into real processes for DURATION=10
 	@MUSTER_TEST_SEED=$(or $(SEED),random) FORMAT=standard-verbose scripts/go-test $@ long integration/sim/combined -- \
 		-tags long $(ISOLATE) -count 1 -timeout 0 -args -duration $(or $(DURATION),10m)
 
-chaos-compose: compose-engine build ## Inject faults into the Compose cluster
+chaos-containers: containers-engine build ## Inject faults into the cluster in containers
 	@go run ./integration/cmd/chaos run -compose -duration $(or $(DURATION),10m) -seed $(or $(SEED),0)
 
 conformance: setup-cluster $(if $(SUITE),,build) ## Run Kubernetes' conformance suite: FOCUS='\[sig-cli\]', ARGS=-plugins; SUITE=DIR reuses a build; slow, needs root

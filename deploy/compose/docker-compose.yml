@@ -1,7 +1,7 @@
 # A cluster in containers: three apiservers behind a load balancer, two schedulers, two controller
 # managers and three nodes. Requires docker-compose 1.29 or later, or docker compose v2.
 #
-# `make compose-up` builds the images and starts the cluster. To do it manually, run
+# `make containers-up` builds the images and starts the cluster. To do it manually, run
 # deploy/compose/images and then docker-compose up -d.
 #
 # apiserver1 creates the cluster. The tokens service creates a join token for each role, and each

@@ -1,7 +1,7 @@
 //go:build long
 
 // Package containers_test runs the cluster of deploy/compose, injects faults with Docker, and checks what the
-// cluster leaves on the host. `make compose-check` runs it.
+// cluster leaves on the host. `make containers-check` runs it.
 package containers_test
 
 import (
@@ -33,7 +33,7 @@ func run(m *testing.M) (code int) {
 	flag.Parse()
 	before, err := footprint()
 	if err == nil && len(before) > 0 {
-		err = fmt.Errorf("a cluster is there already, or something of one (`make compose-down` removes it): %v", before)
+		err = fmt.Errorf("a cluster is there already, or something of one (`make containers-down` removes it): %v", before)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -62,7 +62,7 @@ func Suites() []Suite {
 		goTests("crash-points", "Servers killed at every failpoint"),
 		target("chaos-sim", "Linearizability in virtual time, seeds", lines(`^(seed \d+): \d`, `^(seed \d+) failed`)),
 		target("chaos", "Linearizability of real processes, rounds", chaosRounds),
-		target("chaos-compose", "Linearizability in containers, rounds", chaosRounds),
+		target("chaos-containers", "Linearizability in containers, rounds", chaosRounds),
 		target("fuzz", "Fuzz targets", lines(`^(Fuzz\w+ +\S+)\n  elapsed: `, `^fuzz: (\w+) failed`)),
 
 		target("test-distros", "The .rpm, and the differences of other systems", goTestOutput),
@@ -72,8 +72,8 @@ func Suites() []Suite {
 		target("test-vm", "IPVS, cgroup v2 and kernel WireGuard", goTestOutput),
 		target("test-power", "Power loss", goTestOutput),
 		target("test-package", "The Debian package's life cycle", lines(`^(test-package): passed`, `^FAIL: (.*)`)),
-		goTests("compose-check", "The cluster in containers"),
-		target("test-compose-vm", "The cluster in containers, with IPVS", goTestOutput),
+		goTests("containers-check", "The cluster in containers"),
+		target("test-containers-vm", "The cluster in containers, with IPVS", goTestOutput),
 		target("conformance-ipvs", "The conformance sample and Service specs with IPVS", printedSpecs),
 		target("conformance-wan", "The conformance sample behind NAT", printedSpecs),
 

@@ -6,6 +6,7 @@ import (
 
 	authenticationv1 "k8s.io/api/authentication/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/reviews"
@@ -85,9 +86,9 @@ func (s *Server) warnOfPendingIssuer(ctx context.Context) error {
 		return nil
 	}
 	err := s.waitCaughtUp(ctx)
-	if err == nil && s.replica.Store().View().Level() < serviceaccount.Level {
-		s.logger.Warn("--service-account-issuer and --api-audiences do not apply yet; upgrade all servers, then run `muster member raise-level`",
-			"server", s.config.Name, "requiredLevel", serviceaccount.Level)
+	if err == nil && s.replica.Store().View().Level() < level.TokenIssuers {
+		s.logger.Warn("--service-account-issuer and --api-audiences do not apply yet; upgrade all servers, then run `muster upgrade confirm`",
+			"server", s.config.Name, "requiredLevel", level.TokenIssuers)
 	}
 	return nil
 }

@@ -9,14 +9,12 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/transport/tunnel"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
-
-// level is the feature level of the first version with tunnels.
-const level = 3
 
 // StartTunnelled joins nodes that all have the same private address, and keeps their tunnels open until ctx
 // ends. wait returns when they are closed, also after an error.
@@ -28,7 +26,7 @@ func StartTunnelled(ctx context.Context, client kubernetes.Interface, token stri
 	}
 	f := &Fleet{address: netip.MustParseAddr("192.0.2.1")}
 	for i := range nodes {
-		granted, err := join.Join(ctx, join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: name(i), Level: level})
+		granted, err := join.Join(ctx, join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: name(i), Level: level.Traffic})
 		if err != nil {
 			return running.Wait, err
 		}

@@ -50,7 +50,7 @@ func Up(ctx context.Context) (*Cluster, error) {
 		address: map[string]netip.Addr{}, down: map[string]bool{}, ahead: map[string]time.Duration{},
 	}
 	if harness.ComposeIsUp() {
-		return c, errors.New("the cluster of make compose-up is there already, and would not be the same afterwards: `make compose-down` removes it")
+		return c, errors.New("the cluster of make containers-up is there already, and would not be the same afterwards: `make containers-down` removes it")
 	}
 	var err error
 	if c.logs, err = os.MkdirTemp("", "muster-chaos-logs-"); err != nil {

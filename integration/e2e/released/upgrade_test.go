@@ -139,12 +139,12 @@ func raiseLevel(t *testing.T, c *cluster, r harness.Release) {
 	// A server of level 1 would reject every later update of this Service.
 	useLevel2 := []string{"--kubeconfig", c.Kubeconfig(), "patch", "service", "whoami-clusterip", "-p", `{"spec": {"trafficDistribution": "PreferClose"}}`}
 	if r.Level < 2 {
-		checkRejected(t, "muster member raise-level", harness.OwnKubectl(), useLevel2...)
+		checkRejected(t, "muster upgrade confirm", harness.OwnKubectl(), useLevel2...)
 	}
 	// The controllers of level 2 would roll out a template that has failed its checks.
 	useLevel3 := []string{"--kubeconfig", c.Kubeconfig(), "annotate", "deployment", "whoami-deployment", "muster.io/rollout=rolling"}
 	if r.Level < 3 {
-		checkRejected(t, "muster member raise-level", harness.OwnKubectl(), useLevel3...)
+		checkRejected(t, "muster upgrade confirm", harness.OwnKubectl(), useLevel3...)
 	}
 	harness.MustOutput(t, harness.Muster(), "members", "raise-level", "--kubeconfig", c.Kubeconfig())
 	harness.MustOutput(t, harness.OwnKubectl(), useLevel2...)

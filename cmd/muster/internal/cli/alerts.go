@@ -60,18 +60,7 @@ func newAlertsAdd() *cobra.Command {
 		Long: `Send a test message to a URL, and add the URL as a receiver if the test succeeds. The
 URL selects the type:
 
-  email          smtp://USER:PASSWORD@HOST?from=ADDRESS&to=ADDRESS (or smtps://)
-  slack          https://hooks.slack.com/services/..., or a webhook of Mattermost
-  discord        https://discord.com/api/webhooks/...
-  teams          the URL of a Teams workflow, with --type teams
-  googlechat     https://chat.googleapis.com/v1/spaces/...
-  ntfy           https://ntfy.sh/TOPIC
-  telegram       https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID
-  pagerduty      https://events.pagerduty.com/v2/enqueue?routing_key=KEY
-  alertmanager   http://HOST:9093/api/v2/alerts
-  heartbeat      https://hc-ping.com/UUID, or a push URL of Uptime Kuma
-  webhook        any other URL; it gets Alertmanager's webhook format
-
+` + receiverTypeTable + `
 A heartbeat gets no alerts. The leader requests it every minute, so that its service
 can tell you when the whole cluster is down.
 
@@ -100,8 +89,7 @@ on standard input. The URL is stored in a Secret in kube-system, and is never sh
 	}
 	flags.add(c)
 	c.Flags().StringVar(&request.Type, "type", "",
-		"the receiver's `TYPE`: email, slack, discord, teams, googlechat, ntfy, telegram, pagerduty, alertmanager, heartbeat or webhook "+
-			"(default: derived from the URL)")
+		"the receiver's `TYPE`: "+receiverTypeNames+" (default: derived from the URL)")
 	c.Flags().StringSliceVar(&request.Namespaces, "namespaces", nil,
 		"send only the alerts that concern these `NAMESPACES`, separated by commas")
 	c.Flags().StringVar(&request.Severity, "severity", "", "send only the alerts with at least this `SEVERITY`: warning or critical")

@@ -15,6 +15,7 @@ var aliases = []struct{ old, current string }{
 	{"snapshot inspect", "backup inspect"},
 	{"snapshot restore", "backup restore-cluster"},
 	{"encryption rotate", "rotate encryption-key"},
+	{"member raise-level", "upgrade confirm"},
 	{"image rm", "image remove"},
 	{"certificates", "certificate"},
 	{"certs", "certificate"},

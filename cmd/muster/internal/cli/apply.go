@@ -38,7 +38,7 @@ func newApply() *cobra.Command {
 	var f applyFlags
 	c := &cobra.Command{
 		Use:   "apply (-f PATH | -k DIRECTORY)",
-		Short: "Create or update objects from manifests, optionally in one transaction",
+		Short: "Create or update objects from manifests",
 		Long: `Create or update the objects in your manifests, using server-side apply.
 
 By default, objects are applied one at a time, as with kubectl apply, and rejected

@@ -128,9 +128,9 @@ func TestFlagPlaceholdersAreOneWord(t *testing.T) {
 	check(cli.Command())
 }
 
-func TestRootHelpShowsHowToStartAndJoin(t *testing.T) {
+func TestRootHelpShowsHowToStart(t *testing.T) {
 	code, out, _ := run("--help")
-	if code != 0 || !strings.Contains(out, "muster dev up") || !strings.Contains(out, "muster agent --join TOKEN") {
+	if code != 0 || !strings.Contains(out, "muster dev up") || !strings.Contains(out, "muster machine init USER@HOST") {
 		t.Errorf("%d %s", code, out)
 	}
 	if code, out, _ := run("version"); code != 0 || !strings.HasPrefix(out, "muster v") {

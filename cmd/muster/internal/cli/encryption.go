@@ -118,7 +118,7 @@ func printDisks(out io.Writer, response *encryptionv1.ListDisksResponse) error {
 		}
 	}
 	if len(off) > 0 {
-		notes = append(notes, fmt.Sprintf("Data is not encrypted on %s. Encryption requires feature level 2: see `muster member raise-level --help`.", strings.Join(off, ", ")))
+		notes = append(notes, fmt.Sprintf("Data is not encrypted on %s. Encryption requires feature level 2: see `muster upgrade confirm --help`.", strings.Join(off, ", ")))
 	}
 	if len(bare) > 0 {
 		notes = append(notes, fmt.Sprintf("The key is stored with the data (servers: %s), so anyone who has the whole disk can read the data. To wrap the key, see `muster encryption --help`.", strings.Join(bare, ", ")))

@@ -132,7 +132,7 @@ func TestGitAddPinsOnlyTheConfirmedKeyThatTheRunnerSees(t *testing.T) {
 
 func TestGitAddNeedsLevel5(t *testing.T) {
 	startServer(t, func(c *apiserver.Config) { c.Level = 4 })
-	prints(t, 1, gitAddShop, "feature level 5.*raise-level")
+	prints(t, 1, gitAddShop, "feature level 5.*upgrade confirm")
 	if _, err := sdk.Get[*corev1.Namespace](t.Context(), client(t), "", "shop"); err == nil {
 		t.Error("the failed command created the namespace")
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -67,10 +68,22 @@ func TestClientLinksNoDaemons(t *testing.T) {
 	}
 }
 
-func TestEveryCommandIsInAHelpGroup(t *testing.T) {
-	for _, c := range Command().Commands() {
-		if c.GroupID == "" && !c.Hidden && c.Name() != "version" && c.Name() != "help" {
-			t.Errorf("%s is missing from helpGroups", c.Name())
+func TestRootHelpFitsOnOneScreenAndNamesEveryCommand(t *testing.T) {
+	const maxLines = 40
+	root := Command()
+	root.InitDefaultCompletionCmd()
+	help := rootHelp(root)
+	if lines := strings.Count(help, "\n"); lines > maxLines {
+		t.Errorf("the help has %d lines, want at most %d", lines, maxLines)
+	}
+	for line := range strings.Lines(help) {
+		if len(line)-1 > helpWidth {
+			t.Errorf("a line has more than %d columns: %s", helpWidth, line)
+		}
+	}
+	for _, c := range root.Commands() {
+		if !c.Hidden && !regexp.MustCompile(` `+c.Name()+`[ ,\n]`).MatchString(help) {
+			t.Errorf("the help does not name %s", c.Name())
 		}
 	}
 }

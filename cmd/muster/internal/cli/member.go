@@ -22,7 +22,7 @@ import (
 
 func newMember() *cobra.Command {
 	c := withDefault(newMemberList, &cobra.Command{Use: "member", Short: "List and manage the cluster's servers"})
-	c.AddCommand(newMemberRemove(), newMemberReplace(), newMemberPromote(), newMemberTransfer(), newMemberRaiseLevel())
+	c.AddCommand(newMemberRemove(), newMemberReplace(), newMemberPromote(), newMemberTransfer())
 	return c
 }
 
@@ -40,7 +40,7 @@ func newMemberList() *cobra.Command {
   STATE HASH  hash of the server's state at the same log entry on all servers; the
               hashes must match, and a server that is far behind has none
 
-For feature levels, see ` + "`muster member raise-level --help`" + `.`,
+For feature levels, see ` + "`muster upgrade confirm --help`" + `.`,
 	}
 	fetch := func(ctx context.Context, _ kubeconfig.Access, client *sdk.Client) (*clusterv1.ListMembersResponse, error) {
 		return memberclient.List(ctx, clusterv1.NewClusterServiceClient(client.Conn()), true)
@@ -171,4 +171,12 @@ func newMemberTransfer() *cobra.Command {
 	}
 	flags.Add(c)
 	return c
+}
+
+// levelOf formats the feature level that a server supports.
+func levelOf(m *clusterv1.Member) string {
+	if m.GetLevel() == 0 { // the responding server runs the first release
+		return "-"
+	}
+	return fmt.Sprint(m.GetLevel())
 }

@@ -11,8 +11,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -69,30 +67,8 @@ func Command() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "muster",
 		Short: "Run containers on a cluster of machines, with the Kubernetes API",
-		Long: `Muster runs containers on a cluster of machines. It implements the Kubernetes API, so
-you can use kubectl and your existing manifests.
-
-Try a local cluster on this machine (Linux, as root):
-
-  muster dev up
-
-Create a cluster on other machines, over SSH:
-
-  muster machine init USER@HOST
-
-Start a cluster that other machines can join (Linux, as root):
-
-  muster start                 # or, with the package: systemctl start muster
-  muster token create          # in a second terminal
-
-Join another machine to that cluster:
-
-  muster agent --join TOKEN    # as a node
-  muster start --join TOKEN    # as a server and a node
-
-Find out what is wrong in a cluster:
-
-  muster status`,
+		Long: `Muster runs containers on a cluster of machines, with the Kubernetes API.
+To start, run "muster machine init USER@HOST", or try "muster dev up" here.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       version.Version,
@@ -105,7 +81,7 @@ Find out what is wrong in a cluster:
 		find(root, name).AddCommand(commands...)
 	}
 	addNextSteps(root)
-	addGroups(root)
+	organizeHelp(root)
 	cmdline.RejectUnknownCommands(root)
 	cmdline.AddVerbosityFlags(root)
 	cmdline.RejectUnknownHelpTopics(root)
@@ -133,30 +109,6 @@ func withDefault(newDefault func() *cobra.Command, group *cobra.Command) *cobra.
 	c.Use, c.Short, c.Example, c.SuggestFor = group.Use, group.Short, group.Example, group.SuggestFor
 	c.AddCommand(newDefault())
 	return c
-}
-
-// helpGroups are the sections of the root command's help.
-var helpGroups = []struct{ title, commands string }{
-	{"Run a cluster:", "machine start init server agent dev test-cluster"},
-	{"Run control plane components separately:", "apiserver scheduler controller-manager"},
-	{"Deploy workloads:", "apply compose git rollout undo image ingress"},
-	{"Manage the cluster:", "dashboard alerts member node upgrade backup volume firewall leave uninstall"},
-	{"Manage access and keys:", "kubeconfig token certificate rotate encryption"},
-	{"Troubleshoot:", "status logs events history top query explain health doctor support"},
-}
-
-// addGroups assigns the visible commands to their help sections. A section without commands is omitted.
-func addGroups(root *cobra.Command) {
-	for _, group := range helpGroups {
-		for _, c := range root.Commands() {
-			if c.Hidden || !slices.Contains(strings.Fields(group.commands), c.Name()) {
-				continue
-			}
-			if c.GroupID = group.title; !root.ContainsGroup(group.title) {
-				root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
-			}
-		}
-	}
 }
 
 func newVersion() *cobra.Command {

@@ -36,7 +36,7 @@ func newStatus() *cobra.Command {
 	var f statusFlags
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show what is wrong in the cluster, grouped by cause (start here)",
+		Short: "Show what is wrong in the cluster, grouped by cause",
 		Long: `Show what is wrong in the cluster: the same list of problems as in the dashboard.
 
 Each problem is one root cause, with an explanation, the objects that it affects and a

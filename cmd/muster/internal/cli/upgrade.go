@@ -70,9 +70,7 @@ func newUpgrade() *cobra.Command {
 	f.StringArrayVar(&checksums, "sha256", nil, "SHA-256 `CHECKSUM` of each --from, in the same order; required for a URL")
 	f.StringSliceVar(&o.Only, "only", nil, "`NAMES` of the machines to upgrade (default: all)")
 	f.DurationVar(&o.Timeout, "timeout", order.DefaultTimeout, "how long each machine has to become healthy before it rolls back")
-	confirm := newMemberRaiseLevel()
-	confirm.Use, confirm.Example = "confirm", "  muster upgrade status\n  muster upgrade confirm"
-	c.AddCommand(newUpgradeStatus(), newUpgradeResume(), newUpgradeAbort(), newUpgradeRollback(), confirm)
+	c.AddCommand(newUpgradeStatus(), newUpgradeResume(), newUpgradeAbort(), newUpgradeRollback(), newUpgradeConfirm())
 	return c
 }
 

@@ -341,7 +341,7 @@ func TestVolumeSnapshotsAddNoFinalizerWhileRollbackIsPossible(t *testing.T) {
 			t.Fatal(out, errs)
 		}
 	}
-	c.awaitEvent("data-one", "muster member raise-level")
+	c.awaitEvent("data-one", "muster upgrade confirm")
 	snapshot, err := sdk.Get[*snapshotv1.VolumeSnapshot](c.Context(), c.client, "default", "data-one")
 	c.must(err)
 	claim, err := sdk.Get[*corev1.PersistentVolumeClaim](c.Context(), c.client, "default", "data")
@@ -350,5 +350,5 @@ func TestVolumeSnapshotsAddNoFinalizerWhileRollbackIsPossible(t *testing.T) {
 		t.Errorf("the snapshot has the finalizers %v, and the PVC has %v", snapshot.Finalizers, claim.Finalizers)
 	}
 	c.claim("clone", "later", "2Gi", "dataSource: {kind: PersistentVolumeClaim, name: data}")
-	c.awaitEvent("clone", "muster member raise-level")
+	c.awaitEvent("clone", "muster upgrade confirm")
 }

@@ -1,23 +1,9 @@
 import { useState } from 'react'
 import { rpc } from '../../api/http'
+import { receiverTypes } from '../../api/receiverTypes'
 import { Dialog } from '../../ui/Dialog'
 import { Checkbox, Field, SelectField, TextArea } from '../../ui/Field'
 import { toast } from '../../ui/Toasts'
-
-/** Each type with its name and the form of its URL. */
-export const receiverTypes: Record<string, [name: string, example: string]> = {
-  email: ['Email', 'smtp://USER:PASSWORD@HOST?from=SENDER&to=RECIPIENT'],
-  slack: ['Slack', 'https://hooks.slack.com/services/…'],
-  discord: ['Discord', 'https://discord.com/api/webhooks/…'],
-  teams: ['Microsoft Teams', 'https://…/workflows/…/triggers/manual/paths/invoke?…'],
-  googlechat: ['Google Chat', 'https://chat.googleapis.com/v1/spaces/…'],
-  ntfy: ['ntfy', 'https://ntfy.sh/TOPIC'],
-  telegram: ['Telegram', 'https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID'],
-  pagerduty: ['PagerDuty', 'https://events.pagerduty.com/v2/enqueue?routing_key=KEY'],
-  webhook: ['Webhook', 'https://HOST/PATH'],
-  alertmanager: ['Alertmanager', 'http://HOST:9093/api/v2/alerts'],
-  heartbeat: ['Heartbeat', 'https://hc-ping.com/UUID'],
-}
 
 const types = [
   ['', 'Detect from the URL'],

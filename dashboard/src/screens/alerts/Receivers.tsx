@@ -3,6 +3,7 @@ import { useState } from 'react'
 import { toApiError } from '../../api/errors'
 import { rpc } from '../../api/http'
 import type { alerts } from '../../api/messages'
+import { receiverTypes } from '../../api/receiverTypes'
 import { Button } from '../../ui/Button'
 import { Dialog, openDialog } from '../../ui/Dialog'
 import { Card, SimpleTable } from '../../ui/Page'
@@ -10,7 +11,7 @@ import { Empty, Notice } from '../../ui/States'
 import { Status } from '../../ui/Status'
 import { Age } from '../../ui/Time'
 import { toast } from '../../ui/Toasts'
-import { AddReceiver, receiverTypes, severities } from './AddReceiver'
+import { AddReceiver, severities } from './AddReceiver'
 
 const managing = { verb: 'create', resource: 'secrets', namespace: 'kube-system' }
 

@@ -350,8 +350,7 @@ type Receiver struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// name is a DNS label.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// type is "email", "slack", "discord", "teams", "googlechat", "ntfy", "telegram", "pagerduty",
-	// "webhook", "alertmanager" or "heartbeat".
+	// type is one of those that `muster alerts add --help` lists, such as "email" or "slack".
 	Type string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
 	// namespaces, unless empty, limits the receiver to the alerts that concern one of them.
 	Namespaces []string `protobuf:"bytes,3,rep,name=namespaces,proto3" json:"namespaces,omitempty"`

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
@@ -20,10 +21,8 @@ import (
 )
 
 const (
-	// sessionLevel is the feature level of sessions. An older server would accept a login code as a token.
-	sessionLevel = 3
-	codeLife     = time.Minute
-	sessionLife  = 12 * time.Hour
+	codeLife    = time.Minute
+	sessionLife = 12 * time.Hour
 	// The limits count login codes too. Administrators are exempt from maxSessions, so that other users
 	// cannot lock them out.
 	maxUserSessions = 100
@@ -68,8 +67,8 @@ func (a *Authenticator) CreateLoginCode(ctx context.Context) (string, time.Time,
 	if err != nil {
 		return "", time.Time{}, status.Error(codes.Unavailable, err.Error())
 	}
-	if view.Level() < sessionLevel {
-		return "", time.Time{}, status.Error(codes.FailedPrecondition, "login links need feature level 3: upgrade all servers, then run `muster member raise-level`")
+	if view.Level() < level.Sessions {
+		return "", time.Time{}, status.Error(codes.FailedPrecondition, "login links need feature level 3: upgrade all servers, then run `muster upgrade confirm`")
 	}
 	s, err := a.sessionOf(ctx, view, user)
 	if err != nil {

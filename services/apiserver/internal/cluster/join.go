@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -86,7 +87,7 @@ func (s *Service) grant(r *clusterv1.JoinRequest) (pki.Identity, []string, error
 	if err := s.checkNetworkingSupport(r); err != nil {
 		return pki.Identity{}, nil, err
 	}
-	if r.GetLevel() < 2 && rotation.Running(s.config.Replica.Store().View()) {
+	if r.GetLevel() < level.KeyRotation && rotation.Running(s.config.Replica.Store().View()) {
 		return pki.Identity{}, nil, status.Errorf(codes.InvalidArgument, "%s %q runs a version of muster that cannot join during a key rotation: upgrade it, or wait until `muster rotate status` shows that the rotation has finished", roleName(r.GetRole()), r.GetName())
 	}
 	if user, standalone := standaloneServices[r.GetRole()]; standalone {

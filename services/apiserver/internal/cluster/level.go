@@ -56,7 +56,7 @@ func (s *Service) raiseLevel(ctx context.Context) {
 		return
 	}
 	if _, err := s.config.Replica.RaiseLevel(ctx, level); err != nil {
-		s.logger.Warn("raising the feature level failed; `muster member raise-level` reports the cause",
+		s.logger.Warn("raising the feature level failed; `muster upgrade confirm` reports the cause",
 			"server", s.config.Name, "level", level, "error", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
@@ -35,7 +36,7 @@ func (s *Service) bind(ctx context.Context, view state.View, r *clusterv1.JoinRe
 	} else if err := s.claimNode(view, r, t, key, &record); err != nil {
 		return 0, err
 	}
-	if view.Level() < enrollment.Level {
+	if view.Level() < level.NodeRevocation {
 		return 0, nil // An older server would drop the generation at a renewal.
 	}
 	if err := record.Save(ctx, s.config.Replica); err != nil {

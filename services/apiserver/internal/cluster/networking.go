@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -21,8 +22,6 @@ const (
 	// networkingTable holds the cluster's CIDRs and domain as JSON. A cluster with the defaults has no entry,
 	// as in the first release.
 	networkingTable = "_networking"
-	// networkingLevel is the feature level that the entry requires.
-	networkingLevel = 2
 	// networkingRetry is the delay after a failed read or write of the plan.
 	networkingRetry = 200 * time.Millisecond
 )
@@ -83,7 +82,7 @@ func (s *Service) syncNetworking(ctx context.Context) error {
 }
 
 // errLevel stops a server that enables dual-stack before the feature level allows it.
-var errLevel = errors.New("dual-stack requires a higher feature level: raise it with `muster member raise-level`, and start without the second CIDRs until then")
+var errLevel = errors.New("dual-stack requires a higher feature level: raise it with `muster upgrade confirm`, and start without the second CIDRs until then")
 
 // networking returns the stored plan. It first writes the plan if this server bootstraps the cluster or makes
 // it dual-stack.
@@ -97,11 +96,11 @@ func (s *Service) networking(ctx context.Context) (clusternetwork.Plan, error) {
 	if err != nil || !forms && !s.config.Networking.Extends(has) {
 		return has, err
 	}
-	if view.Level() < networkingLevel {
+	if view.Level() < level.ClusterNetworking {
 		if _, inUse := view.Get(state.Key{Resource: "namespaces", Name: "default"}); inUse {
 			return has, errLevel // An upgrade may still be rolled back.
 		}
-		if _, err := s.config.Replica.RaiseLevel(ctx, networkingLevel); err != nil {
+		if _, err := s.config.Replica.RaiseLevel(ctx, level.ClusterNetworking); err != nil {
 			return has, err
 		}
 	}
@@ -137,7 +136,7 @@ func (s *Service) plan() clusternetwork.Plan {
 
 // checkNetworkingSupport rejects versions that support only the default plan, if the cluster has another.
 func (s *Service) checkNetworkingSupport(r *clusterv1.JoinRequest) error {
-	if s.config.Networking.IsZero() || r.GetLevel() >= networkingLevel {
+	if s.config.Networking.IsZero() || r.GetLevel() >= level.ClusterNetworking {
 		return nil
 	}
 	// The released version does not retry on this code.

@@ -15,8 +15,6 @@ import (
 )
 
 const (
-	// Level is the feature level that policies require.
-	Level = 5
 	// Table holds the policies in JSON, by Handle. No client can write to it, and it outlives a Node.
 	Table = "_hostpaths"
 	// maxPath is Linux's PATH_MAX.

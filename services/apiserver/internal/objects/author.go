@@ -5,18 +5,12 @@ import (
 	"context"
 	"strings"
 
+	"github.com/musterhq/muster/internal/model/level"
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 
 	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/store/transaction"
-)
-
-// The feature levels from which transactions name their authors, their authors' commands, and Git commits.
-const (
-	levelAuthors  = 3
-	levelCommands = 4
-	levelGit      = 5
 )
 
 // maxAuthorName limits each name of an author, in bytes.
@@ -25,7 +19,7 @@ const maxAuthorName = 512
 // Attribute makes the caller in ctx the author of a draft, if the feature level allows that and the draft has
 // no author yet.
 func Attribute(ctx context.Context, d *transaction.Draft) {
-	if d.Attributed() || d.View.Level() < levelAuthors {
+	if d.Attributed() || d.View.Level() < level.HistoryAuthors {
 		return
 	}
 	user, _ := access.UserFrom(ctx)
@@ -43,10 +37,10 @@ func Attribute(ctx context.Context, d *transaction.Draft) {
 	if client.Undo {
 		author.Client = clientinfo.UndoName
 	}
-	if d.View.Level() >= levelCommands {
+	if d.View.Level() >= level.HistoryCommands {
 		author.Command = authorName(client.Command)
 	}
-	if d.View.Level() >= levelGit && isRunner(author.User, client.Git) {
+	if d.View.Level() >= level.GitSources && isRunner(author.User, client.Git) {
 		author.GitSource = client.Git.Namespace + "/" + client.Git.Source
 		author.GitCommit, author.GitImageUpdate = client.Git.Commit, client.Git.ImageUpdate
 	}

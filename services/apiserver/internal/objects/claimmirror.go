@@ -9,6 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/model/level"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -19,8 +20,6 @@ import (
 // truth, and its mirror is created and deleted in the same transaction.
 
 const (
-	// mirrorLevel is the feature level from which mirrors exist. The first release would leak them.
-	mirrorLevel = 2
 	// mirrorBatch is how many mirrors MirrorClaims creates in one transaction.
 	mirrorBatch = 200
 )
@@ -28,7 +27,7 @@ const (
 // mirror returns the kind and key of a claim's mirror, or a nil kind if there is none.
 func (p *plan) mirror(c registry.Claim) (*registry.Kind, state.Key) {
 	k := p.kinds.MirrorOf(c.Table)
-	if k == nil || p.View.Level() < mirrorLevel {
+	if k == nil || p.View.Level() < level.ClaimMirrors {
 		return nil, state.Key{}
 	}
 	return k, state.Key{Resource: k.StoreResource(), Name: c.Value}
@@ -80,9 +79,9 @@ func holderOf(owner string) registry.Holder {
 	return registry.Holder{Resource: schema.ParseGroupResource(resource), Namespace: namespace, Name: name}
 }
 
-// MirrorClaims creates the mirrors of claims that predate mirrorLevel. It reports whether none was missing.
+// MirrorClaims creates the mirrors of claims that predate level.ClaimMirrors. It reports whether none was missing.
 func (s *Service) MirrorClaims(ctx context.Context) (complete bool, err error) {
-	if s.replica.Store().View().Level() < mirrorLevel {
+	if s.replica.Store().View().Level() < level.ClaimMirrors {
 		return false, nil
 	}
 	for complete = true; ; complete = false {

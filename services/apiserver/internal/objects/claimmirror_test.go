@@ -97,7 +97,7 @@ func TestAddressesByLevel(t *testing.T) {
 	ranges := target(t, s, "ServiceCIDR", "")
 	ranges.Namespace = ""
 	further := &networkingv1.ServiceCIDR{ObjectMeta: metav1.ObjectMeta{Name: "more"}, Spec: networkingv1.ServiceCIDRSpec{CIDRs: []string{"172.20.0.0/16"}}}
-	if _, err := s.Create(admin, ranges, further, false); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "raise-level") {
+	if _, err := s.Create(admin, ranges, further, false); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "upgrade confirm") {
 		t.Errorf("a further range at level 1: %v", err)
 	}
 	if err := replica.Raise(2); err != nil {

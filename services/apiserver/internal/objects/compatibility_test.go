@@ -78,7 +78,7 @@ func TestOrdinaryInputIsAcceptedAtLevel3(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err := createManifest(admin, t, s, c.kind, c.manifest)
-			if level == 3 && err != nil || level == 2 && (err == nil || !strings.Contains(err.Error(), "muster member raise-level")) {
+			if level == 3 && err != nil || level == 2 && (err == nil || !strings.Contains(err.Error(), "muster upgrade confirm")) {
 				t.Errorf("%s at level %d: %v", c.manifest, level, err)
 			}
 		}

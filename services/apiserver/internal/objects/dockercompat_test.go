@@ -46,7 +46,7 @@ func TestDockerAnnotations(t *testing.T) {
 				t.Errorf("%s with %s=%s: got %v, want %q", c.kind, c.key, value, err, want)
 			}
 		}
-		for level, want := range []string{"`muster member raise-level`", ""} {
+		for level, want := range []string{"`muster upgrade confirm`", ""} {
 			if err := replica.Raise(uint32(3 + level)); err != nil {
 				t.Fatal(err)
 			}

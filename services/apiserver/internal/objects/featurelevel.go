@@ -13,7 +13,7 @@ import (
 )
 
 const needsFeatureLevel = "not supported until all servers run this version of Muster and the cluster's feature level is raised " +
-	"with `muster member raise-level`"
+	"with `muster upgrade confirm`"
 
 // position matches a list index in a field path.
 var position = regexp.MustCompile(`\[\d+\]`)

@@ -117,7 +117,7 @@ func (d *deployment) level5Remedy(ctx context.Context) string {
 		prerequisites = append(prerequisites, sdk.CreateOp(d.NamespaceObject()))
 	}
 	if d.BelowLevel5(ctx, d.Before, prerequisites...) {
-		return "the cluster is below feature level 5: upgrade it, and run `muster member raise-level`"
+		return "the cluster is below feature level 5: upgrade it, and run `muster upgrade confirm`"
 	}
 	for _, node := range d.Nodes { // An updated service could not return to its volume on such a node.
 		if scope.IsOutdated(node) {

@@ -130,7 +130,7 @@ func errUnrelated(object sdk.Object) error {
 func explainRejection(id ID, err error) error {
 	switch {
 	case rejectsLevel5(err):
-		return errors.New("deploying from Git needs feature level 5: upgrade the cluster, and run `muster member raise-level`")
+		return errors.New("deploying from Git needs feature level 5: upgrade the cluster, and run `muster upgrade confirm`")
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
 		return fmt.Errorf("another client changed source %s at the same time: repeat the command", id.Name)
 	case apierrors.IsForbidden(err) && id.isAdmin():

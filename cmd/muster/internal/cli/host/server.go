@@ -108,7 +108,7 @@ func runServer(c *cobra.Command, roles []component.Role) {
 func addServerFlags(c *cobra.Command, config *server.Config) {
 	c.Flags().BoolVar(&config.NonVoter, "non-voter", false, "with --join, join permanently as a non-voter, which serves requests but does not count toward quorum")
 	c.Flags().DurationVar(&config.RemoveDeadAfter, "remove-dead-after", 10*time.Minute, "remove a voter that has been unreachable for this long, once another server has replaced it; 0 disables removal")
-	c.Flags().DurationVar(&config.RaiseLevelAfter, "raise-level-after", 24*time.Hour, "raise the feature level after all servers have supported a higher one for this long, which ends the rollback window; with 0, only muster member raise-level raises it")
+	c.Flags().DurationVar(&config.RaiseLevelAfter, "raise-level-after", 24*time.Hour, "raise the feature level after all servers have supported a higher one for this long, which ends the rollback window; with 0, only muster upgrade confirm raises it")
 	addDisable(c, &config.Disable)
 	addPool(c, &config.LoadBalancerPool)
 	addTerminatedPodThreshold(c, &config.TerminatedPodThreshold)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
@@ -38,8 +39,8 @@ func (s *Service) revokeNode(ctx context.Context, r *credentialv1.RevokeNodeRequ
 	if err != nil {
 		return err
 	}
-	if view.Level() < enrollment.Level {
-		return status.Error(codes.FailedPrecondition, "revoking a node needs feature level 3: upgrade all servers, then run `muster member raise-level`")
+	if view.Level() < level.NodeRevocation {
+		return status.Error(codes.FailedPrecondition, "revoking a node needs feature level 3: upgrade all servers, then run `muster upgrade confirm`")
 	}
 	record, err := enrollment.Get(view, enrollment.NodesTable, r.GetName())
 	if err != nil {

@@ -15,13 +15,11 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/pki"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
-
-// Level is the feature level from which records are stored.
-const Level = 3
 
 // The tables map a name to a Record in JSON.
 const (
@@ -77,7 +75,7 @@ func (r *Record) Supersede() {
 
 // Save stores the record, unless the feature level is too low or the record has changed.
 func (r Record) Save(ctx context.Context, replica Replica) error {
-	if replica.Store().View().Level() < Level {
+	if replica.Store().View().Level() < level.NodeRevocation {
 		return nil
 	}
 	r.expires = 0

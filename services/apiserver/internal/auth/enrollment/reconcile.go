@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/pki"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 )
@@ -19,7 +20,7 @@ const maxBatch = 1000
 // The certificates must be those of TLS peers, and verify must check one against the CA.
 func Adopt(ctx context.Context, replica Replica, certificates iter.Seq[*x509.Certificate], verify func(*x509.Certificate) error) error {
 	view := replica.Store().View()
-	if view.Level() < Level {
+	if view.Level() < level.NodeRevocation {
 		return nil
 	}
 	puts := map[string]*storev1.Operation{}

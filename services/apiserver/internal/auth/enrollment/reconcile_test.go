@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/pki"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
@@ -44,7 +45,7 @@ func TestAdopt(t *testing.T) {
 		}
 	}
 	expect(released)
-	if err := replica.Raise(enrollment.Level); err != nil {
+	if err := replica.Raise(level.NodeRevocation); err != nil {
 		t.Fatal(err)
 	}
 	expect(pairOf(must(pki.NewCA("other")), 9))

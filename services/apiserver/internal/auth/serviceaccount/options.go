@@ -8,12 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
-
-// Level is the feature level from which Options.Issuers and Options.Audiences apply. Older servers accept only the
-// built-in issuer and audience.
-const Level = 5
 
 // Options are kube-apiserver's settings for new tokens. Whether a token authenticates at the API does not depend on
 // the options that it was issued with, so servers may have different options, and need not remember earlier options.
@@ -65,7 +62,7 @@ func isHTTPS(address string) bool {
 
 // defaults returns the issuer and the default audiences of new tokens.
 func (t *Tokens) defaults(view state.View) (issuer string, audiences []string) {
-	if view.Level() < Level {
+	if view.Level() < level.TokenIssuers {
 		return t.config.BuiltIn, []string{t.config.BuiltIn}
 	}
 	return t.config.Issuers[0], t.config.Audiences

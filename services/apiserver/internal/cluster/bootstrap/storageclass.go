@@ -11,14 +11,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
 const (
-	// storageLevel is the feature level at which all servers support local volumes.
-	storageLevel = 2
 	// annotationStorage is set on the kube-system namespace once the class has been created. A class that an
 	// administrator changes or deletes is not restored.
 	annotationStorage = "muster.io/default-storage-class"
@@ -27,7 +26,7 @@ const (
 // ensureStorageClass creates the local StorageClass once in a cluster's lifetime. It becomes the default
 // unless another default exists.
 func (c *Controller) ensureStorageClass(ctx context.Context) error {
-	if c.stored || c.config.Level == nil || c.config.Level() < storageLevel {
+	if c.stored || c.config.Level == nil || c.config.Level() < level.LocalVolumes {
 		return nil
 	}
 	system, err := c.target(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system"}})

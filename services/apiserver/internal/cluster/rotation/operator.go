@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -48,8 +49,8 @@ func (s *Service) Begin(ctx context.Context, request *rotationv1.BeginRequest) (
 		return nil, status.Error(codes.InvalidArgument, "key: must be the CA, the gossip key or the signing key")
 	}
 	err := s.change(ctx, func(view state.View, r *record) error {
-		if view.Level() < level {
-			return status.Error(codes.FailedPrecondition, "key rotation requires feature level 2: upgrade all machines, then run `muster member raise-level`")
+		if view.Level() < level.KeyRotation {
+			return status.Error(codes.FailedPrecondition, "key rotation requires feature level 2: upgrade all machines, then run `muster upgrade confirm`")
 		}
 		if err := checkSigningOptions(view, request); err != nil {
 			return err

@@ -21,8 +21,6 @@ const (
 	// recordTable holds the record in JSON, reportsTable a report for each member.
 	recordTable  = "_rotation"
 	reportsTable = "_rotationreports"
-	// level is the feature level that both tables require.
-	level = 2
 )
 
 // Tables returns this package's tables. A restore keeps them only with the old keys.

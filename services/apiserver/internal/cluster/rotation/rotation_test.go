@@ -253,7 +253,7 @@ func TestNothingIsStoredAtLevel1(t *testing.T) {
 		r := newRig(t, objectstest.NewReplicaLevel1())
 		before := r.replica.Store().Revision()
 		r.pass(30)
-		r.refused(r.begin(rotationv1.Key_KEY_CA), "raise-level")
+		r.refused(r.begin(rotationv1.Key_KEY_CA), "upgrade confirm")
 		if r.replica.Store().Revision() != before {
 			t.Error("the state has changed")
 		}

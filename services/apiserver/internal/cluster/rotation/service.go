@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/pki"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
@@ -70,7 +71,7 @@ func (s *Service) Run(ctx context.Context) error {
 	store := s.config.Replica.Store()
 	for ctx.Err() == nil {
 		view, wait := store.View(), idleInterval
-		if view.Level() >= level {
+		if view.Level() >= level.KeyRotation {
 			err := s.reconcile(ctx)
 			if err != nil && ctx.Err() == nil && !errors.Is(err, errConflict) {
 				s.logger.Debug("key rotation sync failed", "error", err)

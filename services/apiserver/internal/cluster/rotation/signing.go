@@ -6,6 +6,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/model/level"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/serviceaccount"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -22,8 +23,8 @@ func checkSigningOptions(view state.View, request *rotationv1.BeginRequest) erro
 		return status.Error(codes.InvalidArgument, "only the signing key has an algorithm and a delay: omit them")
 	case algorithm != "" && algorithm != serviceaccount.ES256 && algorithm != serviceaccount.RS256:
 		return status.Errorf(codes.InvalidArgument, "algorithm %.20q: use ES256 or RS256", algorithm)
-	case view.Level() < serviceaccount.Level:
-		return status.Error(codes.FailedPrecondition, "an algorithm or a delay requires feature level 5: upgrade all machines, then run `muster member raise-level`")
+	case view.Level() < level.TokenIssuers:
+		return status.Error(codes.FailedPrecondition, "an algorithm or a delay requires feature level 5: upgrade all machines, then run `muster upgrade confirm`")
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -23,8 +24,6 @@ const (
 	flowSchemas    = "flowschemas." + flowcontrolv1.GroupName
 	priorityLevels = "prioritylevelconfigurations." + flowcontrolv1.GroupName
 
-	// firstLevel is the feature level from which these kinds are stored.
-	firstLevel = 2
 	// pollInterval is how often a server checks its leadership and the priority levels.
 	pollInterval = 2 * time.Second
 )
@@ -100,7 +99,7 @@ func (c *Controller) Reconcile(ctx context.Context) error {
 	}
 	defer func() { <-c.running }()
 	view := c.config.Store.View()
-	if !c.config.Leading() || view.Level() < firstLevel {
+	if !c.config.Leading() || view.Level() < level.Fairness {
 		return nil
 	}
 	marks := [2]state.Mark{view.Mark(flowSchemas, ""), view.Mark(priorityLevels, "")}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/text/clip"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
@@ -26,13 +27,6 @@ import (
 )
 
 const (
-	// level is the feature level from which every leader sends alerts, and their state is stored.
-	level = 4
-	// incidentLevel is the feature level from which incidents and their history are stored.
-	incidentLevel = 5
-	// receiversLevel is the feature level from which every leader knows Teams, Google Chat, PagerDuty, the key include-log
-	// and a stored Retry-After.
-	receiversLevel = 5
 	// defaultClusterName is the default of --cluster-name.
 	defaultClusterName = "muster"
 	// raftTimeout limits a read or write of the state. It outlasts an election.
@@ -125,12 +119,12 @@ func (s *Service) authorize(ctx context.Context, r auth.Request) error {
 }
 
 func requireLevel(view state.View) error {
-	if view.Level() >= level {
+	if view.Level() >= level.Alerts {
 		return nil
 	}
 	return status.Errorf(codes.FailedPrecondition,
 		"alerts need feature level %d, and the cluster is at level %d: "+
-			"upgrade all servers, and run `muster member raise-level`", level, view.Level())
+			"upgrade all servers, and run `muster upgrade confirm`", level.Alerts, view.Level())
 }
 
 // Audited describes a request of AlertService for the audit log. It omits a name that may be a misplaced URL.

@@ -162,7 +162,7 @@ func TestNothingIsStoredBelowFeatureLevel4(t *testing.T) {
 		c := newCluster(t, old)
 		_, added := c.service.AddReceiver(admin(), &alertsv1.AddReceiverRequest{Name: "hook", Url: "http://localhost/a/hook"})
 		_, silenced := c.service.AddSilence(admin(), &alertsv1.AddSilenceRequest{Duration: durationpb.New(time.Hour)})
-		if !strings.Contains(fmt.Sprint(added), "raise-level") || !strings.Contains(fmt.Sprint(silenced), "raise-level") {
+		if !strings.Contains(fmt.Sprint(added), "upgrade confirm") || !strings.Contains(fmt.Sprint(silenced), "upgrade confirm") {
 			t.Errorf("%v; %v", added, silenced)
 		}
 		c.create("secrets", `{metadata: {namespace: kube-system, name: alert-receiver-hook}, type: muster.io/alert-receiver,

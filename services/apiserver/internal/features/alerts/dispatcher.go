@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/receiver"
 )
@@ -222,7 +223,7 @@ func (d *dispatcher) healthAfter(h health, done delivery) health {
 	h.Name = done.to.spec.Name
 	h.Warning = ""
 	h.RetryAt = time.Time{}
-	if config.Replica.Store().View().Level() >= receiversLevel {
+	if config.Replica.Store().View().Level() >= level.MoreReceivers {
 		h.RetryAt = done.retryAt
 	}
 	wasSelective := h.Selective

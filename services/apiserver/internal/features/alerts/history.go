@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -107,9 +108,9 @@ func (s *Service) historyNotices(view state.View, quorum bool) (notices []string
 	if !hasReceiver(view) {
 		notices = append(notices, "The cluster has no receiver, so no alerts are evaluated or recorded.")
 	}
-	if view.Level() < incidentLevel {
+	if view.Level() < level.AlertIncidents {
 		notices = append(notices, fmt.Sprintf("Below feature level %d, only the leader has a history, and loses it when it restarts. "+
-			"Upgrade all servers, and run `muster member raise-level`.", incidentLevel))
+			"Upgrade all servers, and run `muster upgrade confirm`.", level.AlertIncidents))
 	}
 	return notices
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/level"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/history"
@@ -52,10 +53,10 @@ type health struct {
 	Since time.Time `json:"since"`
 	// Last is when a rule was last evaluated. It is stored only along with a change.
 	Last time.Time `json:"last,omitzero"`
-	// RetryAt is the time before which a receiver wants no request. It is set only from receiversLevel on.
+	// RetryAt is the time before which a receiver wants no request. It is set only from level.MoreReceivers on.
 	RetryAt time.Time `json:"retryAt,omitzero"`
 	// Rejected has the IDs of the alerts that a receiver has rejected while it accepted others. Selective is set if Error
-	// concerns only those alerts. Both are stored from incidentLevel on.
+	// concerns only those alerts. Both are stored from level.AlertIncidents on.
 	Rejected  []string `json:"rejected,omitempty"`
 	Selective bool     `json:"selective,omitempty"`
 }
@@ -104,7 +105,7 @@ func (l ledger) clone() ledger {
 	}
 }
 
-// level4 returns the part of the ledger that may be stored below incidentLevel.
+// level4 returns the part of the ledger that may be stored below level.AlertIncidents.
 func (l ledger) level4() ledger {
 	l.history = nil
 	l.alerts = maps.Clone(l.alerts)
@@ -140,7 +141,7 @@ func (c *ledgerCache) refresh(view state.View) {
 	stored := readLedger(view)
 	stored.history = readHistory(view)
 	*c = ledgerCache{ledger: stored.clone(), stored: stored, version: version}
-	if view.Level() < incidentLevel {
+	if view.Level() < level.AlertIncidents {
 		maps.Copy(c.history, remembered)
 	}
 }
@@ -149,9 +150,9 @@ func (c *ledgerCache) refresh(view state.View) {
 func (c *ledgerCache) clear() { c.ledger = ledger{history: c.history} }
 
 // save stores the transitions, in as many transactions as their size requires.
-func (c *ledgerCache) save(ctx context.Context, replica Replica, level uint32) error {
+func (c *ledgerCache) save(ctx context.Context, replica Replica, current uint32) error {
 	wanted := c.ledger
-	if level < incidentLevel {
+	if current < level.AlertIncidents {
 		wanted = wanted.level4()
 	}
 	space := func(name string) state.Key { return state.Key{Resource: table, Namespace: name} }

@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
@@ -45,7 +46,8 @@ type configured struct {
 
 // isProgram reports whether the receiver needs no limit on bursts, because it shows no message for each request.
 func (c configured) isProgram() bool {
-	return slices.Contains([]string{receiver.Alertmanager, receiver.PagerDuty, receiver.Heartbeat}, c.spec.Type)
+	t, _ := receiver.TypeNamed(c.spec.Type)
+	return t.IsProgram
 }
 
 // notices returns sentences about the messages that a working receiver may lose.
@@ -63,23 +65,20 @@ func (c configured) notices(h health) (notices []string) {
 
 // checkLevel rejects a receiver to which a leader with an older version could not send.
 func checkLevel(spec receiver.Spec, view state.View) error {
-	var feature string
-	switch {
-	case view.Level() >= receiversLevel:
-		return nil
-	case slices.Contains([]string{receiver.Teams, receiver.GoogleChat, receiver.PagerDuty}, spec.Type):
-		feature = "the type " + spec.Type
-	case spec.IncludeLog:
-		feature = includeLogKey
-	default:
-		return nil
+	// A receiver may precede the level of alerts, at which it begins to get messages.
+	current := max(view.Level(), level.Alerts)
+	if t, _ := receiver.TypeNamed(spec.Type); current < t.Level {
+		return levelError("the type "+spec.Type, t.Level, view)
 	}
-	return levelError(feature, view)
+	if spec.IncludeLog && current < level.MoreReceivers {
+		return levelError(includeLogKey, level.MoreReceivers, view)
+	}
+	return nil
 }
 
-func levelError(feature string, view state.View) error {
-	return fmt.Errorf("%s needs feature level %d, and the cluster is at level %d: upgrade all servers, and run `muster member raise-level`",
-		feature, receiversLevel, view.Level())
+func levelError(feature string, required uint32, view state.View) error {
+	return fmt.Errorf("%s needs feature level %d, and the cluster is at level %d: upgrade all servers, and run `muster upgrade confirm`",
+		feature, required, view.Level())
 }
 
 // receiverSecrets yields the receivers' Secrets by name, each with the revision of its creation.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
@@ -171,7 +172,7 @@ func (e *engine) lead(ctx context.Context, view state.View, in passInput) {
 // failure, such as a full disk, the ledger is kept in memory and sending continues.
 func (e *engine) save(ctx context.Context, view state.View) bool {
 	e.cache.recordHistory(view, time.Now().UTC())
-	if view.Level() < level {
+	if view.Level() < level.Alerts {
 		return true
 	}
 	// A server that stops must still record what it has sent.

@@ -10,14 +10,12 @@ import (
 
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/rollout"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
-
-// trafficLevel is the feature level of checked rollouts, sleep, tunnels, external-ip, WireGuard and DNS-01.
-const trafficLevel = 3
 
 // versionRules finds the members that run an older version.
 type versionRules struct{ *scan }
@@ -27,7 +25,7 @@ type versionRules struct{ *scan }
 func (s *versionRules) run(raft *clusterv1.ListMembersResponse) {
 	var servers []string
 	for _, m := range raft.GetMembers() {
-		if m.GetLevel() > 0 && m.GetLevel() < trafficLevel { // 0 is unknown.
+		if m.GetLevel() > 0 && m.GetLevel() < level.Traffic { // 0 is unknown.
 			servers = append(servers, m.GetId())
 		}
 	}
@@ -56,7 +54,7 @@ func (s *versionRules) outdatedServers(names []string) {
 		next: "Upgrade the servers, or stop using these features until then.", command: forAdmin("muster upgrade status")})
 }
 
-// linkFeatures returns the ways of connecting nodes that are in use, and that versions below trafficLevel lack.
+// linkFeatures returns the ways of connecting nodes that are in use, and that versions below level.Traffic lack.
 func (s *versionRules) linkFeatures() (used []string) {
 	var tunnelled, external, encrypted []string
 	for node := range each[corev1.Node](s.scan, nodes, "") {
@@ -83,17 +81,17 @@ func (s *versionRules) linkFeatures() (used []string) {
 
 // outdatedNodes reports the nodes below the cluster's feature level, which is 0 if unknown, and those that lack a
 // feature in use.
-func (s *versionRules) outdatedNodes(level uint32) {
-	names := s.nodesBelow(max(level, trafficLevel))
+func (s *versionRules) outdatedNodes(current uint32) {
+	names := s.nodesBelow(max(current, level.Traffic))
 	if len(names) == 0 {
 		return
 	}
 	var effects []string
 	var dependents []ref
-	if oldest := s.nodesBelow(trafficLevel); len(oldest) > 0 {
+	if oldest := s.nodesBelow(level.Traffic); len(oldest) > 0 {
 		links := s.linkFeatures()
 		dependents = s.needCurrentNodes()
-		if level < trafficLevel && len(dependents)+len(links) == 0 {
+		if current < level.Traffic && len(dependents)+len(links) == 0 {
 			return // The upgrade is not confirmed, and nothing depends on it.
 		}
 		effects = append(effects, "Below feature level 3 ("+enumerate(oldest)+"), a node and its ingress proxy ignore rollout previews "+
@@ -102,10 +100,10 @@ func (s *versionRules) outdatedNodes(level uint32) {
 			effects = append(effects, "It also does not support "+strings.Join(links, ", ")+".")
 		}
 	}
-	if level >= 4 && len(s.nodesBelow(4)) > 0 {
+	if current >= level.DiskFailover && len(s.nodesBelow(level.DiskFailover)) > 0 {
 		effects = append(effects, "Below feature level 4, a node does not report a failed disk, so no standby replaces its volumes.")
 	}
-	if level >= 5 {
+	if current >= level.DockerBehaviour {
 		effects = append(effects, "Below feature level 5, a node may start a pod while its predecessor still writes to the same volume.",
 			"Its ingress proxy returns 503 for hostnames with regex redirects, and its pods do not resolve other Compose projects' names.")
 	}
@@ -124,9 +122,9 @@ func (s *versionRules) outdatedNodes(level uint32) {
 }
 
 // nodesBelow returns the nodes whose agents do not support a feature level.
-func (s *versionRules) nodesBelow(level uint32) (names []string) {
+func (s *versionRules) nodesBelow(required uint32) (names []string) {
 	for item := range s.source.Items(nodes.resource, "") {
-		if node := item.Summary(); node.Level > 0 && node.Level < level {
+		if node := item.Summary(); node.Level > 0 && node.Level < required {
 			names = append(names, node.Name)
 		}
 	}

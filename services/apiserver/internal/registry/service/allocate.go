@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -18,9 +19,6 @@ const (
 	NodePortTable   = "_nodeports"
 	BalancerIPTable = "_balancerips"
 )
-
-// balancerLevel is the minimum feature level for claims on load balancer IPs.
-const balancerLevel = 2
 
 const (
 	ipTaken   = "provided IP is already allocated"
@@ -71,7 +69,7 @@ func (a *serviceAllocator) claims(obj *corev1.Service) []registry.Claim {
 		list = append(list, portClaim(corev1.ProtocolTCP, obj.Spec.HealthCheckNodePort))
 	}
 	for _, ip := range lbpool.Addresses(obj) {
-		list = append(list, registry.Claim{Table: BalancerIPTable, Value: ip.String(), Level: balancerLevel})
+		list = append(list, registry.Claim{Table: BalancerIPTable, Value: ip.String(), Level: level.ClusterNetworking})
 	}
 	return list
 }

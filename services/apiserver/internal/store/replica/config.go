@@ -13,6 +13,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/store/keyring"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -138,7 +139,7 @@ func (c Config) withDefaults() (Config, error) {
 		}
 	}
 	if c.Announced == nil {
-		c.Announced = func(state.View, string) uint32 { return defaultLevel }
+		c.Announced = func(state.View, string) uint32 { return level.First }
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Logger = c.Logger.With("component", "replica", "member", c.ID)

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/musterhq/muster/internal/model/level"
 	encryptionv1 "github.com/musterhq/muster/proto/muster/encryption/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -44,7 +44,7 @@ func (r *Replica) RotateKeys(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if view.Level() < datadir.LevelEncrypted {
+	if view.Level() < level.Encryption {
 		return 0, ErrNotEncrypted
 	}
 	_, err = r.Apply(ctx, &storev1.Transaction{Operations: []*storev1.Operation{{

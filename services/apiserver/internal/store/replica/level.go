@@ -8,13 +8,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/model/level"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 )
-
-// defaultLevel is the level of a member that reports none, as the first release does.
-const defaultLevel = 1
 
 // RaiseLevel raises the feature level and returns the new level; 0 requests the highest level that all
 // members support. An unreachable member counts with the level that it last announced. RaiseLevel retries
@@ -67,7 +65,7 @@ func (r *Replica) raiseLevel(ctx context.Context, level uint32) (uint32, error) 
 }
 
 // supported returns the highest level that all members support, and a member that limits it.
-func (r *Replica) supported(ctx context.Context) (level uint32, by string) {
+func (r *Replica) supported(ctx context.Context) (lowest uint32, by string) {
 	members, view := r.Members(), r.config.Store.View()
 	found := r.fetchStatuses(ctx, members)
 	for _, m := range members {
@@ -75,11 +73,11 @@ func (r *Replica) supported(ctx context.Context) (level uint32, by string) {
 		if status := found[m.ID]; status != nil {
 			announced = status.GetLevel()
 		}
-		if announced = max(announced, defaultLevel); level == 0 || announced < level {
-			level, by = announced, m.ID
+		if announced = max(announced, level.First); lowest == 0 || announced < lowest {
+			lowest, by = announced, m.ID
 		}
 	}
-	return level, by
+	return lowest, by
 }
 
 // raise appends an entry that raises the level, and waits for its outcome. It takes no context, because the

@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 
+	"github.com/musterhq/muster/internal/model/level"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 )
 
@@ -25,10 +26,7 @@ import (
 //	   the commands of transactions' authors
 //	5  data that release v0.4.0 does not support: the values that registry.Kind.ValidateLevel4 lists,
 //	   and the fields that registry.Kind.Level4 removes; the Git commits of transactions' authors
-const LevelMax = 5
-
-// levelFirst is the level of a state until it is raised.
-const levelFirst = 1
+const LevelMax = level.Max
 
 // Level is the state's feature level. Only a log entry raises it, and it never decreases.
 func (v View) Level() uint32 { return v.at.level }
@@ -63,7 +61,7 @@ func (s *Store) Raise(index uint64, to *storev1.Raise) error {
 
 // Admits returns an error if a server that supports levels up to supports is too old for this state.
 func (v View) Admits(server string, supports uint32) error {
-	if supports = max(supports, levelFirst); supports >= v.Level() {
+	if supports = max(supports, level.First); supports >= v.Level() {
 		return nil
 	}
 	return fmt.Errorf("server %s runs a version of muster that is too old for this cluster: it supports feature levels up to %d, and the cluster is at level %d; install muster %s or a newer version there",

@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"k8s.io/utils/third_party/forked/golang/btree"
+
+	"github.com/musterhq/muster/internal/model/level"
 )
 
 // degree of the B-trees, whose nodes hold 17 to 35 items. A write copies its path, so larger nodes make
@@ -49,7 +51,7 @@ type snapshot struct {
 }
 
 func empty() *snapshot {
-	return &snapshot{level: levelFirst, groups: newTree(byGroup), due: newTree(byExpiry), cloning: new(sync.Mutex)}
+	return &snapshot{level: level.First, groups: newTree(byGroup), due: newTree(byExpiry), cloning: new(sync.Mutex)}
 }
 
 // group returns the entries of a namespace, nil if there are none.

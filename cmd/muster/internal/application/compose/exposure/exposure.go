@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -112,7 +113,7 @@ func (e Exposure) Warnings() (warnings []string) {
 				"address: run `muster explain service %s -n %s`", name, service.Name, service.Namespace))
 		}
 		for _, node := range e.nodes {
-			if slices.Contains(nodes, node.Name) && nodefeatures.Level(node) < 5 && needsLevel5(service) {
+			if slices.Contains(nodes, node.Name) && nodefeatures.Level(node) < level.DockerBehaviour && needsLevel5(service) {
 				warnings = append(warnings, fmt.Sprintf("node %s has an older agent, which hides clients' addresses, publishes no ports "+
 					"on 127.0.0.1, and does not resolve other projects' names: upgrade the node", node.Name))
 			}

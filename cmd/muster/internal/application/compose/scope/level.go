@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/sdk"
 )
@@ -64,6 +65,6 @@ func (sc *Scope) MayBeOutdated(ctx context.Context, s watched.Snapshot, name str
 
 // IsOutdated reports whether a node's agent is known to lack level 5.
 func IsOutdated(node *corev1.Node) bool {
-	level := nodefeatures.Level(node)
-	return level > 0 && level < 5
+	supported := nodefeatures.Level(node)
+	return supported > 0 && supported < level.DockerBehaviour
 }

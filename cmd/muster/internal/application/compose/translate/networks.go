@@ -16,7 +16,7 @@ import (
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
 
-const needsRaisedLevel = "needs feature level 5; upgrade the cluster, and run `muster member raise-level`"
+const needsRaisedLevel = "needs feature level 5; upgrade the cluster, and run `muster upgrade confirm`"
 
 // NetworkLabel returns the label of the pods on a network.
 func NetworkLabel(name string) string {

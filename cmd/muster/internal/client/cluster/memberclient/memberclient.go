@@ -97,5 +97,5 @@ func LevelHint(response *clusterv1.ListMembersResponse) string {
 	if level == 0 || lowest <= level {
 		return ""
 	}
-	return fmt.Sprintf("The cluster is at feature level %d, and all servers support %d: see `muster member raise-level --help`.\n", level, lowest)
+	return fmt.Sprintf("The cluster is at feature level %d, and all servers support %d: see `muster upgrade confirm --help`.\n", level, lowest)
 }

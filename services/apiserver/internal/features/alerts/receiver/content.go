@@ -26,14 +26,10 @@ type object = map[string]any
 
 // contents returns the requests that deliver a message.
 func (r *Receiver) contents(m Message) (all []content) {
-	switch r.Type {
-	case Heartbeat:
-		return []content{{method: http.MethodGet, url: r.target(), header: http.Header{}}}
-	case Ntfy:
-		body := []byte(m.text(styleOf(Ntfy)))
-		return []content{{method: http.MethodPost, url: r.target(), header: ntfyHeader(m), body: body}}
+	if r.kind.request != nil {
+		return []content{r.kind.request(r, m)}
 	}
-	for _, body := range r.bodies(m) {
+	for _, body := range r.kind.bodies(r, m) {
 		encoded, _ := json.Marshal(body) // These types can be encoded.
 		header := http.Header{"Content-Type": {"application/json"}}
 		all = append(all, content{method: http.MethodPost, url: r.target(), header: header, body: encoded})
@@ -44,37 +40,37 @@ func (r *Receiver) contents(m Message) (all []content) {
 // target returns the URL of the requests.
 func (r *Receiver) target() string {
 	target := *r.url
-	switch r.Type {
-	case Discord: // Without wait, Discord reports success before it has stored the message.
-		query := target.Query()
-		query.Set("wait", "true")
-		target.RawQuery = query.Encode()
-	case Telegram, PagerDuty: // The parameters are in the body.
-		target.RawQuery = ""
+	if r.kind.query != nil {
+		target.RawQuery = r.kind.query(r.url)
 	}
 	return target.String()
 }
 
-// bodies returns the JSON values of the requests.
-func (r *Receiver) bodies(m Message) []any {
-	switch r.Type {
-	case Slack:
-		return []any{m.slackMessage()}
-	case Discord:
-		mentions := object{"parse": []string{}}
-		return []any{object{"content": m.text(styleOf(Discord)), "allowed_mentions": mentions, "flags": suppressEmbeds}}
-	case Telegram:
-		return []any{m.telegramMessage(r.url.Query())}
-	case Teams:
-		return []any{m.teamsMessage()}
-	case GoogleChat:
-		return []any{object{"text": m.text(styleOf(GoogleChat))}}
-	case PagerDuty:
-		return m.pagerDutyEvents(r.routingKey)
-	case Alertmanager:
-		return m.postable()
-	}
-	return r.webhooks(m)
+// waitingQuery keeps Discord from reporting success before it has stored the message.
+func waitingQuery(u *url.URL) string {
+	query := u.Query()
+	query.Set("wait", "true")
+	return query.Encode()
+}
+
+// noQuery is for a service that takes its parameters in the body.
+func noQuery(*url.URL) string { return "" }
+
+func oneBody(format func(Message) object) func(*Receiver, Message) []any {
+	return func(_ *Receiver, m Message) []any { return []any{format(m)} }
+}
+
+func (r *Receiver) ping(Message) content {
+	return content{method: http.MethodGet, url: r.target(), header: http.Header{}}
+}
+
+func (r *Receiver) ntfyRequest(m Message) content {
+	return content{method: http.MethodPost, url: r.target(), header: ntfyHeader(m), body: []byte(m.text(r.kind.style))}
+}
+
+func (m Message) discordMessage() object {
+	mentions := object{"parse": []string{}}
+	return object{"content": m.text(styleOf(Discord)), "allowed_mentions": mentions, "flags": suppressEmbeds}
 }
 
 // webhooks returns a body for each incident. A Teams workflow and Rocket.Chat accept any JSON and discard what they cannot

@@ -16,22 +16,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 )
 
-// The types of receivers.
-const (
-	Email        = "email"
-	Slack        = "slack"
-	Discord      = "discord"
-	Teams        = "teams"
-	GoogleChat   = "googlechat"
-	Ntfy         = "ntfy"
-	Telegram     = "telegram"
-	PagerDuty    = "pagerduty"
-	Webhook      = "webhook"
-	Alertmanager = "alertmanager"
-	// Heartbeat gets no alerts. It is requested regularly, and its service raises an alarm when the requests stop.
-	Heartbeat = "heartbeat"
-)
-
 const (
 	maxURL           = 4 << 10
 	maxNamespaces    = 100
@@ -52,6 +36,7 @@ func (s Spec) selectsAlerts() bool { return s.Severity != "" || len(s.Namespaces
 type Receiver struct {
 	Name, Type string
 
+	kind  Type
 	url   *url.URL
 	roots *x509.CertPool // nil for the system's
 	mail  envelope
@@ -61,10 +46,10 @@ type Receiver struct {
 }
 
 // PerIncident reports whether the receiver gets a request for each alert, and none about the alerts that it already knows.
-func (r *Receiver) PerIncident() bool { return r.Type == Webhook || r.Type == PagerDuty }
+func (r *Receiver) PerIncident() bool { return r.kind.perIncident }
 
 // TracksIncidents reports whether an alert stays open in the receiver until the alert is resolved.
-func (r *Receiver) TracksIncidents() bool { return r.PerIncident() || r.Type == Alertmanager }
+func (r *Receiver) TracksIncidents() bool { return r.kind.tracksIncidents }
 
 // Warning says why the receiver may discard the messages that it accepts. It is usually empty.
 func (r *Receiver) Warning() string {
@@ -92,10 +77,9 @@ func Parse(spec Spec) (*Receiver, error) {
 		return nil, err
 	}
 	r := &Receiver{Name: spec.Name, Type: spec.Type, url: u, includeLog: spec.IncludeLog}
-	derived := typeOf(u)
-	rejectsWebhooks := derived == Teams || derived == GoogleChat || derived == PagerDuty
-	if r.Type == "" || (r.Type == Webhook && rejectsWebhooks) {
-		r.Type = derived
+	derived, _ := TypeNamed(typeOf(u))
+	if r.Type == "" || (r.Type == Webhook && derived.rejectsWebhooks) {
+		r.Type = derived.Name
 	}
 	switch {
 	case r.Type == Heartbeat && spec.selectsAlerts():
@@ -148,34 +132,46 @@ func parseURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// complete checks what the receiver's type requires of the URL, and adds what can be omitted.
-func (r *Receiver) complete() (err error) {
-	path := trimmedPath(r.url)
-	switch r.Type {
-	case Email:
-		r.mail, err = parseEnvelope(r.url)
-		return err
-	case Slack, Discord, Teams, GoogleChat, Ntfy:
-		if path == "" {
-			return fmt.Errorf("the URL has no path: for %s, use the whole URL of the webhook or topic", r.Type)
-		}
-	case Telegram:
-		if !strings.Contains(path, "/bot") || r.url.Query().Get("chat_id") == "" {
-			return errors.New("the URL must have the form https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID")
-		}
-		r.url.Path = strings.TrimSuffix(path, "/sendMessage") + "/sendMessage"
-	case Alertmanager:
-		r.url.Path = strings.TrimSuffix(path, alertmanagerPath) + alertmanagerPath
-	case PagerDuty:
-		if err := r.completePagerDuty(); err != nil {
+// complete checks the type, and what the type requires of the URL.
+func (r *Receiver) complete() error {
+	kind, known := TypeNamed(r.Type)
+	if !known {
+		return errors.New("the type must be " + TypeNames())
+	}
+	r.kind = kind
+	if kind.complete != nil {
+		if err := kind.complete(r); err != nil {
 			return err
 		}
-	case Webhook, Heartbeat:
-	default:
-		return errors.New("the type must be email, slack, discord, teams, googlechat, ntfy, telegram, pagerduty, webhook, alertmanager or heartbeat")
 	}
-	if strings.HasPrefix(r.url.Scheme, "smtp") {
+	if r.Type != Email && isMail(r.url) {
 		return fmt.Errorf("the URL of the type %s must begin with https:// or http://", r.Type)
 	}
+	return nil
+}
+
+func (r *Receiver) completeMail() (err error) {
+	r.mail, err = parseEnvelope(r.url)
+	return err
+}
+
+func (r *Receiver) requirePath() error {
+	if trimmedPath(r.url) == "" {
+		return fmt.Errorf("the URL has no path: for %s, use the whole URL of the webhook or topic", r.Type)
+	}
+	return nil
+}
+
+func (r *Receiver) completeTelegram() error {
+	path := trimmedPath(r.url)
+	if !strings.Contains(path, "/bot") || r.url.Query().Get("chat_id") == "" {
+		return errors.New("the URL must have the form " + r.kind.Example)
+	}
+	r.url.Path = strings.TrimSuffix(path, "/sendMessage") + "/sendMessage"
+	return nil
+}
+
+func (r *Receiver) completeAlertmanager() error {
+	r.url.Path = strings.TrimSuffix(trimmedPath(r.url), alertmanagerPath) + alertmanagerPath
 	return nil
 }

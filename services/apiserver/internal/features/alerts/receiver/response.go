@@ -125,17 +125,10 @@ func (r *Receiver) reportsFailure(resp response) bool {
 	case ignoredPing.MatchString(resp.body), connectorFailure.MatchString(resp.body):
 		return true
 	}
-	switch r.Type {
-	case Webhook:
-		return false
-	case Slack:
-		original := inDomain(r.url, "slack.com") || slackPath.MatchString(r.url.Path)
-		return original || complaint.MatchString(resp.body)
-	case Alertmanager, Heartbeat:
-		return complaint.MatchString(resp.body)
-	}
-	return true
+	return r.kind.textFails == nil || r.kind.textFails(r, resp.body)
 }
+
+func complains(_ *Receiver, body string) bool { return complaint.MatchString(body) }
 
 func (r *Receiver) fieldsReportFailure(fields object) bool {
 	// Slack, Telegram and Uptime Kuma have ok, and Rocket.Chat has success.
@@ -149,9 +142,9 @@ func (r *Receiver) fieldsReportFailure(fields object) bool {
 	switch {
 	case status == "success", status == "ok":
 		return false
-	case r.Type == PagerDuty && status != "", slices.Contains([]string{"error", "failed", "failure"}, status):
+	case slices.Contains([]string{"error", "failed", "failure"}, status):
 		return true
-	case r.Type == Discord && fields["id"] == nil && fields["message"] != nil:
+	case r.kind.fieldsFail != nil && r.kind.fieldsFail(fields, status):
 		return true
 	}
 	// Google Chat and ntfy have only error.

@@ -50,25 +50,19 @@ type style struct {
 	link string
 }
 
-func styleOf(receiverType string) style {
-	// A zero-width space ends a mention.
-	unmention := func(text string) string { return mention.ReplaceAllString(text, "${0}\u200b") }
-	switch receiverType {
-	case Slack:
-		entities := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "](", "]\u200b(") // The last is for Mattermost.
-		return style{4000, func(text string) string { return entities.Replace(unmention(text)) }, "%s"}
-	case Discord:
-		return style{2000, escapeMarkdown, "<%s>"}
-	case Telegram:
-		return style{4000, unmention, "%s"}
-	case GoogleChat: // Mentions and links have the form <users/all> and <URL|text>.
-		return style{4000, strings.NewReplacer("<", "<\u200b").Replace, "%s"}
-	case Teams:
-		return style{8000, strings.Clone, "%s"}
-	case Ntfy: // From 4 KiB on, a message becomes an attachment.
-		return style{4000, strings.Clone, "%s"}
-	}
-	return style{256 << 10, strings.Clone, "%s"}
+func plainStyle(limit int) style { return style{limit, strings.Clone, "%s"} }
+
+func styleOf(name string) style {
+	t, _ := TypeNamed(name)
+	return t.style
+}
+
+// unmention ends each mention with a zero-width space.
+func unmention(text string) string { return mention.ReplaceAllString(text, "${0}\u200b") }
+
+func escapeSlack(text string) string {
+	entities := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "](", "]\u200b(") // The last is for Mattermost.
+	return entities.Replace(unmention(text))
 }
 
 // subject summarizes a message in one line.

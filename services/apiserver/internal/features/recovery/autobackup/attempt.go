@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/text/clip"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -128,7 +129,7 @@ func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 		if volumes {
 			err := s.awaitVolumes(ctx, r)
 			p.VolumeError = oneLine(err)
-			p.Unverified = errors.Is(err, errUnverified) && s.config.Replica.Store().View().Level() >= causesLevel
+			p.Unverified = errors.Is(err, errUnverified) && s.config.Replica.Store().View().Level() >= level.BackupCauses
 		}
 	}
 	if !s.backUpState(ctx, p, task) {

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/process/tick"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -28,9 +29,6 @@ import (
 )
 
 const (
-	// level is the feature level that backups require. Older versions would write the recovery key into
-	// unencrypted snapshots.
-	level = 2
 	// pollInterval is how often a server checks its local state for work.
 	pollInterval = time.Second
 	// writeTimeout bounds a write to the state.
@@ -189,7 +187,7 @@ func (s *Service) reconcile(ctx context.Context) error {
 // step performs the next action. Its view may be stale, so every write has preconditions.
 func (s *Service) step(ctx context.Context) error {
 	view := s.config.Replica.Store().View()
-	if view.Level() < level {
+	if view.Level() < level.Backups {
 		return nil
 	}
 	keys := s.polled.keys.refresh(view, keysKey)

@@ -41,7 +41,7 @@ type destination struct {
 	// VolumeError is why volumes are missing from the last backup. It is not a failure of the attempt, because
 	// retries would displace older backups.
 	VolumeError string `json:"volumeError,omitempty"`
-	// Unverified is set if VolumeError only says that stored data could not be verified. It requires causesLevel.
+	// Unverified is set if VolumeError only says that stored data could not be verified. It requires level.BackupCauses.
 	Unverified bool `json:"unverified,omitempty"`
 	// Files are the stored backups, newest first.
 	Files []file `json:"files,omitempty"`

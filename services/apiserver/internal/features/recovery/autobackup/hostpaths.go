@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/poddata"
@@ -193,8 +194,8 @@ func (s *Service) SetHostPathPolicy(ctx context.Context, r *backupv1.SetHostPath
 }
 
 func checkPolicy(view state.View, policy hostpaths.Policy) error {
-	if view.Level() < hostpaths.Level {
-		return fmt.Errorf("backups of host paths require feature level %d: `muster member raise-level --help` says how and when it is raised", hostpaths.Level)
+	if view.Level() < level.HostPathBackups {
+		return fmt.Errorf("backups of host paths require feature level %d: `muster upgrade confirm --help` says how and when it is raised", level.HostPathBackups)
 	}
 	policies := hostpaths.PoliciesIn(view)
 	present, _ := policies.For(policy.Node, policy.Path)

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/musterhq/muster/internal/model/level"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -30,8 +31,8 @@ func (s *Service) inactive(view state.View) string {
 	switch {
 	case s.storage == nil:
 		return "backups are disabled on this server"
-	case view.Level() < level:
-		return "encrypted backups require feature level 2: `muster member raise-level --help` says how and when it is raised"
+	case view.Level() < level.Backups:
+		return "encrypted backups require feature level 2: `muster upgrade confirm --help` says how and when it is raised"
 	}
 	return ""
 }

@@ -4,19 +4,17 @@ import (
 	"errors"
 
 	"github.com/musterhq/muster/internal/compat/backuperror"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// causesLevel is the feature level from which records store the cause of an error in a field.
-const causesLevel = 5
-
 // volumeRecord is the stored backup.Volume, with the fields that only backups need.
 type volumeRecord struct {
 	backup.Volume
 
-	// Damage is set while the last snapshot may be damaged. Below causesLevel it is not stored, and
+	// Damage is set while the last snapshot may be damaged. Below level.BackupCauses it is not stored, and
 	// readVolume parses it from the beginning of Error.
 	Damage *damage `json:"damage,omitempty"`
 }
@@ -53,7 +51,7 @@ func readVolume(view state.View, key state.Key) record[volumeRecord] {
 
 // storable returns the record without the fields that the cluster's feature level does not allow.
 func (v volumeRecord) storable(view state.View) volumeRecord {
-	if view.Level() < causesLevel {
+	if view.Level() < level.BackupCauses {
 		v.Damage = nil
 	}
 	return v

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -21,9 +22,6 @@ import (
 )
 
 const (
-	// volumesLevel is the feature level that volume backups require. Older versions would write the
-	// repositories' passwords into unencrypted snapshots.
-	volumesLevel = 3
 	// minVolumesTimeout is how long the volumes may take, unless the interval is longer.
 	minVolumesTimeout = 12 * time.Hour
 	// parallelNodes is how many nodes send data at a time.
@@ -63,7 +61,7 @@ type volumeRun struct {
 func (s *Service) volumesTimeout() time.Duration { return max(s.own.Every, minVolumesTimeout) }
 
 func (s *Service) backsUpVolumes() bool {
-	return s.own.Volumes && s.config.Replica.Store().View().Level() >= volumesLevel
+	return s.own.Volumes && s.config.Replica.Store().View().Level() >= level.VolumeBackups
 }
 
 // openRepositories opens the destination. The caller closes the Tree.

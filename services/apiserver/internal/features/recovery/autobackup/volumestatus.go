@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/musterhq/muster/internal/model/level"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
@@ -28,8 +29,8 @@ func (s *Service) volumePlaces(view state.View) (places map[string]bool, inactiv
 	switch {
 	case len(places) == 0:
 		return nil, inactive
-	case view.Level() < volumesLevel:
-		return nil, "volume backups require feature level 3: `muster member raise-level --help` says how and when it is raised"
+	case view.Level() < level.VolumeBackups:
+		return nil, "volume backups require feature level 3: `muster upgrade confirm --help` says how and when it is raised"
 	}
 	return places, ""
 }

@@ -12,6 +12,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -27,8 +28,8 @@ func (j *job) planReplacement(ctx context.Context) error {
 	if err := j.authorizeReplacement(ctx); err != nil {
 		return err
 	}
-	if j.view.Level() < level {
-		return rejection("an in-place restore requires feature level %d: upgrade all servers, and run `muster member raise-level`", level)
+	if j.view.Level() < level.InPlaceRestores {
+		return rejection("an in-place restore requires feature level %d: upgrade all servers, and run `muster upgrade confirm`", level.InPlaceRestores)
 	}
 	if r, busy := activeReplacement(j.view, c); busy {
 		return rejection("PVC %s is already being restored through PVC %s: wait for that restore", r.Claim.Name, r.Copy.Name)

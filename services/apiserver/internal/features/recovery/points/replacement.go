@@ -11,9 +11,8 @@ import (
 )
 
 const (
-	// table holds the replacements in JSON, under the names of their PVCs. It requires the feature level level.
+	// table holds the replacements in JSON, under the names of their PVCs. It requires level.InPlaceRestores.
 	table = "_replacements"
-	level = 5
 	// copyTimeout keeps a forgotten restore from replacing data much later.
 	copyTimeout = 24 * time.Hour
 )

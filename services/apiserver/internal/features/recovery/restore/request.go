@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// level is the feature level that requests require.
-	level = 3
 	// table holds the requests, in JSON.
 	table = "_restores"
 

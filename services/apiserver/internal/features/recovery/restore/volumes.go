@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -164,7 +165,7 @@ func searchable(view state.View, pv *corev1.PersistentVolume) bool {
 	node := stored.NodeOf(view, volumebinding.LocalHost(pv))
 	awaitsOtherSource := waiting && !source.Backup
 	agentTooOld := node != nil && !handlesData(node)
-	return view.Level() >= level && !awaitsOtherSource && !agentTooOld
+	return view.Level() >= level.Restores && !awaitsOtherSource && !agentTooOld
 }
 
 // unusedTerm returns a failover term above those that nodes may have used since a backup with the term was. The clock

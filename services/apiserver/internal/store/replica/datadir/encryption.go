@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/musterhq/muster/internal/model/level"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/keyring"
 	"github.com/musterhq/muster/services/apiserver/internal/store/snapshotfile"
@@ -50,13 +51,13 @@ func (v *KeyManager) Close() error {
 
 // RequireLevel records that data stored from now on needs a feature level. The identity file is updated
 // before a key is created, so that older versions reject the directory as too new rather than as corrupt.
-func (v *KeyManager) RequireLevel(level uint32, version string) error {
+func (v *KeyManager) RequireLevel(required uint32, version string) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.closed {
 		return ErrStopped
 	}
-	if err := raiseFormat(v.dir, level, version); err != nil || level < LevelEncrypted || v.Ring.Current() != nil {
+	if err := raiseFormat(v.dir, required, version); err != nil || required < level.Encryption || v.Ring.Current() != nil {
 		return err
 	}
 	return v.Ring.Add(0, v.plaintext)
@@ -108,7 +109,7 @@ func (v *KeyManager) KeyForEntries(logs []*raft.Log) *keyring.Key {
 // may be this member's first notice of a new level.
 func (v *KeyManager) KeyForSnapshot(begin []byte) (*keyring.Key, error) {
 	header, err := snapshotfile.ReadHeader(bytes.NewReader(begin))
-	if err == nil && header.Level >= LevelEncrypted && header.Level <= v.supports { // an unsupported level is rejected later
+	if err == nil && header.Level >= level.Encryption && header.Level <= v.supports { // an unsupported level is rejected later
 		if err := v.RequireLevel(header.Level, header.LevelVersion); err != nil {
 			return nil, err
 		}

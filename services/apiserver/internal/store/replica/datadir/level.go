@@ -8,9 +8,6 @@ import (
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 )
 
-// LevelEncrypted is the feature level from which log and snapshots are encrypted.
-const LevelEncrypted = 2
-
 // raisePrefix starts a log entry that raises the feature level. No protobuf message starts with it, so the
 // first release stops at such an entry.
 const raisePrefix = 0

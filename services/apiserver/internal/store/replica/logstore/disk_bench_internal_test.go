@@ -7,15 +7,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
+	"github.com/musterhq/muster/internal/model/level"
 )
 
 // BenchmarkStoreLogs appends entries to the log on disk: at level 1 in the clear, at level 2
 // encrypted. It reports the processor's time too, which a busy disk changes less.
 func BenchmarkStoreLogs(b *testing.B) {
 	for _, size := range []int{1 << 10, 64 << 10, 512 << 10} {
-		for _, level := range []uint32{1, datadir.LevelEncrypted} {
-			b.Run(fmt.Sprintf("bytes=%d/level=%d", size, level), func(b *testing.B) { storeLogs(b, size, level) })
+		for _, current := range []uint32{1, level.Encryption} {
+			b.Run(fmt.Sprintf("bytes=%d/level=%d", size, current), func(b *testing.B) { storeLogs(b, size, current) })
 		}
 	}
 }

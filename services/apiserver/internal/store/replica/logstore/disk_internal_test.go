@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 )
@@ -31,7 +32,7 @@ func smallSegments(t *testing.T) {
 // openIn opens the log of a data directory, which may be new.
 func openIn(t testing.TB, dir string) (*Store, *datadir.KeyManager) {
 	t.Helper()
-	own := datadir.Config{Dir: dir, ClusterID: "c", ID: "m1", Supports: datadir.LevelEncrypted}
+	own := datadir.Config{Dir: dir, ClusterID: "c", ID: "m1", Supports: level.Encryption}
 	if err := datadir.Claim(own); err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/store/snapshotfile"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -19,7 +19,7 @@ type Snapshot struct{ *state.Image }
 // Persist writes the image.
 func (i Snapshot) Persist(to raft.SnapshotSink) error {
 	header := snapshotfile.Header{Revision: i.Revision(), Index: i.Index(), Entries: i.Entries(), Time: time.Now().UTC()}
-	if i.Level() >= datadir.LevelEncrypted {
+	if i.Level() >= level.Encryption {
 		header.Level, header.LevelVersion = i.Level(), i.LevelVersion()
 	}
 	if err := snapshotfile.Write(to, header, i.Write); err != nil {

@@ -15,10 +15,10 @@ import (
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
-func newMemberRaiseLevel() *cobra.Command {
+func newUpgradeConfirm() *cobra.Command {
 	var flags accessFlags
 	c := &cobra.Command{
-		Use:   "raise-level",
+		Use:   "confirm",
 		Short: "Finish an upgrade by raising the cluster's feature level",
 		Long: `Finish an upgrade by raising the cluster's feature level.
 
@@ -34,7 +34,7 @@ and keep a backup from before (` + "`muster backup save`" + `) in case you need 
 		Example: `  # Check the version and the supported level of each server
   muster member list
 
-  muster member raise-level`,
+  muster upgrade confirm`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return flags.cluster(c.Context(), func(ctx context.Context, cluster clusterv1.ClusterServiceClient) error {
@@ -52,12 +52,4 @@ and keep a backup from before (` + "`muster backup save`" + `) in case you need 
 	}
 	flags.Add(c)
 	return c
-}
-
-// levelOf formats the feature level that a server supports.
-func levelOf(m *clusterv1.Member) string {
-	if m.GetLevel() == 0 { // the responding server runs the first release
-		return "-"
-	}
-	return fmt.Sprint(m.GetLevel())
 }
