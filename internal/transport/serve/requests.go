@@ -124,7 +124,8 @@ func (all fromServer) started(frame http2.FrameHeader) {
 		return
 	}
 	responds := frame.Type == http2.FrameHeaders || frame.Type == http2.FrameData
-	if frame.Type == http2.FrameRSTStream || responds && (r.ended || frame.Flags.Has(http2.FlagHeadersEndStream)) {
+	isLast := frame.Type == http2.FrameRSTStream || (responds && frame.Flags.Has(http2.FlagHeadersEndStream))
+	if isLast || (responds && r.ended) {
 		all.forget(frame.StreamID)
 	}
 }

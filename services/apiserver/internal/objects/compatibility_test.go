@@ -78,7 +78,8 @@ func TestOrdinaryInputIsAcceptedAtLevel3(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err := createManifest(admin, t, s, c.kind, c.manifest)
-			if level == 3 && err != nil || level == 2 && (err == nil || !strings.Contains(err.Error(), "muster upgrade confirm")) {
+			isRejected := err != nil && strings.Contains(err.Error(), "muster upgrade confirm")
+			if (level == 3 && err != nil) || (level == 2 && !isRejected) {
 				t.Errorf("%s at level %d: %v", c.manifest, level, err)
 			}
 		}

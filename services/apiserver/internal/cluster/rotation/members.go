@@ -56,7 +56,7 @@ func reportOf(view state.View, member string) (r report, ok bool) {
 // saveReport stores a report if it has changed.
 func (s *Service) saveReport(ctx context.Context, view state.View, member string, r report) error {
 	r.Problem = clip.Bytes(r.Problem, maxProblemSize)
-	if had, ok := reportOf(view, member); view.Level() < level.KeyRotation || ok && had == r {
+	if had, ok := reportOf(view, member); view.Level() < level.KeyRotation || (ok && had == r) {
 		return nil
 	}
 	value, err := json.Marshal(r)

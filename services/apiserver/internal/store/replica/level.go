@@ -73,7 +73,8 @@ func (r *Replica) supported(ctx context.Context) (lowest uint32, by string) {
 		if status := found[m.ID]; status != nil {
 			announced = status.GetLevel()
 		}
-		if announced = max(announced, level.First); lowest == 0 || announced < lowest {
+		announced = max(announced, level.First)
+		if lowest == 0 || announced < lowest {
 			lowest, by = announced, m.ID
 		}
 	}

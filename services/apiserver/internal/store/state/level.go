@@ -61,7 +61,8 @@ func (s *Store) Raise(index uint64, to *storev1.Raise) error {
 
 // Admits returns an error if a server that supports levels up to supports is too old for this state.
 func (v View) Admits(server string, supports uint32) error {
-	if supports = max(supports, level.First); supports >= v.Level() {
+	supports = max(supports, level.First)
+	if supports >= v.Level() {
 		return nil
 	}
 	return fmt.Errorf("server %s runs a version of muster that is too old for this cluster: it supports feature levels up to %d, and the cluster is at level %d; install muster %s or a newer version there",

@@ -102,7 +102,7 @@ func MayRestart(name string, members []*clusterv1.Member) error {
 // anyone who may annotate Nodes can assign it early. In a rollback, nodes come first.
 func MayFollow(a Attempt, back bool, members []*clusterv1.Member) error {
 	for _, m := range members {
-		if (a.Serial == 0 || !back && m.GetLevel() < level.GuardedUpgrades) && !order.SameVersion(a.Target, m.GetVersion()) {
+		if (a.Serial == 0 || (!back && m.GetLevel() < level.GuardedUpgrades)) && !order.SameVersion(a.Target, m.GetVersion()) {
 			return fmt.Errorf("servers are upgraded first, and %s runs %s", m.GetId(), m.GetVersion())
 		}
 	}

@@ -117,7 +117,7 @@ func Types() []Type {
 			Example: "https://.../workflows/.../paths/invoke?...", Hint: ", with --type teams",
 			isCertain: func(u *url.URL) bool {
 				isOffice := inDomain(u, "office.com") || inDomain(u, "office365.com")
-				return inDomain(u, "webhook.office.com") || isOffice && connectorPath.MatchString(trimmedPath(u))
+				return inDomain(u, "webhook.office.com") || (isOffice && connectorPath.MatchString(trimmedPath(u)))
 			},
 			isLikely:        pathOf(workflowPath, connectorPath),
 			rejectsWebhooks: true,
@@ -161,7 +161,7 @@ func Types() []Type {
 				return inDomain(u, "pagerduty.com") && strings.HasSuffix(trimmedPath(u), pagerDutyEventsPath) && u.Query().Has(routingKeyParameter)
 			},
 			isLikely: func(u *url.URL) bool {
-				return pagerDutyPath.MatchString(trimmedPath(u)) || inDomain(u, "pagerduty.com") && trimmedPath(u) == ""
+				return pagerDutyPath.MatchString(trimmedPath(u)) || (inDomain(u, "pagerduty.com") && trimmedPath(u) == "")
 			},
 			rejectsWebhooks: true,
 			complete:        (*Receiver).completePagerDuty,
@@ -175,7 +175,7 @@ func Types() []Type {
 			Name: Alertmanager, Title: "Alertmanager", Level: level.Alerts, IsProgram: true,
 			Example: "http://HOST:9093/api/v2/alerts",
 			isCertain: func(u *url.URL) bool {
-				return strings.HasSuffix(trimmedPath(u), alertmanagerPath) || u.Port() == "9093" && trimmedPath(u) == ""
+				return strings.HasSuffix(trimmedPath(u), alertmanagerPath) || (u.Port() == "9093" && trimmedPath(u) == "")
 			},
 			complete:        (*Receiver).completeAlertmanager,
 			bodies:          func(_ *Receiver, m Message) []any { return m.postable() },
