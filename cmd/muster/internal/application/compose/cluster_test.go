@@ -97,7 +97,12 @@ func ownedBy(owner sdk.Object, kind string) []metav1.OwnerReference {
 }
 
 func (c *cluster) reconcile(ctx context.Context) {
-	pods, wanted := c.inspect(ctx, list[*corev1.Pod](ctx, c)), map[types.UID]bool{}
+	// A pass reads the workloads while the client waits. Its first write can wake the client, whose writes belong to the next pass.
+	time.Sleep(time.Nanosecond)
+	deployments := list[*appsv1.Deployment](ctx, c)
+	jobs := list[*batchv1.Job](ctx, c)
+	pods := c.inspect(ctx, list[*corev1.Pod](ctx, c))
+	wanted := map[types.UID]bool{}
 	ensure := func(owner sdk.Object, kind string, template corev1.PodTemplateSpec) {
 		wanted[owner.GetUID()] = true
 		if !slices.ContainsFunc(pods, func(p *corev1.Pod) bool { return metav1.IsControlledBy(p, owner) }) {
@@ -119,7 +124,7 @@ func (c *cluster) reconcile(ctx context.Context) {
 		}
 		return w.GetDeletionTimestamp() != nil
 	}
-	for _, d := range list[*appsv1.Deployment](ctx, c) {
+	for _, d := range deployments {
 		if collect(d) {
 			continue
 		}
@@ -139,7 +144,7 @@ func (c *cluster) reconcile(ctx context.Context) {
 			_, _ = sdk.UpdateStatus(ctx, c.api, d)
 		}
 	}
-	for _, job := range list[*batchv1.Job](ctx, c) {
+	for _, job := range jobs {
 		if !collect(job) && !ptr.Deref(job.Spec.Suspend, false) {
 			ensure(job, "Job", job.Spec.Template)
 		}
