@@ -157,6 +157,10 @@ func TestIntakeAllowsALongStream(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		synctest.Wait()
+		if total := s.intake.total.Load(); total != callBytes {
+			t.Errorf("an idle stream counts %d bytes, want %d", total, callBytes)
+		}
 		_ = conn.Close()
 		synctest.Wait()
 		if total := s.intake.total.Load(); total != 0 {
@@ -170,32 +174,49 @@ func message(compressed byte, length, sent int) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{compressed}, uint32(length)), make([]byte, sent)...)
 }
 
+// count returns the requests of one stream's data, which arrives in frames and reads of a size.
+func count(t *testing.T, data []byte, size, padding int) *requests {
+	var wire bytes.Buffer
+	framer := http2.NewFramer(&wire, nil)
+	err := framer.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, EndHeaders: true})
+	for part := range slices.Chunk(data, size) {
+		err = errors.Join(err, framer.WriteDataPadded(1, false, part, make([]byte, padding)), framer.WritePing(false, [8]byte{}))
+	}
+	all := &requests{open: map[uint32]*request{}}
+	var received frames
+	for part := range slices.Chunk(wire.Bytes(), size) {
+		received.follow(part, fromClient{all})
+	}
+	if err != nil || !received.between() || all.bytes != all.open[1].bytes() {
+		t.Fatalf("counted %d bytes for %+v: %v", all.bytes, all.open[1], err)
+	}
+	return all
+}
+
 func TestRequestsCountMessagesHoweverTheyAreSplit(t *testing.T) {
 	for name, test := range map[string]struct {
-		data    []byte
-		padding int
-		want    int
+		data              []byte
+		padding           int
+		previous, current int
 	}{
-		"incomplete":      {message(0, 1<<20, 3000), 0, 3000},
-		"padded":          {message(0, 1<<20, 3000), 200, 3000},
-		"compressed":      {message(1, 100, 100), 0, 100 * maxCompression},
-		"the last two":    {bytes.Join([][]byte{message(0, 50, 50), message(0, 700, 700), message(0, 90, 1)}, nil), 7, 701},
-		"empty, then not": {bytes.Join([][]byte{message(0, 0, 0), message(0, 90, 90)}, nil), 0, 90},
+		"incomplete":      {message(0, 1<<20, 3000), 0, 0, 3000},
+		"padded":          {message(0, 1<<20, 3000), 200, 0, 3000},
+		"compressed":      {message(1, 100, 100), 0, 0, 100 * maxCompression},
+		"the last two":    {slices.Concat(message(0, 50, 50), message(0, 700, 700), message(0, 90, 1)), 7, 700, 1},
+		"empty, then not": {slices.Concat(message(0, 0, 0), message(0, 90, 90)), 0, 0, 90},
 	} {
 		for _, size := range []int{1, 2, 7, 1 << 14} {
-			var wire bytes.Buffer
-			framer := http2.NewFramer(&wire, nil)
-			err := framer.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, EndHeaders: true})
-			for part := range slices.Chunk(test.data, size) {
-				err = errors.Join(err, framer.WriteDataPadded(1, false, part, make([]byte, test.padding)), framer.WritePing(false, [8]byte{}))
-			}
-			all, received := &requests{open: map[uint32]*request{}}, frames{}
-			for part := range slices.Chunk(wire.Bytes(), size) {
-				received.follow(part, fromClient{all})
-			}
-			if err != nil || all.bytes != callBytes+test.want || !received.between() {
-				t.Errorf("%s, in parts of %d: counted %d, want %d: %v", name, size, all.bytes-callBytes, test.want, err)
+			r := count(t, test.data, size, test.padding).open[1]
+			if r.current != test.current || r.previous < test.previous {
+				t.Errorf("%s, in parts of %d: got %+v, want %d bytes after at least %d", name, size, r, test.current, test.previous)
 			}
 		}
+	}
+}
+
+func TestRequestsCountTinyFrames(t *testing.T) {
+	const frames, padding = 1000, 255
+	if got := count(t, message(0, 1<<20, frames), 1, padding).bytes; got < newCallBytes+frames*padding {
+		t.Errorf("%d padded frames count only %d bytes", frames, got)
 	}
 }

@@ -9,8 +9,13 @@ import (
 const (
 	// prefixBytes is the size of a gRPC message's prefix: a compression flag, and the length.
 	prefixBytes = 5
-	// callBytes is the memory of a call whose request has not ended: its goroutine and its stream.
-	callBytes = 8 << 10
+	// maxMetadata bounds a call's decoded headers, which can be thousands of times as large as their frames.
+	maxMetadata = 64 << 10
+	// newCallBytes is the memory of a call whose request has not ended, and whose caller may be anonymous: its goroutine, its
+	// stream and its headers. callBytes is the same for a stream to which the server has responded.
+	newCallBytes, callBytes = maxMetadata / 2, 8 << 10
+	// frameBytes is the memory of a DATA frame besides its content. gRPC keeps each frame, with its padding.
+	frameBytes, maxPadding = 64, 256
 	// maxCompression is the most that gzip can shrink a message.
 	maxCompression = 1032
 )
@@ -26,9 +31,12 @@ type requests struct {
 
 // request is what a client has sent on a stream that is still open, or that has no response yet.
 type request struct {
+	// call is the memory of the call itself, and 0 once the request has ended.
+	call int
 	// The previous message counts too, because a handler can hold it while gRPC receives the next one.
-	headers, previous, current int
-	ended                      bool
+	previous, current int
+	// framing is the overhead of the current message's frames.
+	framing int
 
 	prefix [prefixBytes]byte
 	filled int
@@ -36,11 +44,16 @@ type request struct {
 	left int
 }
 
-func (r *request) bytes() int {
-	if r.ended {
-		return r.headers + r.previous + r.current
+func (r *request) bytes() int { return r.call + r.previous + r.current + r.framing }
+
+// responded forgets the complete messages of a stream, so that thousands of idle streams do not fill the limit.
+func (r *request) responded() {
+	r.call = callBytes
+	r.previous = 0
+	if r.left == 0 {
+		r.current = 0
+		r.framing = 0
 	}
-	return callBytes + r.headers + r.previous + r.current
 }
 
 // receive follows the messages in the next bytes of the stream.
@@ -67,7 +80,9 @@ func (r *request) receivePrefix(p []byte) []byte {
 	if r.filled == prefixBytes {
 		r.filled = 0
 		r.left = int(binary.BigEndian.Uint32(r.prefix[1:]))
-		r.previous, r.current = r.current, 0
+		r.previous = r.current + r.framing
+		r.current = 0
+		r.framing = 0
 	}
 	return p[n:]
 }
@@ -85,8 +100,8 @@ type fromClient struct{ *requests }
 func (all fromClient) started(frame http2.FrameHeader) {
 	if frame.Type == http2.FrameHeaders && frame.StreamID > all.newest {
 		all.newest = frame.StreamID
-		all.open[frame.StreamID] = &request{}
-		all.bytes += callBytes
+		all.open[frame.StreamID] = &request{call: newCallBytes}
+		all.bytes += newCallBytes
 	}
 	r, ok := all.open[frame.StreamID]
 	if !ok {
@@ -96,12 +111,16 @@ func (all fromClient) started(frame http2.FrameHeader) {
 		all.forget(frame.StreamID)
 		return
 	}
-	before := r.bytes()
-	if frame.Type == http2.FrameHeaders || frame.Type == http2.FrameContinuation {
-		r.headers += int(frame.Length)
+	if frame.Type != http2.FrameData {
+		return
 	}
-	if frame.Type == http2.FrameData && frame.Flags.Has(http2.FlagDataEndStream) {
-		r.ended = true
+	before := r.bytes()
+	r.framing += frameBytes
+	if frame.Flags.Has(http2.FlagDataPadded) {
+		r.framing += maxPadding
+	}
+	if frame.Flags.Has(http2.FlagDataEndStream) {
+		r.call = 0
 	}
 	all.bytes += r.bytes() - before
 }
@@ -125,8 +144,13 @@ func (all fromServer) started(frame http2.FrameHeader) {
 	}
 	responds := frame.Type == http2.FrameHeaders || frame.Type == http2.FrameData
 	isLast := frame.Type == http2.FrameRSTStream || (responds && frame.Flags.Has(http2.FlagHeadersEndStream))
-	if isLast || (responds && r.ended) {
+	switch {
+	case isLast, responds && r.call == 0:
 		all.forget(frame.StreamID)
+	case frame.Type == http2.FrameData:
+		before := r.bytes()
+		r.responded()
+		all.bytes += r.bytes() - before
 	}
 }
 
