@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -98,7 +99,7 @@ func ownedBy(owner sdk.Object, kind string) []metav1.OwnerReference {
 
 func (c *cluster) reconcile(ctx context.Context) {
 	// A pass reads the workloads while the client waits. Its first write can wake the client, whose writes belong to the next pass.
-	time.Sleep(time.Nanosecond)
+	synctest.Wait()
 	deployments := list[*appsv1.Deployment](ctx, c)
 	jobs := list[*batchv1.Job](ctx, c)
 	pods := c.inspect(ctx, list[*corev1.Pod](ctx, c))

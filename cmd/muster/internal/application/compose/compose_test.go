@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -97,13 +96,13 @@ func TestSleepingServiceIsRunning(t *testing.T) {
 
 func TestUpLetsNodesWithdrawOldPods(t *testing.T) {
 	simulate(t, func(c *cluster) {
-		// update returns how long the command ran after the new pod had become healthy. The time before that varies,
-		// because the command's writes race with the ticks of the fake controller.
+		// update returns how long the command ran after the new pod had become healthy.
 		update := func() time.Duration {
 			c.must(c.up("services: {web: {image: healthy}}", options{ForceRecreate: true}))
-			synctest.Wait()
+			ended := time.Now()
+			time.Sleep(time.Nanosecond) // The fake controller finishes its pass.
 			created := slices.MaxFunc(slices.Collect(maps.Values(c.born)), time.Time.Compare)
-			return time.Since(created) - 5*time.Second
+			return ended.Sub(created) - 5*time.Second
 		}
 		update()
 		if delay := update(); delay != 0 {
