@@ -46,7 +46,7 @@ type attachment struct {
 	named, targets []string
 }
 
-// attachment requires the option Attach.
+// attachment returns the follower of the selected services. It requires the option Attach.
 func (d *deployment) attachment() *attachment {
 	return &attachment{Update: d.Update, AttachOptions: d.Attach, client: d.client, named: d.Services, targets: d.targets}
 }

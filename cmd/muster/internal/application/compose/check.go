@@ -135,6 +135,9 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 			m, conflicts := wanted[port]
 			switch {
 			case !conflicts, p.Error != nil, isIngress && m.Key().Kind == "Ingress":
+			case s.Namespace == d.Namespace && d.Owns(s) && prune.IsKept(s):
+				errs = append(errs, fmt.Errorf("service %s: port %s still belongs to %s, for which pruning is disabled: run `kubectl delete -n %s %[3]s`",
+					workload.ServiceLabel(m.Typed), port, watched.KeyOf(s), d.Namespace))
 			case d.HoldOrphans && s.Namespace == d.Namespace && d.Owns(s):
 				errs = append(errs, fmt.Errorf("service %s: port %s still belongs to service %s: confirm its removal with `muster git prune`",
 					workload.ServiceLabel(m.Typed), port, workload.ServiceLabel(s)))

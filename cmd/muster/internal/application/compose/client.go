@@ -38,7 +38,7 @@ type Client struct {
 	// Local is nil in a cluster.
 	Local  *workstation.Machine
 	Advice Advice
-	// ForSource is true if the command is part of an action on the project's Git source, which then needs no warning.
+	// ForSource is true if the command is part of an action on the project's Git source. It then does not warn that the source can reverse it.
 	ForSource bool
 }
 

@@ -49,7 +49,7 @@ func (d *deployment) translateWithMounts(ctx context.Context) error {
 
 // describeMounts adds to the output of a dry run.
 func (d *deployment) describeMounts(out *report.Changes) {
-	d.data.Describe(out)
+	d.data.DescribeMounts(out)
 	_, claims := d.renewal()
 	for _, claim := range claims {
 		out.Add("replace", "%s, and move its data to the trash", watched.KeyOf(claim))

@@ -44,8 +44,7 @@ func (d *deployment) printDiff(results []result) error {
 		}
 	}
 	d.describeActions(&out)
-	d.Report.Show(out)
-	return nil
+	return d.Report.Show(out)
 }
 
 func (d *deployment) describeResult(out *report.Changes, r result, mask *strings.Replacer) error {
@@ -114,6 +113,7 @@ func (d *deployment) describeActions(out *report.Changes) {
 		}
 	}
 	d.describeMounts(out)
+	d.data.DescribeCopies(out)
 	for _, u := range removed {
 		delete(remaining, watched.KeyOf(u.Workload))
 		out.Add("delete", "%s", watched.KeyOf(u.Workload))

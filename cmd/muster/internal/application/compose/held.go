@@ -75,22 +75,34 @@ func (d *deployment) rememberMassDeletion(orphans []*unit.Unit) {
 }
 
 func (d *deployment) isInTheWay(old *unit.Unit) bool {
+	conflicts := prune.Conflicts{UndeclaredPorts: true, Idle: true, IgnoreReaders: true}
 	return slices.ContainsFunc(d.Units, func(u *unit.Unit) bool {
 		live := d.Before[watched.KeyOf(u.Workload)]
-		return prune.Conflicts{UndeclaredPorts: true}.Needs(prune.Of(old.Workload), prune.Of(live), prune.Of(u.Workload)) != ""
+		return conflicts.Needs(prune.Of(old.Workload), prune.Of(live), prune.Of(u.Workload)) != ""
 	})
 }
 
-// checkHeldOrphans rejects a service that would become a second writer alongside a held service.
+// checkHeldOrphans rejects a service that would become a second writer alongside a held or kept service.
 func (d *deployment) checkHeldOrphans() error {
 	var errs []error
 	for _, old := range d.keptOrphans {
 		if d.isInTheWay(old) {
-			errs = append(errs, fmt.Errorf("service %s has left the file, but still uses another service's volume or host port: "+
-				"confirm its removal with `muster git prune`", old.Name()))
+			errs = append(errs, fmt.Errorf("service %s has left the file, but still uses another service's volume or host port: %s",
+				old.Name(), d.removalOf(old)))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// removalOf says how to remove a service that has left the file.
+func (d *deployment) removalOf(old *unit.Unit) string {
+	switch {
+	case prune.IsKept(old.Workload):
+		return fmt.Sprintf("pruning is disabled for it, so remove it with `%s %s`", d.DownCommand(), old.Name())
+	case d.HoldOrphans:
+		return "confirm its removal with `muster git prune`"
+	}
+	return "remove it with --remove-orphans"
 }
 
 func (d *deployment) holdOrphan(u *unit.Unit, reason prune.Reason, detail string) {

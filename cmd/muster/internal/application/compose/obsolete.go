@@ -44,7 +44,7 @@ func deletable(s watched.Snapshot, candidates []*prune.Candidate) (objects []sdk
 		namespace.Objects = append(namespace.Objects, prune.Of(o))
 	}
 	for _, c := range candidates {
-		c.Confirmed = true // The Compose file has all its content.
+		c.Confirmed = true // The object was generated, so it has no data that the Compose file lacked.
 	}
 	namespace.Decide(candidates, func(prune.Object) bool { return false })
 	for _, c := range candidates {

@@ -242,6 +242,8 @@ func (d *deployment) findOrphans() {
 		_, planned := d.Manifests[watched.KeyOf(u.Workload)]
 		declared := d.file.Declares(u.Name())
 		switch {
+		case d.isUnscheduled(u) && prune.IsKept(u.Workload):
+			d.keptOrphans = append(d.keptOrphans, u)
 		case d.isUnscheduled(u):
 			d.orphans = append(d.orphans, u)
 		case !planned && declared && successor < 0 && d.holdsOrphans():
@@ -262,10 +264,6 @@ func (d *deployment) warnOfOrphans() {
 		return
 	}
 	for _, u := range d.keptOrphans {
-		remedy := "remove it with --remove-orphans"
-		if prune.IsKept(u.Workload) {
-			remedy = fmt.Sprintf("pruning is disabled for it, so remove it with `%s %s`", d.DownCommand(), u.Name())
-		}
-		d.Report.Warnf("service %s is no longer in the Compose file, but keeps running: %s", u.Name(), remedy)
+		d.Report.Warnf("service %s is no longer in the Compose file, but keeps running: %s", u.Name(), d.removalOf(u))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/internal/model/poddata"
 )
 
@@ -30,8 +31,11 @@ func (d *deployment) checkRenames() error {
 		for _, old := range d.keptOrphans {
 			isNew := d.Before[watched.KeyOf(u.Workload)] == nil
 			if isNew && slices.ContainsFunc(writableMounts(&workload.Template(old.Workload).Spec), conflicts) {
-				errs = append(errs, fmt.Errorf("service %s would run the same image on the same volume as service %s: "+
-					"add --remove-orphans, or run `muster compose down %[2]s`", u.Name(), old.Name()))
+				remedy := fmt.Sprintf("run `muster compose down %s`", old.Name())
+				if !prune.IsKept(old.Workload) {
+					remedy = "add --remove-orphans, or " + remedy
+				}
+				errs = append(errs, fmt.Errorf("service %s would run the same image on the same volume as service %s: %s", u.Name(), old.Name(), remedy))
 			}
 		}
 	}

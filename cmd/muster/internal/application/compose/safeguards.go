@@ -19,7 +19,7 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// findAutoscalers lists those that can keep their replicas.
+// findAutoscalers lists the namespace's autoscalers, if they may decide replicas.
 func (d *deployment) findAutoscalers(ctx context.Context) error {
 	if !d.KeepAutoscaledReplicas {
 		return nil

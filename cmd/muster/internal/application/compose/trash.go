@@ -31,6 +31,7 @@ func (c *Client) trashed(ctx context.Context, claims []sdk.Object) (names, ids [
 // reportTrash says which deleted PVCs can be restored.
 func (c *Client) reportTrash(ctx context.Context, claims []sdk.Object) {
 	if names, ids := c.trashed(ctx, claims); len(ids) > 0 {
-		c.Report.Show(report.Trash{Namespace: c.Namespace, Claims: names, IDs: ids})
+		// The volumes are deleted, whether or not this advice can be written.
+		_ = c.Report.Show(report.Trash{Namespace: c.Namespace, Claims: names, IDs: ids})
 	}
 }

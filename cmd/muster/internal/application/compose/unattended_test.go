@@ -178,3 +178,20 @@ func TestTakeoverNeedsTheVariables(t *testing.T) {
 		c.fails(errors.New(c.output.String()), "muster git suspend")
 	})
 }
+
+func TestStoppedHeldServiceBlocksASecondWriterButAReaderDoesNot(t *testing.T) {
+	for mount, rejected := range map[string]bool{"data:/d": true, "data:/d:ro": false} {
+		simulate(t, func(c *cluster) {
+			const file = "services: {z: {image: runs}, %s: {image: runs, volumes: ['%s']}}\nvolumes: {data: }"
+			c.push(fmt.Sprintf(file, "old", mount))
+			disablePruning[*appsv1.Deployment]("old")(c)
+			c.must(c.client().Stop(c.Context(), compose.Selection{Services: []string{"old"}}))
+			_, err := c.commit(fmt.Sprintf(file, "new", "data:/d")).Deploy(c.Context(), c.source())
+			if rejected {
+				c.fails(err, "still uses another service's volume", "pruning is disabled")
+			} else {
+				c.must(err)
+			}
+		})
+	}
+}

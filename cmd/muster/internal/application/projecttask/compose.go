@@ -42,7 +42,7 @@ func (r reporter) Warn(w report.Warning) { r.task.warn(w.Message) }
 func (r reporter) Log() io.Writer { return r.task }
 
 // Show implements report.Reporter.
-func (r reporter) Show(shown report.Result) {
+func (r reporter) Show(shown report.Result) error {
 	result := r.task.result
 	switch shown := shown.(type) {
 	case report.Changes:
@@ -54,6 +54,7 @@ func (r reporter) Show(shown report.Result) {
 			volume.Trash = slices.Contains(shown.Claims, volume.Name)
 		}
 	}
+	return nil
 }
 
 func (t *task) deployCompose(ctx context.Context, r *projectv1.DeployComposeRequest) error {

@@ -70,13 +70,13 @@ func (a *Announcer) Announce(ctx context.Context) error {
 		return err
 	}
 	if !a.OmitEndpoints {
-		a.showEndpoints(ctx, a.endpoints(a.View.Now(), exposed))
+		err = a.showEndpoints(ctx, a.endpoints(a.View.Now(), exposed))
 	}
 	a.reportExposure(ctx, exposed)
-	return nil
+	return err
 }
 
-func (a *Announcer) showEndpoints(ctx context.Context, endpoints []*endpoint) {
+func (a *Announcer) showEndpoints(ctx context.Context, endpoints []*endpoint) error {
 	if a.Local != nil {
 		a.checkEndpoints(ctx, endpoints)
 	}
@@ -84,7 +84,7 @@ func (a *Announcer) showEndpoints(ctx context.Context, endpoints []*endpoint) {
 	for _, e := range endpoints {
 		shown = append(shown, &projectv1.Endpoint{Service: e.service, Url: e.url, Note: e.note})
 	}
-	a.Report.Show(shown)
+	return a.Report.Show(shown)
 }
 
 // checkEndpoints adds a note to the endpoints that do not respond to the user's machine.

@@ -83,14 +83,18 @@ func (p *Planner) GetsCopy(claim string) bool { return p.fills[claim] != nil }
 // IsOutdated reports whether an image replaces a PVC in this update.
 func (p *Planner) IsOutdated(claim string) bool { return slices.Contains(p.mounts.outdated, claim) }
 
-// Describe adds the uploads, new directories and copies to the output of a dry run.
-func (p *Planner) Describe(out *report.Changes) {
+// DescribeMounts adds the uploads and the new directories to the output of a dry run.
+func (p *Planner) DescribeMounts(out *report.Changes) {
 	for _, u := range p.mounts.uploads {
 		out.Add("upload", "%s (%s)", p.shortPath(u.Path), bytesize.Format(u.tree.Bytes))
 	}
 	for _, path := range p.missingDirectories() {
 		out.Add("create", "the directory %s", path)
 	}
+}
+
+// DescribeCopies adds the copies to the output of a dry run.
+func (p *Planner) DescribeCopies(out *report.Changes) {
 	for _, claim := range slices.Sorted(maps.Keys(p.fills)) {
 		out.Add("copy", "%s into %s", p.fills[claim], watched.Key{Kind: update.ClaimKind, Name: claim})
 	}

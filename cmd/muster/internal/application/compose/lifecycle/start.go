@@ -48,7 +48,7 @@ func GoalOf(wait bool) verdict.Goal {
 	return verdict.Started
 }
 
-// StartWithin is start with a time limit, unless that is 0.
+// StartWithin is Start with a time limit, unless that is 0.
 func (c *Controller) StartWithin(ctx context.Context, v *watched.View, units []*unit.Unit, g verdict.Goal, limit time.Duration, launch launcher) error {
 	if limit == 0 {
 		return c.Start(ctx, v, units, g, launch)

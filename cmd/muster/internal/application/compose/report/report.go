@@ -14,7 +14,7 @@ type Reporter interface {
 	// Progress says what happens to a service or a volume.
 	Progress(subject, text string)
 	Warn(Warning)
-	Show(Result)
+	Show(Result) error
 	// Log receives notes, and the output of builds and uploads.
 	Log() io.Writer
 }
@@ -83,7 +83,7 @@ func (o *Output) Warn(w Warning) {
 func (o *Output) Note(text string) { _, _ = fmt.Fprintln(o.Log(), "Note: "+text) }
 
 // Show reports a result.
-func (o *Output) Show(r Result) { o.to.Show(r) }
+func (o *Output) Show(r Result) error { return o.to.Show(r) }
 
 // Log returns the writer for the output of builds and uploads.
 func (o *Output) Log() io.Writer { return o.to.Log() }

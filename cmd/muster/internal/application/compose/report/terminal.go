@@ -25,12 +25,13 @@ func (t Terminal) Warn(w Warning) {
 }
 
 // Show implements Reporter.
-func (t Terminal) Show(r Result) {
+func (t Terminal) Show(r Result) error {
 	to := t.Out
 	if _, isAdvice := r.(Trash); isAdvice {
 		to = t.Err
 	}
-	_, _ = io.WriteString(to, r.Lines())
+	_, err := io.WriteString(to, r.Lines())
+	return err
 }
 
 // Log implements Reporter.

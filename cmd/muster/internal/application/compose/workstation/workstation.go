@@ -38,7 +38,7 @@ func (m *Machine) Volumes(ctx context.Context) (map[string]builder.Tool, error) 
 	return builder.Volumes(ctx)
 }
 
-// AnonymousVolumes returns those of a project's containers.
+// AnonymousVolumes returns the anonymous volumes of a project's containers.
 func (m *Machine) AnonymousVolumes(ctx context.Context, project string) []builder.AnonymousVolume {
 	if m == nil {
 		return nil

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
@@ -18,47 +17,68 @@ import (
 type Conflicts struct {
 	// UndeclaredPorts is true if a pod on the host network can listen on ports that it does not declare.
 	UndeclaredPorts bool
+	// Idle is true if a workload without pods counts, because a command or a schedule can start it.
+	Idle bool
+	// IgnoreReaders is true if a read-only mount cannot keep a PVC from another workload.
+	IgnoreReaders bool
 }
 
 // Needs names a volume or a host port that next needs from an old workload, or returns "". live is the stored version of
 // next, or the zero value. What live already shares with the old workload is no conflict.
 func (c Conflicts) Needs(old, live, next Object) string {
-	if needed := c.contended(old, next); needed != c.contended(old, live) {
-		return needed
+	shared := c.contended(old, live)
+	for _, needed := range c.contended(old, next) {
+		if !slices.Contains(shared, needed) {
+			return needed
+		}
 	}
 	return ""
 }
 
-// contended names what two workloads both need. A database's lock file does not stop a second writer in another PID namespace.
-func (c Conflicts) contended(old, next Object) string {
-	if !runsPods(old) || !runsPods(next) {
-		return ""
+// contended names what two workloads both need.
+func (c Conflicts) contended(old, next Object) []string {
+	counts := func(o Object) bool { return runsPods(o) || (c.Idle && o.Template() != nil) }
+	if !counts(old) || !counts(next) {
+		return nil
 	}
-	oldSpec := &old.Template().Spec
 	nextSpec := &next.Template().Spec
-	for _, port := range hostPorts(nextSpec) {
-		if slices.Contains(hostPorts(oldSpec), port) {
-			return "the host port " + port
+	return append(c.contendedPorts(&old.Template().Spec, nextSpec), c.contendedData(old, nextSpec)...)
+}
+
+func (c Conflicts) contendedPorts(old, next *corev1.PodSpec) (names []string) {
+	for _, port := range hostPorts(next) {
+		if slices.Contains(hostPorts(old), port) {
+			names = append(names, "the host port "+port)
 		}
 	}
 	usesNodePorts := func(spec *corev1.PodSpec) bool { return spec.HostNetwork || len(hostPorts(spec)) > 0 }
-	if c.UndeclaredPorts && (oldSpec.HostNetwork || nextSpec.HostNetwork) && usesNodePorts(oldSpec) && usesNodePorts(nextSpec) {
-		return "the ports of the host network"
+	if c.UndeclaredPorts && (old.HostNetwork || next.HostNetwork) && usesNodePorts(old) && usesNodePorts(next) {
+		names = append(names, "the ports of the host network")
 	}
+	return names
+}
+
+// contendedData is needed because a database's lock file does not stop a second writer in another PID namespace.
+func (c Conflicts) contendedData(old Object, next *corev1.PodSpec) (names []string) {
 	if d, ok := old.Object.(*appsv1.Deployment); ok && ptr.Deref(d.Spec.Replicas, 1) > 1 && !stopfirst.Deployment(d) {
-		return "" // Its replicas share their data anyway.
+		return nil // Its replicas share their data anyway.
 	}
-	for _, location := range poddata.Written(nextSpec) {
+	oldSpec := &old.Template().Spec
+	for _, location := range poddata.Written(next) {
 		if slices.ContainsFunc(poddata.Written(oldSpec), location.Overlaps) {
-			return "the path " + location.Path
+			names = append(names, "the path "+location.Path)
 		}
 	}
-	for _, location := range poddata.Of(nextSpec) {
-		if location.Kind == poddata.Claim && location.Writable && usesClaim(old, location.Name) {
-			return "the PVC " + location.Name
+	for _, location := range poddata.Of(next) {
+		if location.Kind != poddata.Claim || !location.Writable || !usesClaim(old, location.Name) {
+			continue
+		}
+		writes := func(l poddata.Location) bool { return l.Writable && l.Overlaps(location) }
+		if !c.IgnoreReaders || slices.ContainsFunc(poddata.Of(oldSpec), writes) {
+			names = append(names, "the PVC "+location.Name)
 		}
 	}
-	return ""
+	return names
 }
 
 // MayContend reports whether a workload has a volume or a host port that it could need from another workload.
@@ -70,17 +90,15 @@ func MayContend(o Object) bool {
 	return len(hostPorts(spec)) > 0 || len(poddata.Of(spec)) > 0
 }
 
-// runsPods reports whether an object runs at least one pod. A Job may run again.
+// runsPods reports whether an object keeps at least one pod running.
 func runsPods(o Object) bool {
 	switch w := o.Object.(type) {
 	case *appsv1.Deployment:
 		return ptr.Deref(w.Spec.Replicas, 1) > 0 || w.Status.Replicas > 0
 	case *appsv1.StatefulSet:
 		return ptr.Deref(w.Spec.Replicas, 1) > 0 || w.Status.Replicas > 0
-	case *batchv1.CronJob:
-		return len(w.Status.Active) > 0
 	}
-	return o.Template() != nil
+	return IsWorkload(o.Kind) && !o.is("CronJob.batch") && o.Template() != nil
 }
 
 func hostPorts(spec *corev1.PodSpec) (ports []string) {

@@ -19,8 +19,7 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// References returns the JSON of the fields in which an object can name a Secret, a ConfigMap or an image. A search of
-// the text needs no list of such fields, and a false match only keeps an object.
+// References returns the JSON of the fields in which an object can name a Secret, a ConfigMap or an image.
 func References(o metav1.Object) string {
 	var fields any
 	switch o := o.(type) {

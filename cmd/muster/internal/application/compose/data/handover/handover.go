@@ -41,7 +41,7 @@ type Handover struct {
 	moves []imagevolume.Handover
 }
 
-// Find finds the pods that have a VOLUME in a temporary directory, for which the plan has a persistent mount.
+// Find returns the pods that have a VOLUME in a temporary directory, for which the plan has a persistent mount.
 // Their workloads are removed before they are applied, so that the data is in its place before a new pod starts.
 func (p *Planner) Find() (handovers []Handover) {
 	for _, u := range p.Units {
