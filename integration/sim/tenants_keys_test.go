@@ -37,7 +37,7 @@ var keyWriters = map[string]string{
 	// The role "edit" includes neither snapshots nor EndpointSlices.
 	"": `~backup ~standby ~standby-interval ~failover ~move-on-drain ~placement ~move-to ~promote ~data-source ~restored-from
 		~ingress ~default-storage-class ~default-snapshot-class ~node ~snapshot-batch ~trash-days ~original-paths
-		~snapshot-set ~local-snapshot ~rollout-side ~rollout-traffic ~may-sleep ~external-ips`,
+		~snapshot-set ~local-snapshot ~rollout-side ~rollout-traffic ~may-sleep ~external-ips ~large-pods-limit`,
 }
 
 // No intruder can set a key on the victim's objects. On their own objects, they can set the keys above, and a value that

@@ -23,7 +23,7 @@ func TestDoctor(t *testing.T) {
 		c := doctorCommand(func(context.Context, doctor.Config) []doctor.Finding { return findings })
 		c.SetOut(&out)
 		c.SetErr(&out)
-		c.SetArgs(args)
+		c.SetArgs(append([]string{}, args...)) // For nil, cobra reads the arguments of the test binary.
 		c.SilenceErrors, c.SilenceUsage = true, true
 		err := c.ExecuteContext(t.Context())
 		return out.String(), err

@@ -170,7 +170,7 @@ func TestStreamGoesToTheOldestRouteOfTheBestListener(t *testing.T) {
 
 func TestExpressionsAreBounded(t *testing.T) {
 	for expression, routes := range map[string]int{
-		`/[a-z0-9-]{1,63}/\pL+/[0-9a-f]{32}`: 1, "a{1000}b{1000}": 0, "(a{30}bc){33}": 0, strings.Repeat(`\pL`, 200): 0,
+		`/[a-z0-9-]{1,63}/\pL+/[0-9a-f]{32}`: 1, "(abcde){1000}": 0, "(a{30}b{30}c{30}){33}": 0, strings.Repeat(`\pL`, 500): 0,
 	} {
 		if got := newWorld(t).route("HTTPRoute", "{matches: [{path: {type: RegularExpression, value: '"+expression+"'}}]}"); len(got) != routes {
 			t.Errorf("%.40s has %d routes", expression, len(got))
