@@ -237,6 +237,7 @@ func (p *probe) check(ctx context.Context, k *link, lanTimeout time.Duration) he
 			p.overdue.CompareAndSwap(nil, new(make(chan struct{})))
 			if better := p.search.better(checking, k, silent); better != "" && k.reads.Load() == reads {
 				p.leave(k, better, "health check timed out after "+timeout.String())
+				done() // gRPC would repeat an unsent check on the next server, and calls would wait for its response.
 			}
 		} else if p.releaseCalls(); len(p.failing) > 0 { // The server sends, but may not receive.
 			p.leaveFailing(checking, <-p.failing)
