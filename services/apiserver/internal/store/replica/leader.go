@@ -14,6 +14,7 @@ import (
 // leaderTracker follows the current leader and notifies waiters of changes.
 type leaderTracker struct {
 	raft     *raft.Raft
+	self     Member
 	observed chan raft.Observation
 	observer *raft.Observer
 	// readyTerm is the term in which this member, as leader, applied an entry of its own. Only then has it
@@ -24,8 +25,8 @@ type leaderTracker struct {
 	changed chan struct{}
 }
 
-func newLeaderTracker(r *raft.Raft) *leaderTracker {
-	l := &leaderTracker{raft: r, observed: make(chan raft.Observation, 16), changed: make(chan struct{})}
+func newLeaderTracker(r *raft.Raft, self Member) *leaderTracker {
+	l := &leaderTracker{raft: r, self: self, observed: make(chan raft.Observation, 16), changed: make(chan struct{})}
 	// Observations that overflow the channel are dropped. Any one of them makes run read the current state.
 	l.observer = raft.NewObserver(l.observed, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -87,10 +88,20 @@ func (l *leaderTracker) change() <-chan struct{} {
 	return l.changed
 }
 
+// current returns the known leader, or empty strings. Raft handles heartbeats outside its main loop, so a late heartbeat of
+// the former leader can overwrite a new leader's record of itself, and nothing corrects that record during the term.
+func (l *leaderTracker) current() (id, address string) {
+	if l.raft.State() == raft.Leader {
+		return l.self.ID, l.self.Address
+	}
+	knownAddress, knownID := l.raft.LeaderWithID()
+	return string(knownID), string(knownAddress)
+}
+
 // address returns the leader's address, or "" if no leader is known.
 func (l *leaderTracker) address() string {
-	address, _ := l.raft.LeaderWithID()
-	return string(address)
+	_, address := l.current()
+	return address
 }
 
 // waitForOther waits until the leader is no longer at address.

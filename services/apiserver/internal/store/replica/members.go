@@ -21,13 +21,13 @@ func (r *Replica) Members() []Member {
 	if future.Error() != nil {
 		return nil
 	}
-	_, leader := r.raft.LeaderWithID()
+	leader, _ := r.Leader()
 	var members []Member
 	for _, s := range future.Configuration().Servers {
 		members = append(members, Member{
 			ID:      string(s.ID),
 			Address: string(s.Address),
-			Leader:  s.ID == leader,
+			Leader:  string(s.ID) == leader,
 			Voter:   s.Suffrage == raft.Voter,
 		})
 	}
@@ -57,10 +57,7 @@ func (r *Replica) nonvoters() []Member {
 func (r *Replica) IsLeader() bool { return r.raft.State() == raft.Leader }
 
 // Leader returns the known leader, or empty strings.
-func (r *Replica) Leader() (id, address string) {
-	a, i := r.raft.LeaderWithID()
-	return string(i), string(a)
-}
+func (r *Replica) Leader() (id, address string) { return r.leaders.current() }
 
 // removalGrace is how long a member waits after applying its own removal. A member that rejoined under its
 // old name replays its removal first, and its addition soon after.

@@ -135,6 +135,7 @@ func (r *Replica) start() error {
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
+	r.leaders = newLeaderTracker(r.raft, Member{ID: r.config.ID, Address: r.config.Advertise})
 	if r.latency, err = newLatency(r); err != nil {
 		return errors.Join(err, r.raft.Shutdown().Error())
 	}
@@ -142,7 +143,6 @@ func (r *Replica) start() error {
 	failpoint.Hit("replica/start/running")
 	r.storage.logs.EnableAsync(func() bool { return r.IsLeader() && r.transport.Replicating() && !r.diskReserve.full.Load() })
 	r.pending = newPendingEntries(r.raft, r.halted, r.transport.Committed)
-	r.leaders = newLeaderTracker(r.raft)
 	r.contacts = newContacts(r.raft)
 	return nil
 }
