@@ -103,6 +103,9 @@ func (c *checked) step() (handled bool, err error) {
 	case slices.ContainsFunc(c.all(), c.withdrawn):
 		// An ordinary rollout would count the withdrawn pods as available.
 		c.move(desired(c.d)+maxSurge(c.d), target{c.latest, desired(c.d)})
+	case c.postponed && c.states[c.newSet] != nil && c.states[c.newSet].Phase == model.RolledBack:
+		// An ordinary pause would give the rolled back set the highest revision, and could remove the stable set.
+		c.move(desired(c.d)+maxSurge(c.d), target{c.latest, desired(c.d)})
 	case c.plan.Create != nil: // The ordinary rollout scales the new set once it exists.
 	case !c.d.Spec.Paused && c.holdOfOthers() != "":
 		// An ordinary rollout, such as a return to the stable set, would replace the pods.
@@ -202,7 +205,9 @@ func (c *checked) supersede(stable *appsv1.ReplicaSet) {
 			if c.withdrawn(rs) && !drained(rs) {
 				c.states[rs] = cmp.Or(c.states[rs], &model.State{Strategy: c.State.Strategy, Phase: model.Succeeded})
 				c.states[rs].Traffic = &model.Traffic{}
-				c.states[rs].Shifted = c.State.Shifted
+				if c.State.Shifted.After(c.states[rs].Shifted.Time) {
+					c.states[rs].Shifted = c.State.Shifted
+				}
 			}
 		}
 		c.State.Traffic = nil

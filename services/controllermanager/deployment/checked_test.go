@@ -213,3 +213,28 @@ func TestPauseDoesNotChangeTheStableRevision(t *testing.T) {
 		}
 	}
 }
+
+func TestPauseKeepsTheStableSetOfARolledBackTemplate(t *testing.T) {
+	c := newCluster(t, 7, intstr.FromInt32(1), intstr.FromInt32(3), rollout.StrategyAnnotation, "rolling", rollout.ObserveAnnotation, "4s")
+	c.play([]stage{{image("v2"), 3, "v1=1(1) v2=7(7) Observing"}})
+	c.image("v1")
+	c.wait(1)
+	c.scale(9)
+	c.pause(true)
+	c.wait(1)
+	c.image("v2")
+	c.wait(10)
+	if stable := c.set("v1"); stable == nil || *stable.Spec.Replicas != 9 {
+		t.Errorf("got %s, want 9 pods of v1", c)
+	}
+}
+
+func TestNextTemplateWaitsForTheWithdrawalOfAnEarlierCanary(t *testing.T) {
+	c := newCluster(t, 4, intstr.FromInt32(1), intstr.FromInt32(0), rollout.StrategyAnnotation, "canary", rollout.StepsAnnotation, "10% 3s")
+	c.play([]stage{
+		{image("v2"), 30, "v2=4(4) Succeeded"},
+		{image("v3"), 1, "v2=4(4) v3=1(1) Starting 1%"},
+		{image("v2"), 1, "v2=4(4) v3=1(1) Succeeded"},
+		{image("unready"), 1, "v2=4(4) v3=1(1) unready=0(0) Starting 1%"},
+	})
+}
