@@ -82,7 +82,7 @@ func TestRootHelpFitsOnOneScreenAndNamesEveryCommand(t *testing.T) {
 		}
 	}
 	for _, c := range root.Commands() {
-		if !c.Hidden && !regexp.MustCompile(` `+c.Name()+`[ ,\n]`).MatchString(help) {
+		if c.IsAvailableCommand() && !regexp.MustCompile(` `+c.Name()+`[ ,\n]`).MatchString(help) {
 			t.Errorf("the help does not name %s", c.Name())
 		}
 	}
