@@ -21,7 +21,7 @@ func (s *Service) Patched(ctx context.Context, t Target, patch Patch, dryRun boo
 	if err != nil {
 		return Stored{}, false, err
 	}
-	outcomes, err := s.commit(ctx, dryRun, st)
+	outcomes, err := s.committer.commit(ctx, dryRun, st)
 	if err != nil {
 		return Stored{}, false, err
 	}

@@ -12,7 +12,7 @@ import (
 // GetEach reads several objects with one linearizable read, and calls got with each result. As in a list,
 // the objects' values are still packed.
 func (s *Service) GetEach(ctx context.Context, targets []Target, got func(i int, o Stored, err error)) {
-	view, err := s.read(ctx)
+	view, err := s.views.read(ctx)
 	if err != nil {
 		err = unavailable(err)
 	}
@@ -93,7 +93,7 @@ func (s *Service) Each(ctx context.Context, changes []Change, report BatchResult
 			report(BatchResult{Change: i, Err: err})
 			continue
 		}
-		p := s.newPlan(view, now)
+		p := s.committer.newPlan(view, now)
 		outcome, err := p.take(steps[i])
 		if err != nil || c.DryRun || p.Empty() {
 			again(i)
@@ -110,7 +110,7 @@ func (s *Service) Each(ctx context.Context, changes []Change, report BatchResult
 		plans, results = append(plans, p), append(results, BatchResult{Change: i, Outcome: outcome})
 	}
 	settled := results[:0]
-	for j, result := range s.propose(ctx, plans) {
+	for j, result := range s.committer.propose(ctx, plans) {
 		a := results[j]
 		if result.Err == nil && result.Result.GetFailedOperation() >= 0 {
 			again(a.Change)
@@ -130,7 +130,7 @@ func (s *Service) Each(ctx context.Context, changes []Change, report BatchResult
 func (s *Service) commitSingle(ctx context.Context, i int, c Change, st step) (a BatchResult) {
 	defer panics.Recover(s.log, "applying a change", &a.Err)
 	a.Change = i
-	outcomes, err := s.commitFresh(ctx, c.DryRun, st)
+	outcomes, err := s.committer.commitFresh(ctx, c.DryRun, st)
 	if err == nil {
 		a.Outcome = outcomes[0]
 	}
@@ -142,7 +142,7 @@ func (s *Service) commitSingle(ctx context.Context, i int, c Change, st step) (a
 func (s *Service) commitQueued(ctx context.Context, namespace string, i int, c Change, st step) (a BatchResult) {
 	defer panics.Recover(s.log, "applying a change", &a.Err)
 	a.Change = i
-	outcomes, err := s.commitBatched(ctx, namespace, []step{st})
+	outcomes, err := s.committer.commitBatched(ctx, namespace, []step{st})
 	if err == nil {
 		a.Outcome = outcomes[0]
 	}
@@ -160,8 +160,8 @@ func (a BatchResult) viaSubresource(c Change) BatchResult {
 }
 
 // propose applies each plan as a transaction, and converts failures to API errors.
-func (s *Service) propose(ctx context.Context, plans []*plan) []replica.Outcome {
-	outcomes := s.replica.ApplyAll(ctx, transactions(plans...))
+func (c *committer) propose(ctx context.Context, plans []*plan) []replica.Outcome {
+	outcomes := c.replica.ApplyAll(ctx, transactions(plans...))
 	for i, o := range outcomes {
 		if o.Err != nil {
 			outcomes[i].Err = writeError(o.Err)

@@ -86,7 +86,7 @@ func (s *Service) MirrorClaims(ctx context.Context) (complete bool, err error) {
 	}
 	for complete = true; ; complete = false {
 		made := 0
-		_, err := s.commit(ctx, false, func(p *plan) (Outcome, error) {
+		_, err := s.committer.commit(ctx, false, func(p *plan) (Outcome, error) {
 			var err error
 			made, err = p.mirrorClaims()
 			return Outcome{operation: -1}, err

@@ -69,7 +69,7 @@ func (s *Service) deleteBatch(ctx context.Context, t Target, batch []Stored, o m
 		}
 		steps = append(steps, ignoreGone(st))
 	}
-	_, err := s.commit(ctx, len(o.DryRun) > 0, steps...)
+	_, err := s.committer.commit(ctx, len(o.DryRun) > 0, steps...)
 	return err
 }
 

@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,6 +14,7 @@ import (
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
+	"github.com/musterhq/muster/services/apiserver/internal/fieldmanager"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -20,25 +23,36 @@ import (
 // retry.
 const maxAttempts = 64
 
+// committer turns steps into committed transactions. Authorization and admission are the steps' concern.
+type committer struct {
+	replica     Replica
+	views       views
+	kinds       *kinds
+	fields      *fieldmanager.Tracker
+	now         func() time.Time
+	log         *slog.Logger // of panics; may be nil
+	quotaQueues quotaQueues
+}
+
 // commit plans the steps and applies them as one transaction, and retries when a concurrent write conflicts.
 // The first plan uses the local state, which may be stale. Its success is safe, because the transaction
 // checks what it read. Its rejection is trusted only after a linearizable read.
-func (s *Service) commit(ctx context.Context, dryRun bool, steps ...step) ([]Outcome, error) {
-	return s.commitOn(ctx, s.replica.Store().View(), false, dryRun, steps)
+func (c *committer) commit(ctx context.Context, dryRun bool, steps ...step) ([]Outcome, error) {
+	return c.commitOn(ctx, c.replica.Store().View(), false, dryRun, steps)
 }
 
 // commitFresh is commit for one step whose first attempt on the local state failed.
-func (s *Service) commitFresh(ctx context.Context, dryRun bool, st step) ([]Outcome, error) {
-	view, err := s.read(ctx)
+func (c *committer) commitFresh(ctx context.Context, dryRun bool, st step) ([]Outcome, error) {
+	view, err := c.views.read(ctx)
 	if err != nil {
 		return nil, unavailable(err)
 	}
-	return s.commitOn(ctx, view, true, dryRun, []step{st})
+	return c.commitOn(ctx, view, true, dryRun, []step{st})
 }
 
-func (s *Service) commitOn(ctx context.Context, view state.View, fresh, dryRun bool, steps []step) ([]Outcome, error) {
+func (c *committer) commitOn(ctx context.Context, view state.View, fresh, dryRun bool, steps []step) ([]Outcome, error) {
 	refresh := func() (err error) {
-		view, err = s.read(ctx)
+		view, err = c.views.read(ctx)
 		fresh = true
 		return err
 	}
@@ -47,7 +61,7 @@ func (s *Service) commitOn(ctx context.Context, view state.View, fresh, dryRun b
 		if attempt > 0 && ctx.Err() != nil {
 			return nil, unavailable(context.Cause(ctx))
 		}
-		p := s.newPlan(view, s.now())
+		p := c.newPlan(view, c.now())
 		p.dryRun = dryRun
 		outcomes, err := p.run(ctx, steps)
 		if open := (pendingCalls)(nil); errors.As(err, &open) {
@@ -57,7 +71,7 @@ func (s *Service) commitOn(ctx context.Context, view state.View, fresh, dryRun b
 			if open.run(ctx); ctx.Err() != nil {
 				return nil, unavailable(context.Cause(ctx))
 			}
-			asked, attempt, view = asked+1, attempt-1, s.replica.Store().View()
+			asked, attempt, view = asked+1, attempt-1, c.replica.Store().View()
 			continue
 		}
 		if !fresh && (err != nil || dryRun || p.Empty()) {
@@ -76,13 +90,13 @@ func (s *Service) commitOn(ctx context.Context, view state.View, fresh, dryRun b
 		}
 		if p.ledger.changed() {
 			if namespace, ok := p.batchNamespace(); ok {
-				return s.commitBatched(ctx, namespace, steps)
+				return c.commitBatched(ctx, namespace, steps)
 			}
 			if err := p.settleLedger(); err != nil {
 				return nil, err
 			}
 		}
-		done, err := s.apply(ctx, p, outcomes)
+		done, err := c.apply(ctx, p, outcomes)
 		if done || err != nil {
 			return outcomes, err
 		}
@@ -138,8 +152,8 @@ func fits(p *plan) error {
 }
 
 // apply proposes the transaction. It returns false if a precondition failed.
-func (s *Service) apply(ctx context.Context, p *plan, outcomes []Outcome) (bool, error) {
-	result, err := s.replica.Apply(ctx, transactions(p)[0])
+func (c *committer) apply(ctx context.Context, p *plan, outcomes []Outcome) (bool, error) {
+	result, err := c.replica.Apply(ctx, transactions(p)[0])
 	if err != nil {
 		return false, writeError(err)
 	}

@@ -31,7 +31,7 @@ func (s *Service) admitUnstored(ctx context.Context, dryRun bool, run func(*plan
 	if len(s.hooks) == 0 {
 		return nil
 	}
-	_, err := s.commit(ctx, dryRun, func(p *plan) (Outcome, error) {
+	_, err := s.committer.commit(ctx, dryRun, func(p *plan) (Outcome, error) {
 		hooks := s.activeHooks(p)
 		if len(hooks) == 0 {
 			return Outcome{operation: -1}, nil
@@ -43,7 +43,7 @@ func (s *Service) admitUnstored(ctx context.Context, dryRun bool, run func(*plan
 
 // Read returns an object for the server's own use. It does not check permissions.
 func (s *Service) Read(ctx context.Context, t Target) (Stored, error) {
-	view, err := s.viewNotOlder(ctx, "")
+	view, err := s.views.viewNotOlder(ctx, "")
 	if err != nil {
 		return Stored{}, err
 	}
@@ -60,7 +60,7 @@ func (s *Service) ReadList(ctx context.Context, t Target, labelSelector, fieldSe
 	if err != nil {
 		return nil, err
 	}
-	l, err := s.listView(ctx, t, ListOptions{})
+	l, err := s.views.listView(ctx, t, ListOptions{})
 	if err != nil {
 		return nil, err
 	}

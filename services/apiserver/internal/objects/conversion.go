@@ -156,7 +156,7 @@ func (s *Service) listConverted(ctx context.Context, t Target, sel *selector, o 
 		if next.Limit = conversionObjects; o.Limit > 0 {
 			next.Limit = min(next.Limit, o.Limit-int64(len(out.Items)))
 		}
-		l, err := s.listView(ctx, t, next)
+		l, err := s.views.listView(ctx, t, next)
 		if err != nil {
 			return Page{}, err
 		}

@@ -31,7 +31,7 @@ func (s *Service) Create(ctx context.Context, t Target, obj registry.Object, dry
 	if err != nil {
 		return Stored{}, err
 	}
-	return first(s.commit(ctx, dryRun, st))
+	return first(s.committer.commit(ctx, dryRun, st))
 }
 
 func first(outcomes []Outcome, err error) (Stored, error) {

@@ -25,7 +25,7 @@ func (s *Service) Delete(ctx context.Context, t Target, o metav1.DeleteOptions) 
 	if err != nil {
 		return Outcome{}, err
 	}
-	outcomes, err := s.commit(ctx, len(o.DryRun) > 0, st)
+	outcomes, err := s.committer.commit(ctx, len(o.DryRun) > 0, st)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -53,7 +53,7 @@ func (s *Service) MarkAndDelete(ctx context.Context, t Target, o metav1.DeleteOp
 		return out, err
 	}
 	time.Sleep(s.deletionPause)
-	removed, err := s.commit(ctx, false, func(p *plan) (Outcome, error) {
+	removed, err := s.committer.commit(ctx, false, func(p *plan) (Outcome, error) {
 		was, obj, err := p.load(ctx, t)
 		if err != nil {
 			return Outcome{}, err

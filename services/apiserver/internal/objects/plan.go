@@ -30,8 +30,8 @@ type plan struct {
 	claims   map[registry.Claim]string // owner, or "" if this plan releases the claim; nil while empty
 }
 
-func (s *Service) newPlan(view state.View, now time.Time) *plan {
-	return &plan{Draft: transaction.Draft{View: view}, log: s.log, kinds: s.kinds.at(view), fields: s.fields, now: now}
+func (c *committer) newPlan(view state.View, now time.Time) *plan {
+	return &plan{Draft: transaction.Draft{View: view}, log: c.log, kinds: c.kinds.at(view), fields: c.fields, now: now}
 }
 
 // take plans a step. Steps of several callers are planned together, so a panic fails only its own step.

@@ -43,28 +43,28 @@ type waiter struct {
 }
 
 // commitBatched commits steps that charge a namespace's quotas, batched with other such changes.
-func (s *Service) commitBatched(ctx context.Context, namespace string, steps []step) ([]Outcome, error) {
+func (c *committer) commitBatched(ctx context.Context, namespace string, steps []step) ([]Outcome, error) {
 	w := &waiter{steps: steps, lead: make(chan struct{}), done: make(chan struct{})}
-	if s.quotaQueues.join(namespace, w) {
+	if c.quotaQueues.join(namespace, w) {
 		close(w.lead)
 	}
 	select {
 	case <-w.lead:
-		s.leadBatch(ctx, namespace, w)
+		c.leadBatch(ctx, namespace, w)
 	case <-w.done:
 	case <-ctx.Done():
-		if s.quotaQueues.leave(namespace, w) {
+		if c.quotaQueues.leave(namespace, w) {
 			return nil, unavailable(context.Cause(ctx))
 		}
 		// The change is being committed, or this call must lead now because others wait for it.
 		select {
 		case <-w.lead:
-			s.leadBatch(ctx, namespace, w)
+			c.leadBatch(ctx, namespace, w)
 		case <-w.done:
 		}
 	}
 	if open := (pendingCalls)(nil); errors.As(w.err, &open) {
-		return s.commit(ctx, false, steps...) // Make the external calls outside the queue.
+		return c.commit(ctx, false, steps...) // Make the external calls outside the queue.
 	}
 	return w.outcomes, w.err
 }
@@ -128,24 +128,24 @@ func (l *quotaQueues) pass(namespace string, back []*waiter) {
 
 // leadBatch commits w and the waiters behind it. The first waiter is always part of the transaction, so w has
 // its result on return.
-func (s *Service) leadBatch(ctx context.Context, namespace string, w *waiter) {
+func (c *committer) leadBatch(ctx context.Context, namespace string, w *waiter) {
 	// Cancelling the leading call must not cancel the other calls' changes.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readTimeout)
 	defer cancel()
-	s.quotaQueues.pass(namespace, s.commitWaiters(ctx, s.quotaQueues.take(namespace)))
+	c.quotaQueues.pass(namespace, c.commitWaiters(ctx, c.quotaQueues.take(namespace)))
 	<-w.done
 }
 
 // commitWaiters commits the waiters' changes and returns the waiters that did not fit.
-func (s *Service) commitWaiters(ctx context.Context, waiting []*waiter) (left []*waiter) {
+func (c *committer) commitWaiters(ctx context.Context, waiting []*waiter) (left []*waiter) {
 	for range maxAttempts {
-		view, err := s.read(ctx)
+		view, err := c.views.read(ctx)
 		if err != nil {
 			failAll(waiting, unavailable(err))
 			return nil
 		}
-		g := s.group(ctx, view, waiting)
-		if done, err := s.applyGroup(ctx, g); err != nil {
+		g := c.group(ctx, view, waiting)
+		if done, err := c.applyGroup(ctx, g); err != nil {
 			failAll(g.accepted, err)
 		} else if !done {
 			continue
@@ -175,15 +175,15 @@ type group struct {
 }
 
 // group plans the waiters' changes, each on the result of those before it.
-func (s *Service) group(ctx context.Context, view state.View, waiting []*waiter) *group {
-	now := s.now()
-	g := &group{plan: s.newPlan(view, now)}
+func (c *committer) group(ctx context.Context, view state.View, waiting []*waiter) *group {
+	now := c.now()
+	g := &group{plan: c.newPlan(view, now)}
 	for i, w := range waiting {
 		if len(g.plan.Operations()) >= maxBatchOperations {
 			g.left = append(g.left, waiting[i:]...)
 			break
 		}
-		p := s.newPlan(view, now)
+		p := c.newPlan(view, now)
 		p.ledger = g.plan.ledger.copy()
 		w.outcomes, w.err = p.run(ctx, w.steps)
 		switch {
@@ -212,7 +212,7 @@ func (g *group) fits(p *plan) bool {
 }
 
 // applyGroup proposes the batch. It returns false if a precondition failed.
-func (s *Service) applyGroup(ctx context.Context, g *group) (bool, error) {
+func (c *committer) applyGroup(ctx context.Context, g *group) (bool, error) {
 	if len(g.accepted) == 0 {
 		return true, nil
 	}
@@ -223,7 +223,7 @@ func (s *Service) applyGroup(ctx context.Context, g *group) (bool, error) {
 	for _, w := range g.accepted {
 		outcomes = append(outcomes, w.outcomes...)
 	}
-	done, err := s.apply(ctx, g.plan, outcomes)
+	done, err := c.apply(ctx, g.plan, outcomes)
 	if !done || err != nil {
 		return done, err
 	}

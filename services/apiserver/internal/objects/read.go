@@ -19,9 +19,9 @@ func (s *Service) Get(ctx context.Context, t Target, resourceVersion string) (St
 		return Stored{}, err
 	}
 	if t.Kind.ResourceMetrics {
-		return s.getMeasured(ctx, t)
+		return s.measurers.getMeasured(ctx, t)
 	}
-	view, err := s.viewNotOlder(ctx, resourceVersion)
+	view, err := s.views.viewNotOlder(ctx, resourceVersion)
 	if err != nil {
 		return Stored{}, err
 	}
@@ -57,7 +57,7 @@ func (s *Service) get(ctx context.Context, view state.View, t Target) (Stored, e
 
 // authorizeRead makes the checks that need the object: a node may read only pods that are bound to it.
 func (s *Service) authorizeRead(ctx context.Context, t Target, o Stored) error {
-	if !s.restricted(ctx) {
+	if !restricted(ctx) {
 		return nil
 	}
 	obj, err := o.Decode()
@@ -156,12 +156,12 @@ func (s *Service) list(ctx context.Context, t Target, sel *selector, o ListOptio
 		return Page{}, err
 	}
 	if t.Kind.ResourceMetrics {
-		return s.listMeasured(ctx, t, o)
+		return s.measurers.listMeasured(ctx, t, o)
 	}
 	if converts(ctx, t.Kind) || t.Kind.Conversion != nil && sel.specific {
 		return s.listConverted(ctx, t, sel, o)
 	}
-	l, err := s.listView(ctx, t, o)
+	l, err := s.views.listView(ctx, t, o)
 	if err != nil {
 		return Page{}, err
 	}

@@ -13,10 +13,13 @@ import (
 // may block until ctx ends.
 type Measurer func(ctx context.Context, t Target, labelSelector, fieldSelector string) ([]registry.Object, error)
 
+// measurers serves the metrics kinds, by StoreResource.
+type measurers map[string]Measurer
+
 // measured returns the metrics objects for t. It holds no view of the state, which could pin gigabytes of old
 // objects while waiting for a node.
-func (s *Service) measured(ctx context.Context, t Target, labelSelector, fieldSelector string) ([]Stored, error) {
-	measure, ok := s.measures[t.Kind.StoreResource()]
+func (m measurers) measured(ctx context.Context, t Target, labelSelector, fieldSelector string) ([]Stored, error) {
+	measure, ok := m[t.Kind.StoreResource()]
 	if !ok {
 		return nil, apierrors.NewServiceUnavailable(fmt.Sprintf("no metrics source is configured for %s", t.Kind.GroupResource()))
 	}
@@ -35,8 +38,8 @@ func (s *Service) measured(ctx context.Context, t Target, labelSelector, fieldSe
 	return out, nil
 }
 
-func (s *Service) getMeasured(ctx context.Context, t Target) (Stored, error) {
-	found, err := s.measured(ctx, t, "", "metadata.name="+t.Name)
+func (m measurers) getMeasured(ctx context.Context, t Target) (Stored, error) {
+	found, err := m.measured(ctx, t, "", "metadata.name="+t.Name)
 	if err != nil {
 		return Stored{}, err
 	}
@@ -47,8 +50,8 @@ func (s *Service) getMeasured(ctx context.Context, t Target) (Stored, error) {
 }
 
 // listMeasured returns everything in one page, because a later page would be a new measurement.
-func (s *Service) listMeasured(ctx context.Context, t Target, o ListOptions) (Page, error) {
-	items, err := s.measured(ctx, t, o.LabelSelector, o.FieldSelector)
+func (m measurers) listMeasured(ctx context.Context, t Target, o ListOptions) (Page, error) {
+	items, err := m.measured(ctx, t, o.LabelSelector, o.FieldSelector)
 	if err != nil || o.Weight == nil {
 		return Page{Items: items}, err
 	}

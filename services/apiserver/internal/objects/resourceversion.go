@@ -52,11 +52,24 @@ func validateListOptions(o *internalversion.ListOptions) error {
 	return apierrors.NewInvalid(metav1.SchemeGroupVersion.WithKind("ListOptions").GroupKind(), "", errs)
 }
 
+// views finds the view of the state that a read requires, and waits for it if necessary.
+type views struct{ replica Replica }
+
+// read returns a linearizable view.
+func (v views) read(ctx context.Context) (state.View, error) {
+	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > readTimeout {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, readTimeout)
+		defer cancel()
+	}
+	return v.replica.Read(ctx)
+}
+
 // listView returns the view and the entries from which a list is served.
-func (s *Service) listView(ctx context.Context, t Target, o ListOptions) (listed, error) {
+func (v views) listView(ctx context.Context, t Target, o ListOptions) (listed, error) {
 	resource := t.Kind.StoreResource()
 	if o.Continue == "" {
-		view, err := s.listRevision(ctx, o)
+		view, err := v.listRevision(ctx, o)
 		if err != nil {
 			return listed{}, err
 		}
@@ -66,7 +79,7 @@ func (s *Service) listView(ctx context.Context, t Target, o ListOptions) (listed
 	if err != nil {
 		return listed{}, err
 	}
-	view, err := s.continued(ctx, from)
+	view, err := v.continued(ctx, from)
 	if err != nil {
 		return listed{}, err
 	}
@@ -79,11 +92,11 @@ func (s *Service) listView(ctx context.Context, t Target, o ListOptions) (listed
 
 // continued returns the view at which a paginated list began. If that revision is compacted, the error
 // carries a token with which the client can continue at the latest state.
-func (s *Service) continued(ctx context.Context, from continuation) (state.View, error) {
+func (v views) continued(ctx context.Context, from continuation) (state.View, error) {
 	if from.Revision == latest {
-		return s.viewNotOlder(ctx, "")
+		return v.viewNotOlder(ctx, "")
 	}
-	view, err := s.viewAt(ctx, uint64(from.Revision), continueExpired)
+	view, err := v.viewAt(ctx, uint64(from.Revision), continueExpired)
 	if status := new(apierrors.StatusError); errors.As(err, &status) && apierrors.IsResourceExpired(err) {
 		from.Revision = latest
 		token, encodeErr := from.encode()
@@ -97,27 +110,27 @@ func (s *Service) continued(ctx context.Context, from continuation) (state.View,
 
 // listRevision returns the view that the options request. With a limit and no resourceVersionMatch the
 // resourceVersion is exact, a behaviour that predates that parameter.
-func (s *Service) listRevision(ctx context.Context, o ListOptions) (state.View, error) {
+func (v views) listRevision(ctx context.Context, o ListOptions) (state.View, error) {
 	exact := o.ResourceVersionMatch == metav1.ResourceVersionMatchExact ||
 		o.ResourceVersionMatch == "" && o.Limit > 0 && o.ResourceVersion != ""
 	if !exact {
-		return s.viewNotOlder(ctx, o.ResourceVersion)
+		return v.viewNotOlder(ctx, o.ResourceVersion)
 	}
 	revision, err := parseRevision(o.ResourceVersion)
 	if err != nil {
 		return state.View{}, err
 	}
 	if revision == 0 {
-		return s.replica.Store().View(), nil
+		return v.replica.Store().View(), nil
 	}
-	return s.viewAt(ctx, revision, listExpired)
+	return v.viewAt(ctx, revision, listExpired)
 }
 
 // viewNotOlder returns a view at least as new as resourceVersion: "" is the cluster's latest state, and "0"
 // the local state.
-func (s *Service) viewNotOlder(ctx context.Context, resourceVersion string) (state.View, error) {
+func (v views) viewNotOlder(ctx context.Context, resourceVersion string) (state.View, error) {
 	if resourceVersion == "" {
-		view, err := s.read(ctx)
+		view, err := v.read(ctx)
 		if err != nil {
 			return state.View{}, unavailable(err)
 		}
@@ -127,15 +140,15 @@ func (s *Service) viewNotOlder(ctx context.Context, resourceVersion string) (sta
 	if err != nil {
 		return state.View{}, err
 	}
-	return s.waitForRevision(ctx, revision)
+	return v.waitForRevision(ctx, revision)
 }
 
 // viewAt returns the state at a revision. expired is the message for a compacted revision.
-func (s *Service) viewAt(ctx context.Context, revision uint64, expired string) (state.View, error) {
-	if _, err := s.waitForRevision(ctx, revision); err != nil {
+func (v views) viewAt(ctx context.Context, revision uint64, expired string) (state.View, error) {
+	if _, err := v.waitForRevision(ctx, revision); err != nil {
 		return state.View{}, err
 	}
-	view, err := s.replica.Store().ViewAt(revision)
+	view, err := v.replica.Store().ViewAt(revision)
 	if errors.Is(err, state.ErrTooOld) {
 		return state.View{}, apierrors.NewResourceExpired(expired)
 	}
@@ -144,8 +157,8 @@ func (s *Service) viewAt(ctx context.Context, revision uint64, expired string) (
 
 // waitForRevision returns the local state once it has reached a revision. The client may have seen that
 // revision on another member, so it waits briefly.
-func (s *Service) waitForRevision(ctx context.Context, revision uint64) (state.View, error) {
-	store := s.replica.Store()
+func (v views) waitForRevision(ctx context.Context, revision uint64) (state.View, error) {
+	store := v.replica.Store()
 	if view := store.View(); view.Revision() >= revision {
 		return view, nil
 	}

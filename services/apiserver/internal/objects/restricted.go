@@ -9,7 +9,7 @@ import (
 )
 
 // restricted reports whether the caller may read only some objects of a kind.
-func (s *Service) restricted(ctx context.Context) bool {
+func restricted(ctx context.Context) bool {
 	user, ok := access.UserFrom(ctx)
 	return !ok || user.Role() == accessv1.Role_ROLE_NODE
 }

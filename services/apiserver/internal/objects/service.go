@@ -88,12 +88,13 @@ type Service struct {
 	json            *jsonCache
 	accounts        *account.Accounts
 
-	measures map[string]Measurer
+	views     views
+	committer *committer
+	measurers measurers
 
-	admission   *admission.Chain
-	hooks       []admission.Hook
-	quotaQueues quotaQueues
-	fields      *fieldmanager.Tracker
+	admission *admission.Chain
+	hooks     []admission.Hook
+	fields    *fieldmanager.Tracker
 }
 
 // New returns a Service over cfg.
@@ -114,10 +115,13 @@ func New(cfg Config) (*Service, error) {
 	if cfg.Accounts == nil {
 		cfg.Accounts = account.New(account.DefaultLimits(), nil)
 	}
+	served := newKinds(cfg)
+	reads := views{replica: cfg.Replica}
 	return &Service{
-		log: cfg.Logger, kinds: newKinds(cfg), replica: cfg.Replica, virtualHandlers: cfg.VirtualHandlers, measures: cfg.Measures, now: cfg.Now, json: &jsonCache{},
+		log: cfg.Logger, kinds: served, replica: cfg.Replica, virtualHandlers: cfg.VirtualHandlers, measurers: cfg.Measures, now: cfg.Now, json: &jsonCache{},
 		auth: cfg.Authorizer, admission: admission.New(cfg.Kinds, cfg.Admission), hooks: cfg.Admission.Hooks, deletionPause: cfg.DeletionPause,
-		fields: cfg.Fields, accounts: cfg.Accounts,
+		fields: cfg.Fields, accounts: cfg.Accounts, views: reads,
+		committer: &committer{replica: cfg.Replica, views: reads, kinds: served, fields: cfg.Fields, now: cfg.Now, log: cfg.Logger},
 	}, nil
 }
 
@@ -156,17 +160,8 @@ func (t Target) key() state.Key {
 
 // Ready returns nil if this member can make a linearizable read before ctx ends.
 func (s *Service) Ready(ctx context.Context) error {
-	_, err := s.read(ctx)
+	_, err := s.views.read(ctx)
 	return err
-}
-
-func (s *Service) read(ctx context.Context) (state.View, error) {
-	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > readTimeout {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, readTimeout)
-		defer cancel()
-	}
-	return s.replica.Read(ctx)
 }
 
 // authorize checks that the caller in ctx may do verb on t.

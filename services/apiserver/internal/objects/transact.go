@@ -48,7 +48,7 @@ func (s *Service) Transact(ctx context.Context, changes []Change, dryRun bool) (
 			return nil, AtOperation(i, len(changes), err)
 		}
 	}
-	outcomes, err := s.commit(ctx, dryRun, steps...)
+	outcomes, err := s.committer.commit(ctx, dryRun, steps...)
 	for i := range outcomes {
 		outcomes[i].Object = outcomes[i].Object.metadataFallback()
 	}

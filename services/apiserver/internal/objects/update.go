@@ -35,7 +35,7 @@ func (s *Service) Put(ctx context.Context, t Target, obj registry.Object, dryRun
 	if err != nil {
 		return Stored{}, false, err
 	}
-	outcomes, err := s.commit(ctx, dryRun, st)
+	outcomes, err := s.committer.commit(ctx, dryRun, st)
 	if err != nil {
 		return Stored{}, false, err
 	}

@@ -30,7 +30,7 @@ func (s *Service) start(ctx context.Context, w *Watcher, o WatchOptions) (uint64
 	if !stream && !legacy && o.ResourceVersion != "" && o.ResourceVersion != "0" {
 		return parseWatchRevision(o.ResourceVersion)
 	}
-	view, err := s.viewNotOlder(ctx, o.ResourceVersion)
+	view, err := s.views.viewNotOlder(ctx, o.ResourceVersion)
 	if err != nil {
 		return 0, err
 	}
