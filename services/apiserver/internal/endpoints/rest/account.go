@@ -25,7 +25,7 @@ const (
 )
 
 // chargeStream charges a request that continues without a seat. Its headers and parsed query stay in memory too.
-func (h *Handler) chargeStream(w *responseWriter, r *http.Request) (err error) {
+func chargeStream(w *responseWriter, r *http.Request) (err error) {
 	if w.stream, err = w.accounts.Try(r.Context(), account.Streams, account.StreamBytes); err != nil {
 		return err
 	}
@@ -39,12 +39,12 @@ func (h *Handler) chargeStream(w *responseWriter, r *http.Request) (err error) {
 }
 
 // chargePod charges the pod that a stream keeps decoded, until ctx ends. The charge of the stream covers an ordinary pod.
-func (h *Handler) chargePod(ctx context.Context, pod objects.Stored) error {
+func (c *connector) chargePod(ctx context.Context, pod objects.Stored) error {
 	memory := bounded.Encoded{Object: (*corev1.Pod)(nil), Value: pod.Value}.Memory()
 	if memory < responseBytes {
 		return nil
 	}
-	charge, err := h.objects.Accounts().Try(ctx, account.Buffers, memory)
+	charge, err := c.objects.Accounts().Try(ctx, account.Buffers, memory)
 	if err == nil {
 		context.AfterFunc(ctx, charge.Release)
 	}

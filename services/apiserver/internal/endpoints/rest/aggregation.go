@@ -72,7 +72,7 @@ func (h *Handler) proxyAggregated(w *responseWriter, r *http.Request, api *aggre
 	}
 	r = r.WithContext(ctx)
 	r.Body = watchedBody{r.Body, w, ctx}
-	api.Proxy(proxyWriter{w}, r, longRunning, func(err error) { h.fail(w, r, err) })
+	api.Proxy(proxyWriter{w}, r, longRunning, func(err error) { fail(h.logger, w, r, err) })
 	return nil
 }
 

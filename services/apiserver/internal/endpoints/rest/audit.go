@@ -15,7 +15,14 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
+	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
+
+// auditor writes requests and their responses to the audit log.
+type auditor struct {
+	log   *audit.Log             // nil records nothing
+	kinds func() *registry.Table // to decode protobuf bodies
+}
 
 // record collects a request and its response for the audit log.
 type record struct {
@@ -65,9 +72,9 @@ func (t *responseWriter) annotate(key, value string) {
 	}
 }
 
-// audit begins the request's record in the audit log, if the policy asks for one.
-func (h *Handler) audit(w *responseWriter, r *http.Request, user access.User) {
-	if h.auditLog == nil {
+// begin starts the request's record in the audit log, if the policy asks for one.
+func (a auditor) begin(w *responseWriter, r *http.Request, user access.User) {
+	if a.log == nil {
 		return
 	}
 	call := audit.Call{ID: w.Header().Get(auditIDHeader), URI: r.URL.RequestURI(), UserAgent: r.UserAgent(), SourceIPs: audit.SourceIPs(r.Header.Get("X-Forwarded-For"), r.RemoteAddr)}
@@ -76,7 +83,7 @@ func (h *Handler) audit(w *responseWriter, r *http.Request, user access.User) {
 		call.Request, call.Version = requestOf(r, route), route.gv.Version
 	}
 	call.User = user
-	entry := h.auditLog.Begin(call)
+	entry := a.log.Begin(call)
 	if entry == nil {
 		return
 	}
@@ -106,8 +113,8 @@ func (c copied) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// completeAudit adds the outcome to the request's audit record.
-func (h *Handler) completeAudit(w *responseWriter, r *http.Request) {
+// complete adds the outcome to the request's audit record.
+func (a auditor) complete(w *responseWriter, r *http.Request) {
 	c := w.record
 	if c == nil {
 		return
@@ -116,17 +123,17 @@ func (h *Handler) completeAudit(w *responseWriter, r *http.Request) {
 		c.recordCode(http.StatusOK)
 	}
 	if c.request != nil {
-		c.entry.Request(h.asJSON(r.Header.Get("Content-Type"), c.request.Bytes()))
+		c.entry.Request(a.asJSON(r.Header.Get("Content-Type"), c.request.Bytes()))
 	}
 	var response []byte
 	if c.response != nil && !c.longRunning {
-		response = h.asJSON(w.Header().Get("Content-Type"), c.response.Bytes())
+		response = a.asJSON(w.Header().Get("Content-Type"), c.response.Bytes())
 	}
 	c.entry.Completed(c.code, c.status, response)
 }
 
 // asJSON converts a body to JSON. It returns nil for an unknown type.
-func (h *Handler) asJSON(contentType string, body []byte) []byte {
+func (a auditor) asJSON(contentType string, body []byte) []byte {
 	media, _, _ := mime.ParseMediaType(contentType)
 	switch {
 	case len(body) == 0:
@@ -135,19 +142,19 @@ func (h *Handler) asJSON(contentType string, body []byte) []byte {
 		body, _ = codec.ToJSON(body)
 		return body
 	case media == typeProtobuf:
-		return h.protobufAsJSON(body)
+		return a.protobufAsJSON(body)
 	}
 	return body
 }
 
-func (h *Handler) protobufAsJSON(body []byte) []byte {
+func (a auditor) protobufAsJSON(body []byte) []byte {
 	raw, ok := bytes.CutPrefix(body, []byte("k8s\x00"))
 	var unknown runtime.Unknown
 	if !ok || unknown.Unmarshal(raw) != nil {
 		return nil
 	}
 	gvk := schema.FromAPIVersionAndKind(unknown.APIVersion, unknown.Kind)
-	obj := h.newOf(gvk)
+	obj := a.newOf(gvk)
 	message, ok := obj.(interface{ Unmarshal([]byte) error })
 	if !ok || codec.CheckProtobuf(unknown.Raw, obj) != nil || message.Unmarshal(unknown.Raw) != nil {
 		return nil
@@ -161,12 +168,12 @@ func (h *Handler) protobufAsJSON(body []byte) []byte {
 }
 
 // newOf returns an empty object of a kind or list, or nil if the kind is not served.
-func (h *Handler) newOf(gvk schema.GroupVersionKind) runtime.Object {
-	if k, ok := h.objects.Kinds().ByKind(gvk); ok {
+func (a auditor) newOf(gvk schema.GroupVersionKind) runtime.Object {
+	if k, ok := a.kinds().ByKind(gvk); ok {
 		return k.New()
 	}
 	item, isList := strings.CutSuffix(gvk.Kind, "List")
-	if k, ok := h.objects.Kinds().ByKind(gvk.GroupVersion().WithKind(item)); isList && ok && k.NewList != nil {
+	if k, ok := a.kinds().ByKind(gvk.GroupVersion().WithKind(item)); isList && ok && k.NewList != nil {
 		return k.NewList()
 	}
 	switch gvk.Kind {

@@ -3,9 +3,11 @@ package rest
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"strconv"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -16,6 +18,7 @@ import (
 
 	"github.com/musterhq/muster/internal/transport/stream"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
+	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
 )
 
 // Agents reaches pods through their nodes' agents. address is the agent's, and errors are gRPC statuses. Exec
@@ -32,35 +35,45 @@ type Agents interface {
 	Dial(ctx context.Context, node, address string, start *agentv1.DialStart) (net.Conn, error)
 }
 
+// connector serves the subresources that connect a client to a pod, a Service or a node: log, exec, attach,
+// portforward and proxy.
+type connector struct {
+	objects  *objects.Service
+	agents   Agents
+	backends *podproxy.Finder
+	stall    time.Duration
+	logger   *slog.Logger
+}
+
 // authorizeConnect authorizes and admits a stream request, and returns its pod. A stream requires the create
 // verb even if it is opened by GET, because it does more than read.
-func (h *Handler) authorizeConnect(r *http.Request, t objects.Target) (*corev1.Pod, error) {
-	if err := h.objects.Authorize(r.Context(), subresourceVerbOf(r.Method), t); err != nil {
+func (c *connector) authorizeConnect(r *http.Request, t objects.Target) (*corev1.Pod, error) {
+	if err := c.objects.Authorize(r.Context(), subresourceVerbOf(r.Method), t); err != nil {
 		return nil, err
 	}
-	if err := h.objects.Authorize(r.Context(), "create", t); err != nil {
+	if err := c.objects.Authorize(r.Context(), "create", t); err != nil {
 		return nil, err
 	}
-	pod, err := h.getPod(r.Context(), t)
+	pod, err := c.getPod(r.Context(), t)
 	if err != nil {
 		return nil, err
 	}
 	if !stream.IsUpgrade(r) {
 		return nil, apierrors.NewBadRequest("Upgrade request required")
 	}
-	return pod, h.admitStream(r, t)
+	return pod, c.admitStream(r, t)
 }
 
 // getPod reads the pod of an authorised request. A large pod is charged until ctx ends.
-func (h *Handler) getPod(ctx context.Context, t objects.Target) (*corev1.Pod, error) {
+func (c *connector) getPod(ctx context.Context, t objects.Target) (*corev1.Pod, error) {
 	reading, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	t.Subresource = ""
-	stored, err := h.objects.Read(reading, t)
+	stored, err := c.objects.Read(reading, t)
 	if err != nil {
 		return nil, err
 	}
-	if err := h.chargePod(ctx, stored); err != nil {
+	if err := c.chargePod(ctx, stored); err != nil {
 		return nil, err
 	}
 	obj, err := stored.Decode()
@@ -75,8 +88,8 @@ func (h *Handler) getPod(ctx context.Context, t objects.Target) (*corev1.Pod, er
 }
 
 // exec runs a command in a container, or attaches to the container's process.
-func (h *Handler) exec(w http.ResponseWriter, r *http.Request, t objects.Target) error {
-	pod, err := h.authorizeConnect(r, t)
+func (c *connector) exec(w http.ResponseWriter, r *http.Request, t objects.Target) error {
+	pod, err := c.authorizeConnect(r, t)
 	if err != nil {
 		return err
 	}
@@ -85,7 +98,7 @@ func (h *Handler) exec(w http.ResponseWriter, r *http.Request, t objects.Target)
 	if err != nil {
 		return err
 	}
-	address, err := h.streamAddress(r.Context(), pod)
+	address, err := c.streamAddress(r.Context(), pod)
 	if err != nil {
 		return err
 	}
@@ -96,7 +109,7 @@ func (h *Handler) exec(w http.ResponseWriter, r *http.Request, t objects.Target)
 		}
 	}
 	stream.ServeCommand(w, r, o, func(ctx context.Context) (stream.Command, error) {
-		command, err := h.agents.Exec(ctx, pod.Spec.NodeName, address, &agentv1.ExecStart{
+		command, err := c.agents.Exec(ctx, pod.Spec.NodeName, address, &agentv1.ExecStart{
 			Namespace: pod.Namespace, Pod: pod.Name, PodUid: string(pod.UID), Container: container,
 			Command: o.Command, Stdin: o.Stdin, Stdout: o.Stdout, Stderr: o.Stderr && !o.TTY, Tty: o.TTY,
 		})
@@ -114,12 +127,12 @@ func dialing(address string, err error) error {
 }
 
 // portForward connects a client to ports of a pod.
-func (h *Handler) portForward(w http.ResponseWriter, r *http.Request, t objects.Target) error {
-	pod, err := h.authorizeConnect(r, t)
+func (c *connector) portForward(w http.ResponseWriter, r *http.Request, t objects.Target) error {
+	pod, err := c.authorizeConnect(r, t)
 	if err != nil {
 		return err
 	}
-	address, err := h.streamAddress(r.Context(), pod)
+	address, err := c.streamAddress(r.Context(), pod)
 	if err != nil {
 		return err
 	}
@@ -132,10 +145,10 @@ func (h *Handler) portForward(w http.ResponseWriter, r *http.Request, t objects.
 		ports = append(ports, int32(port))
 	}
 	stream.ServePorts(w, r, pod.Name, string(pod.UID), ports, func(ctx context.Context, port uint16) (net.Conn, error) {
-		conn, err := h.agents.Dial(ctx, pod.Spec.NodeName, address, &agentv1.DialStart{
+		conn, err := c.agents.Dial(ctx, pod.Spec.NodeName, address, &agentv1.DialStart{
 			Namespace: pod.Namespace, Pod: pod.Name, PodUid: string(pod.UID), Port: uint32(port),
 		})
-		if status.Code(err) == codes.Unavailable && h.deleted(ctx, t, pod) {
+		if status.Code(err) == codes.Unavailable && c.deleted(ctx, t, pod) {
 			return nil, status.Errorf(codes.NotFound, "pod %s/%s has been deleted", pod.Namespace, pod.Name)
 		}
 		return conn, err
@@ -144,17 +157,17 @@ func (h *Handler) portForward(w http.ResponseWriter, r *http.Request, t objects.
 }
 
 // deleted reports whether the pod of an open connection no longer exists.
-func (h *Handler) deleted(ctx context.Context, t objects.Target, pod *corev1.Pod) bool {
+func (c *connector) deleted(ctx context.Context, t objects.Target, pod *corev1.Pod) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	now, err := h.getPod(ctx, t)
+	now, err := c.getPod(ctx, t)
 	return apierrors.IsNotFound(err) || (err == nil && now.UID != pod.UID)
 }
 
 // streamAddress returns the address of the agent of the pod's node.
-func (h *Handler) streamAddress(ctx context.Context, pod *corev1.Pod) (string, error) {
+func (c *connector) streamAddress(ctx context.Context, pod *corev1.Pod) (string, error) {
 	if pod.Spec.NodeName == "" {
 		return "", apierrors.NewBadRequest(fmt.Sprintf("pod %s does not have a host assigned", pod.Name))
 	}
-	return h.backends.Agent(ctx, pod.Spec.NodeName)
+	return c.backends.Agent(ctx, pod.Spec.NodeName)
 }

@@ -42,7 +42,7 @@ var streamOptions = map[string]func(q url.Values, below string) runtime.Object{
 }
 
 // admitStream runs admission for a stream that the caller is authorized to open.
-func (h *Handler) admitStream(r *http.Request, t objects.Target) error {
+func (c *connector) admitStream(r *http.Request, t objects.Target) error {
 	sub, ok := t.Kind.Subresource(t.Subresource)
 	if !ok || streamOptions[sub.GVK.Kind] == nil {
 		return nil
@@ -50,5 +50,5 @@ func (h *Handler) admitStream(r *http.Request, t objects.Target) error {
 	_, below, _ := strings.Cut(r.URL.Path, proxyPrefix(t))
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	return h.objects.Connect(ctx, t, streamOptions[sub.GVK.Kind](r.URL.Query(), strings.TrimPrefix(below, "/")))
+	return c.objects.Connect(ctx, t, streamOptions[sub.GVK.Kind](r.URL.Query(), strings.TrimPrefix(below, "/")))
 }

@@ -7,22 +7,61 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
+	"github.com/musterhq/muster/services/apiserver/internal/endpoints/openapi"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
+// discovery describes the served APIs, in the discovery and OpenAPI documents.
+type discovery struct {
+	kinds             func() *registry.Table
+	aggregation       *aggregation.Aggregator
+	extension         Extension
+	extensionVersions []schema.GroupVersion
+	schemas           atomic.Pointer[schemas]
+}
+
+func newDiscovery(cfg Config, gitVersion string) *discovery {
+	d := &discovery{kinds: cfg.Objects.Kinds, aggregation: cfg.Aggregation, extension: cfg.Extension}
+	if d.extension != nil {
+		d.extensionVersions = d.extension.Versions()
+	}
+	kinds := d.kinds()
+	d.schemas.Store(&schemas{kinds, nil, openapi.NewCache(kinds.Kinds(), gitVersion)})
+	return d
+}
+
+// schemas are the OpenAPI documents for a kind table and the aggregated APIs.
+type schemas struct {
+	of     *registry.Table
+	others []*openapi.Aggregated
+	cache  *openapi.Cache
+}
+
+// openAPICache returns the OpenAPI documents for the currently served kinds.
+func (d *discovery) openAPICache() *openapi.Cache {
+	now, kinds, others := d.schemas.Load(), d.kinds(), d.aggregation.Documents()
+	if now.of != kinds || !slices.Equal(now.others, others) {
+		now = &schemas{kinds, others, now.cache.With(kinds.Kinds(), others)}
+		d.schemas.Store(now)
+	}
+	return now.cache
+}
+
 // serveDocuments serves the discovery and OpenAPI documents. It returns false for other paths.
-func (h *Handler) serveDocuments(w http.ResponseWriter, r *http.Request) (bool, error) {
+func (d *discovery) serveDocuments(w http.ResponseWriter, r *http.Request) (bool, error) {
 	path := strings.TrimSuffix(r.URL.Path, "/")
 	switch {
 	case path == "":
-		return true, writeJSON(w, http.StatusOK, metav1.RootPaths{Paths: h.paths()})
+		return true, writeJSON(w, http.StatusOK, metav1.RootPaths{Paths: d.paths()})
 	case path == "/api":
 		if wantsAggregated(r) {
-			return true, h.aggregated(w, r, true)
+			return true, d.aggregated(w, r, true)
 		}
 		return true, writeDocument(w, r, &metav1.APIVersions{
 			TypeMeta: metav1.TypeMeta{Kind: "APIVersions", APIVersion: "v1"}, Versions: []string{"v1"},
@@ -30,45 +69,45 @@ func (h *Handler) serveDocuments(w http.ResponseWriter, r *http.Request) (bool, 
 		})
 	case path == "/apis":
 		if wantsAggregated(r) {
-			return true, h.aggregated(w, r, false)
+			return true, d.aggregated(w, r, false)
 		}
 		list := &metav1.APIGroupList{TypeMeta: metav1.TypeMeta{Kind: "APIGroupList", APIVersion: "v1"}}
-		for _, g := range h.groups() {
+		for _, g := range d.groups() {
 			list.Groups = append(list.Groups, *g)
 		}
 		return true, writeDocument(w, r, list)
 	case strings.HasPrefix(path, "/apis/") && strings.Count(path, "/") == 2:
-		return true, h.group(w, r, strings.TrimPrefix(path, "/apis/"))
+		return true, d.group(w, r, strings.TrimPrefix(path, "/apis/"))
 	case strings.HasPrefix(path, "/openapi/"):
-		h.openAPICache().ServeHTTP(w, r)
+		d.openAPICache().ServeHTTP(w, r)
 		return true, nil
 	}
 	return false, nil
 }
 
 // groupVersions returns all local and aggregated group versions, in order of preference.
-func (h *Handler) groupVersions() []schema.GroupVersion {
+func (d *discovery) groupVersions() []schema.GroupVersion {
 	defined := map[schema.GroupVersion]bool{} // true for CRDs and aggregated APIs
-	for _, k := range h.objects.Kinds().Kinds() {
+	for _, k := range d.kinds().Kinds() {
 		gv := k.GVK.GroupVersion()
 		defined[gv] = k.DefinedBy != ""
 	}
-	for _, gv := range h.extensionVersions {
-		if h.isExtension(gv) {
+	for _, gv := range d.extensionVersions {
+		if d.isExtension(gv) {
 			defined[gv] = false
 		}
 	}
-	for _, api := range h.aggregation.APIs() {
+	for _, api := range d.aggregation.APIs() {
 		defined[api.Version()] = true
 	}
 	out := slices.Collect(maps.Keys(defined))
-	h.aggregation.Sort(out, func(gv schema.GroupVersion) bool { return defined[gv] })
+	d.aggregation.Sort(out, func(gv schema.GroupVersion) bool { return defined[gv] })
 	return out
 }
 
-func (h *Handler) groups() []*metav1.APIGroup {
+func (d *discovery) groups() []*metav1.APIGroup {
 	var out []*metav1.APIGroup
-	for _, gv := range h.groupVersions() {
+	for _, gv := range d.groupVersions() {
 		if gv.Group == "" {
 			continue
 		}
@@ -82,8 +121,8 @@ func (h *Handler) groups() []*metav1.APIGroup {
 	return out
 }
 
-func (h *Handler) group(w http.ResponseWriter, r *http.Request, name string) error {
-	for _, g := range h.groups() {
+func (d *discovery) group(w http.ResponseWriter, r *http.Request, name string) error {
+	for _, g := range d.groups() {
 		if g.Name == name {
 			g.TypeMeta = metav1.TypeMeta{Kind: "APIGroup", APIVersion: "v1"}
 			return writeDocument(w, r, g)
@@ -92,10 +131,10 @@ func (h *Handler) group(w http.ResponseWriter, r *http.Request, name string) err
 	return notFound()
 }
 
-func (h *Handler) resourceList(w http.ResponseWriter, r *http.Request, gv schema.GroupVersion) error {
+func (d *discovery) resourceList(w http.ResponseWriter, r *http.Request, gv schema.GroupVersion) error {
 	list := &metav1.APIResourceList{TypeMeta: metav1.TypeMeta{Kind: "APIResourceList", APIVersion: "v1"}, GroupVersion: gv.String()}
 	builtIn := false
-	for _, k := range h.objects.Kinds().Kinds() {
+	for _, k := range d.kinds().Kinds() {
 		if k.GVK.GroupVersion() == gv {
 			list.APIResources = append(list.APIResources, resourcesOf(k)...)
 			builtIn = k.DefinedBy == ""
@@ -104,8 +143,8 @@ func (h *Handler) resourceList(w http.ResponseWriter, r *http.Request, gv schema
 	if builtIn { // Kubernetes does not sort custom resources.
 		slices.SortFunc(list.APIResources, func(a, b metav1.APIResource) int { return strings.Compare(a.Name, b.Name) })
 	}
-	if h.isExtension(gv) {
-		list.APIResources = h.extension.Resources(gv.Group)
+	if d.isExtension(gv) {
+		list.APIResources = d.extension.Resources(gv.Group)
 	}
 	if len(list.APIResources) == 0 {
 		return notFound()
@@ -143,9 +182,9 @@ func storageVersionHash(k *registry.Kind) string {
 	return base64.StdEncoding.EncodeToString(sum[:8])
 }
 
-func (h *Handler) paths() []string {
+func (d *discovery) paths() []string {
 	out := []string{"/api", "/api/v1", "/apis", "/healthz", "/livez", "/openapi/v2", "/openapi/v3", "/readyz", "/version"}
-	for _, gv := range h.groupVersions() {
+	for _, gv := range d.groupVersions() {
 		if gv.Group != "" {
 			out = append(out, "/apis/"+gv.Group, "/apis/"+gv.String())
 		}

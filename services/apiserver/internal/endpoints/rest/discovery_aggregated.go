@@ -33,15 +33,15 @@ func wantsAggregated(r *http.Request) bool {
 	return false
 }
 
-func (h *Handler) aggregated(w http.ResponseWriter, r *http.Request, core bool) error {
+func (d *discovery) aggregated(w http.ResponseWriter, r *http.Request, core bool) error {
 	list := apidiscoveryv2.APIGroupDiscoveryList{TypeMeta: metav1.TypeMeta{
 		Kind: "APIGroupDiscoveryList", APIVersion: apidiscoveryv2.SchemeGroupVersion.String(),
 	}}
-	for _, gv := range h.groupVersions() {
+	for _, gv := range d.groupVersions() {
 		if (gv.Group == "") != core {
 			continue
 		}
-		version := h.discoverVersion(gv)
+		version := d.discoverVersion(gv)
 		if n := len(list.Items); n > 0 && list.Items[n-1].Name == gv.Group {
 			list.Items[n-1].Versions = append(list.Items[n-1].Versions, version)
 			continue
@@ -72,16 +72,16 @@ func writeAggregated(w http.ResponseWriter, r *http.Request, list *apidiscoveryv
 	return err
 }
 
-func (h *Handler) discoverVersion(gv schema.GroupVersion) apidiscoveryv2.APIVersionDiscovery {
-	if api := h.aggregation.Find(gv); api != nil {
+func (d *discovery) discoverVersion(gv schema.GroupVersion) apidiscoveryv2.APIVersionDiscovery {
+	if api := d.aggregation.Find(gv); api != nil {
 		return api.Discover()
 	}
 	out := apidiscoveryv2.APIVersionDiscovery{Version: gv.Version, Freshness: apidiscoveryv2.DiscoveryFreshnessCurrent}
-	if h.isExtension(gv) {
-		out.Resources = aggregation.Discovered(h.extension.Resources(gv.Group))
+	if d.isExtension(gv) {
+		out.Resources = aggregation.Discovered(d.extension.Resources(gv.Group))
 		return out
 	}
-	for _, k := range h.objects.Kinds().Kinds() {
+	for _, k := range d.kinds().Kinds() {
 		if k.GVK.GroupVersion() == gv {
 			out.Resources = append(out.Resources, discoverKind(k))
 		}

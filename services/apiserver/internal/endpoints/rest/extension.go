@@ -35,9 +35,9 @@ type ExtensionRequest struct {
 
 // isExtension reports whether the extension serves a group version. An APIService for any version replaces the whole
 // group. Otherwise clients would prefer the extension's v1beta2 to an adapter's v1beta1.
-func (h *Handler) isExtension(gv schema.GroupVersion) bool {
-	return slices.Contains(h.extensionVersions, gv) &&
-		!slices.ContainsFunc(h.aggregation.APIs(), func(api *aggregation.API) bool { return api.Version().Group == gv.Group })
+func (d *discovery) isExtension(gv schema.GroupVersion) bool {
+	return slices.Contains(d.extensionVersions, gv) &&
+		!slices.ContainsFunc(d.aggregation.APIs(), func(api *aggregation.API) bool { return api.Version().Group == gv.Group })
 }
 
 func (h *Handler) serveExtension(w *responseWriter, r *http.Request, to route) error {

@@ -11,9 +11,7 @@ import (
 	"net/http"
 	"os"
 	"runtime/debug"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -24,12 +22,10 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
-	"github.com/musterhq/muster/services/apiserver/internal/endpoints/openapi"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/requestmetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
-	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
 const (
@@ -82,28 +78,27 @@ type Config struct {
 
 // Handler serves the REST API.
 type Handler struct {
-	objects  *objects.Service
-	authn    Authenticator
-	agents   Agents
-	backends *podproxy.Finder
-	gate     *fairness.Gate
-	stall    time.Duration
-	info     versionInfo
-	schemas  atomic.Pointer[schemas]
-	extra    map[string]http.Handler
-	logger   *slog.Logger
+	objects *objects.Service
+	authn   Authenticator
+	gate    *fairness.Gate
+	stall   time.Duration
+	info    versionInfo
+	extra   map[string]http.Handler
+	logger  *slog.Logger
 
 	limited     map[string]http.Handler
 	documents   map[string]http.Handler
-	auditLog    *audit.Log
 	aggregation *aggregation.Aggregator
 	requests    *requestmetrics.Requests
 	anonymous   func(path string) bool
 	while       func(context.Context, access.User) (context.Context, func())
 
-	warning           func() string
-	extension         Extension
-	extensionVersions []schema.GroupVersion
+	warning   func() string
+	extension Extension
+
+	auditor   auditor
+	discovery *discovery
+	connector *connector
 }
 
 // New returns a Handler.
@@ -121,35 +116,16 @@ func New(cfg Config) (*Handler, error) {
 		cfg.While = func(ctx context.Context, _ access.User) (context.Context, func()) { return ctx, func() {} }
 	}
 	info := newVersionInfo(cfg)
-	h := &Handler{
+	stall := cmp.Or(cfg.StallLimit, stallLimit)
+	logger := cfg.Logger.With("component", "rest")
+	return &Handler{
 		objects: cfg.Objects, authn: cfg.Authenticator, anonymous: cfg.Anonymous, while: cfg.While, gate: cfg.Gate,
-		agents: cfg.Agents, backends: podproxy.New(cfg.Objects, cfg.Agents), stall: cmp.Or(cfg.StallLimit, stallLimit), info: info,
+		stall: stall, info: info, requests: cfg.Requests, logger: logger,
 		extra: cfg.Extra, limited: cfg.Limited, documents: cfg.Documents, aggregation: cfg.Aggregation, extension: cfg.Extension, warning: cfg.Warning,
-		auditLog: cfg.Audit, requests: cfg.Requests, logger: cfg.Logger.With("component", "rest"),
-	}
-	if h.extension != nil {
-		h.extensionVersions = h.extension.Versions()
-	}
-	kinds := cfg.Objects.Kinds()
-	h.schemas.Store(&schemas{kinds, nil, openapi.NewCache(kinds.Kinds(), info.GitVersion)})
-	return h, nil
-}
-
-// schemas are the OpenAPI documents for a kind table and the aggregated APIs.
-type schemas struct {
-	of     *registry.Table
-	others []*openapi.Aggregated
-	cache  *openapi.Cache
-}
-
-// openAPICache returns the OpenAPI documents for the currently served kinds.
-func (h *Handler) openAPICache() *openapi.Cache {
-	now, kinds, others := h.schemas.Load(), h.objects.Kinds(), h.aggregation.Documents()
-	if now.of != kinds || !slices.Equal(now.others, others) {
-		now = &schemas{kinds, others, now.cache.With(kinds.Kinds(), others)}
-		h.schemas.Store(now)
-	}
-	return now.cache
+		auditor:   auditor{log: cfg.Audit, kinds: cfg.Objects.Kinds},
+		discovery: newDiscovery(cfg, info.GitVersion),
+		connector: &connector{objects: cfg.Objects, agents: cfg.Agents, backends: podproxy.New(cfg.Objects, cfg.Agents), stall: stall, logger: logger},
+	}, nil
 }
 
 // ServeHTTP serves one request, and recovers from panics.
@@ -165,7 +141,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		if err, ok := cause.(error); ok && errors.Is(err, http.ErrAbortHandler) {
-			h.completeAudit(sent, r)
+			h.auditor.complete(sent, r)
 			panic(http.ErrAbortHandler) // A backend's response was interrupted, so this one is too.
 		}
 		if w := sent.record; w != nil {
@@ -175,12 +151,12 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if sent.started {
 			panic(http.ErrAbortHandler) // The client must not mistake a partial response for a complete one.
 		}
-		h.fail(sent, r, apierrors.NewInternalError(fmt.Errorf("panic while serving %s %s", r.Method, r.URL.Path)))
+		fail(h.logger, sent, r, apierrors.NewInternalError(fmt.Errorf("panic while serving %s %s", r.Method, r.URL.Path)))
 	}()
 	if err := h.serve(sent, r); err != nil {
-		h.fail(sent, r, err)
+		fail(h.logger, sent, r, err)
 	}
-	h.completeAudit(sent, r)
+	h.auditor.complete(sent, r)
 }
 
 func (h *Handler) serve(w *responseWriter, r *http.Request) error {
@@ -189,7 +165,7 @@ func (h *Handler) serve(w *responseWriter, r *http.Request) error {
 		return nil
 	}
 	user, err := h.authn.Authenticate(r)
-	h.audit(w, r, user)
+	h.auditor.begin(w, r, user)
 	if known := apierrors.APIStatus(nil); errors.As(err, &known) {
 		return err // Impersonation was denied.
 	}
@@ -250,7 +226,7 @@ func (h *Handler) serveCaller(w *responseWriter, r *http.Request) error {
 	if api := h.aggregatedAPI(r.URL.Path); api != nil {
 		return h.proxyAggregated(w, r, api)
 	}
-	if done, err := h.serveDocuments(w, r); done {
+	if done, err := h.discovery.serveDocuments(w, r); done {
 		return err
 	}
 	return h.serveObjects(w, r)
@@ -265,9 +241,9 @@ func (h *Handler) serveObjects(w *responseWriter, r *http.Request) error {
 		return notFound()
 	}
 	if route.resource == "" {
-		return h.resourceList(w, r, route.gv)
+		return h.discovery.resourceList(w, r, route.gv)
 	}
-	if h.isExtension(route.gv) {
+	if h.discovery.isExtension(route.gv) {
 		return h.serveExtension(w, r, route)
 	}
 	if route.watch {
@@ -296,7 +272,7 @@ func (h *Handler) serveObjects(w *responseWriter, r *http.Request) error {
 	if target.Kind.Deprecated != "" {
 		addWarning(w, target.Kind.Deprecated)
 	}
-	verb := h.verbOf(r, target)
+	verb := verbOf(r, target)
 	if verb == nil {
 		if err := h.authorizeAbsent(r, route); err != nil {
 			return err
@@ -306,7 +282,7 @@ func (h *Handler) serveObjects(w *responseWriter, r *http.Request) error {
 	w.labels = labelsOf(r, target)
 	watching := target.Name == "" && isWatch(r)
 	if watching || streamFuncs[target.Subresource] != nil {
-		if err := h.chargeStream(w, r); err != nil {
+		if err := chargeStream(w, r); err != nil {
 			return err
 		}
 		defer h.requests.LongRunning(w.labels)()
@@ -364,12 +340,12 @@ func notFound() *apierrors.StatusError {
 }
 
 // fail writes an error; it is the one place that maps errors to HTTP.
-func (h *Handler) fail(w *responseWriter, r *http.Request, err error) {
+func fail(logger *slog.Logger, w *responseWriter, r *http.Request, err error) {
 	if w.started {
-		h.logger.Debug("response interrupted", "path", r.URL.Path, "cause", err)
+		logger.Debug("response interrupted", "path", r.URL.Path, "cause", err)
 		return
 	}
-	status := h.statusOf(r, err)
+	status := statusOf(logger, r, err)
 	w.timedOut = status.Code == http.StatusGatewayTimeout
 	if w.record != nil {
 		w.record.status = &status
@@ -379,11 +355,11 @@ func (h *Handler) fail(w *responseWriter, r *http.Request, err error) {
 	}
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	if err := writeStatus(w, r, int(status.Code), &status); err != nil {
-		h.logger.Debug("error response could not be written", "path", r.URL.Path, "cause", err)
+		logger.Debug("error response could not be written", "path", r.URL.Path, "cause", err)
 	}
 }
 
-func (h *Handler) statusOf(r *http.Request, err error) metav1.Status {
+func statusOf(logger *slog.Logger, r *http.Request, err error) metav1.Status {
 	var known apierrors.APIStatus
 	var large *http.MaxBytesError
 	switch {
@@ -395,7 +371,7 @@ func (h *Handler) statusOf(r *http.Request, err error) metav1.Status {
 	case errors.Is(err, context.Canceled):
 		known = apierrors.NewGenericServerResponse(http.StatusServiceUnavailable, r.Method, schema.GroupResource{}, "", "the request was cancelled", 0, false)
 	default:
-		h.logger.Error("request failed with an internal error", "method", r.Method, "path", r.URL.Path, "error", err)
+		logger.Error("request failed with an internal error", "method", r.Method, "path", r.URL.Path, "error", err)
 		known = apierrors.NewInternalError(err)
 	}
 	status := known.Status()

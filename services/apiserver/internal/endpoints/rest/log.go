@@ -23,11 +23,11 @@ import (
 )
 
 // log streams a container's log from the agent of the pod's node.
-func (h *Handler) log(w http.ResponseWriter, r *http.Request, t objects.Target) error {
-	if err := h.objects.Authorize(r.Context(), "get", t); err != nil {
+func (c *connector) log(w http.ResponseWriter, r *http.Request, t objects.Target) error {
+	if err := c.objects.Authorize(r.Context(), "get", t); err != nil {
 		return err
 	}
-	pod, err := h.getPod(r.Context(), t)
+	pod, err := c.getPod(r.Context(), t)
 	if err != nil {
 		return err
 	}
@@ -43,19 +43,19 @@ func (h *Handler) log(w http.ResponseWriter, r *http.Request, t objects.Target) 
 	if err := checkLogged(pod, request); err != nil {
 		return err
 	}
-	address, err := h.backends.Agent(r.Context(), pod.Spec.NodeName)
+	address, err := c.backends.Agent(r.Context(), pod.Spec.NodeName)
 	if err != nil {
 		return err
 	}
-	return h.streamLog(w, r, pod, address, request)
+	return c.streamLog(w, r, pod, address, request)
 }
 
-func (h *Handler) streamLog(w http.ResponseWriter, r *http.Request, pod *corev1.Pod, address string, request *agentv1.LogsRequest) error {
+func (c *connector) streamLog(w http.ResponseWriter, r *http.Request, pod *corev1.Pod, address string, request *agentv1.LogsRequest) error {
 	read := func(ctx context.Context, send func([]byte) error) error {
-		return h.agents.Logs(ctx, pod.Spec.NodeName, address, request, send)
+		return c.agents.Logs(ctx, pod.Spec.NodeName, address, request, send)
 	}
 	if isWebSocket(r) {
-		h.logOverSocket(w, r, read)
+		c.logOverSocket(w, r, read)
 		return nil
 	}
 	control := http.NewResponseController(w)

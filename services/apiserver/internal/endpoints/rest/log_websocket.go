@@ -33,11 +33,11 @@ func pickLogProtocol(config *websocket.Config, _ *http.Request) error {
 
 // logOverSocket upgrades the connection and sends the output of read as messages. The first message is empty,
 // and signals that the connection is established.
-func (h *Handler) logOverSocket(w http.ResponseWriter, r *http.Request, read func(context.Context, func([]byte) error) error) {
+func (c *connector) logOverSocket(w http.ResponseWriter, r *http.Request, read func(context.Context, func([]byte) error) error) {
 	serveSocket(r.Context(), w, r, pickLogProtocol, func(ctx context.Context, ws *websocket.Conn) {
 		encoded := slices.Equal(ws.Config().Protocol, []string{base64Protocol})
 		send := func(data []byte) error {
-			if err := ws.SetWriteDeadline(time.Now().Add(h.stall)); err != nil {
+			if err := ws.SetWriteDeadline(time.Now().Add(c.stall)); err != nil {
 				return err
 			}
 			if encoded {
@@ -50,7 +50,7 @@ func (h *Handler) logOverSocket(w http.ResponseWriter, r *http.Request, read fun
 			err = read(ctx, send)
 		}
 		if err != nil {
-			h.logger.Debug("log stream interrupted", "path", r.URL.Path, "cause", err)
+			c.logger.Debug("log stream interrupted", "path", r.URL.Path, "cause", err)
 		}
 	})
 }

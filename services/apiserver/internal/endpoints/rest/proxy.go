@@ -3,6 +3,7 @@ package rest
 import (
 	"bufio"
 	"crypto/tls"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -41,29 +42,29 @@ func insecureTransport(dial podproxy.Dial) *http.Transport {
 
 // proxy forwards a request to a pod, a service or a node as Kubernetes does, with its subpath, query, method
 // and upgrades. URLs in the response that point to the backend are rewritten to go through the proxy.
-func (h *Handler) proxy(w http.ResponseWriter, r *http.Request, t objects.Target) error {
-	if err := h.objects.Authorize(r.Context(), proxyVerbs[r.Method], t); err != nil {
+func (c *connector) proxy(w http.ResponseWriter, r *http.Request, t objects.Target) error {
+	if err := c.objects.Authorize(r.Context(), proxyVerbs[r.Method], t); err != nil {
 		return err
 	}
 	// The agent trusts this server fully, and a WebSocket that is opened by GET can run commands. So an
 	// upgrade requires more than the get permission.
 	if t.Kind.Resource == "nodes" && stream.IsUpgrade(r) {
-		if err := h.objects.Authorize(r.Context(), "create", t); err != nil {
+		if err := c.objects.Authorize(r.Context(), "create", t); err != nil {
 			return err
 		}
 	}
-	if err := h.admitStream(r, t); err != nil {
+	if err := c.admitStream(r, t); err != nil {
 		return err
 	}
 	below := r.URL.Path[strings.Index(r.URL.Path, proxyPrefix(t))+len(proxyPrefix(t)):]
-	b, err := h.backendOf(r, t)
+	b, err := c.backendOf(r, t)
 	if err != nil {
 		return err
 	}
 	location := &url.URL{Scheme: b.scheme, Host: b.host, Path: path.Join("", below)}
 	r = r.Clone(r.Context())
 	auth.WithoutCredentials(r.Header)
-	proxied := utilproxy.NewUpgradeAwareHandler(location, b.transport, true, false, responder{h, w})
+	proxied := utilproxy.NewUpgradeAwareHandler(location, b.transport, true, false, responder{c.logger, w})
 	proxied.ServeHTTP(proxyWriter{w}, r)
 	return nil
 }
@@ -75,14 +76,14 @@ func proxyPrefix(t objects.Target) string {
 
 // responder writes the error when a backend does not respond.
 type responder struct {
-	handler *Handler
-	w       http.ResponseWriter
+	logger *slog.Logger
+	w      http.ResponseWriter
 }
 
 // Error implements proxy.ErrorResponder.
 func (p responder) Error(_ http.ResponseWriter, r *http.Request, err error) {
 	if t, ok := p.w.(*responseWriter); ok {
-		p.handler.fail(t, r, err)
+		fail(p.logger, t, r, err)
 	}
 }
 

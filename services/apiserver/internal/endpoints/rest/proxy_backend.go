@@ -23,13 +23,13 @@ type proxyName struct{ id, scheme, name, port string }
 // backendFuncs find the backend of an object, by resource.
 var backendFuncs = map[string]struct {
 	word string
-	find func(*Handler, context.Context, objects.Target, proxyName) (destination, error)
+	find func(*connector, context.Context, objects.Target, proxyName) (destination, error)
 }{
-	"pods": {"pod", (*Handler).podBackend}, "services": {"service", (*Handler).serviceBackend}, "nodes": {"node", (*Handler).nodeBackend},
+	"pods": {"pod", (*connector).podBackend}, "services": {"service", (*connector).serviceBackend}, "nodes": {"node", (*connector).nodeBackend},
 }
 
 // backendOf finds the backend for the name in a proxy's path.
-func (h *Handler) backendOf(r *http.Request, t objects.Target) (destination, error) {
+func (c *connector) backendOf(r *http.Request, t objects.Target) (destination, error) {
 	f := backendFuncs[t.Kind.Resource]
 	n := proxyName{id: t.Name}
 	var valid bool
@@ -39,11 +39,11 @@ func (h *Handler) backendOf(r *http.Request, t objects.Target) (destination, err
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	t.Name = n.name
-	return f.find(h, ctx, t, n)
+	return f.find(c, ctx, t, n)
 }
 
-func (h *Handler) podBackend(ctx context.Context, t objects.Target, n proxyName) (destination, error) {
-	pod, err := h.getPod(ctx, t)
+func (c *connector) podBackend(ctx context.Context, t objects.Target, n proxyName) (destination, error) {
+	pod, err := c.getPod(ctx, t)
 	if err != nil {
 		return destination{}, err
 	}
@@ -63,7 +63,7 @@ func (h *Handler) podBackend(ctx context.Context, t objects.Target, n proxyName)
 		if err != nil {
 			return nil, err
 		}
-		return h.backends.Dial(ctx, podproxy.Pod{Node: pod.Spec.NodeName, Namespace: pod.Namespace, Name: pod.Name, UID: string(pod.UID)}, number)
+		return c.backends.Dial(ctx, podproxy.Pod{Node: pod.Spec.NodeName, Namespace: pod.Namespace, Name: pod.Name, UID: string(pod.UID)}, number)
 	})
 	return b, nil
 }
@@ -91,8 +91,8 @@ func portOf(address string) (int32, error) {
 }
 
 // serviceBackend chooses an endpoint of the service at random.
-func (h *Handler) serviceBackend(ctx context.Context, t objects.Target, n proxyName) (destination, error) {
-	found, err := h.backends.Service(ctx, t.Namespace, t.Name, n.port)
+func (c *connector) serviceBackend(ctx context.Context, t objects.Target, n proxyName) (destination, error) {
+	found, err := c.backends.Service(ctx, t.Namespace, t.Name, n.port)
 	if errors.Is(err, podproxy.ErrNoEndpoints) {
 		return destination{}, apierrors.NewServiceUnavailable(fmt.Sprintf("%s for service %q", podproxy.ErrNoEndpoints, n.id))
 	}
@@ -101,8 +101,8 @@ func (h *Handler) serviceBackend(ctx context.Context, t objects.Target, n proxyN
 
 // nodeBackend returns a port of the node. With no port, or the agent's, it is the kubelet API that the agent
 // serves.
-func (h *Handler) nodeBackend(ctx context.Context, _ objects.Target, n proxyName) (destination, error) {
-	address, err := h.backends.Agent(ctx, n.name)
+func (c *connector) nodeBackend(ctx context.Context, _ objects.Target, n proxyName) (destination, error) {
+	address, err := c.backends.Agent(ctx, n.name)
 	if err != nil {
 		return destination{}, err
 	}
@@ -111,7 +111,7 @@ func (h *Handler) nodeBackend(ctx context.Context, _ objects.Target, n proxyName
 		return destination{}, apierrors.NewInternalError(err)
 	}
 	if n.port == "" || n.port == own {
-		return destination{scheme: "https", host: address, transport: h.agents.Transport(n.name)}, nil
+		return destination{scheme: "https", host: address, transport: c.agents.Transport(n.name)}, nil
 	}
 	if _, tunnelled := nodelink.TunnelledNode(address); tunnelled {
 		return destination{}, apierrors.NewServiceUnavailable(fmt.Sprintf("node %q is reached through a tunnel, which forwards only port %s: use the proxy of a pod or a Service", n.name, own))

@@ -145,8 +145,18 @@ var verbFuncs = map[string]verbFunc{
 
 // streamFuncs serve the streaming subresources.
 var streamFuncs = map[string]verbFunc{
-	"log": (*Handler).log, "exec": (*Handler).exec, "attach": (*Handler).exec, "portforward": (*Handler).portForward,
-	proxySubresource: (*Handler).proxy,
+	"log":            connecting((*connector).log),
+	"exec":           connecting((*connector).exec),
+	"attach":         connecting((*connector).exec),
+	"portforward":    connecting((*connector).portForward),
+	proxySubresource: connecting((*connector).proxy),
+}
+
+// connecting adapts a method of the connector to a verbFunc.
+func connecting(serve func(*connector, http.ResponseWriter, *http.Request, objects.Target) error) verbFunc {
+	return func(h *Handler, w http.ResponseWriter, r *http.Request, t objects.Target) error {
+		return serve(h.connector, w, r, t)
+	}
 }
 
 // subresourceVerbOf returns the verb of a method on a subresource.
@@ -155,9 +165,9 @@ func subresourceVerbOf(name string) string {
 }
 
 // verbOf returns the handler for a method, or nil if the method is not allowed.
-func (h *Handler) verbOf(r *http.Request, t objects.Target) verbFunc {
+func verbOf(r *http.Request, t objects.Target) verbFunc {
 	if t.Subresource != "" {
-		return h.subresourceVerb(r, t)
+		return subresourceVerb(r, t)
 	}
 	verb := verbs[method{r.Method, t.Name == ""}]
 	if verb == "list" && isWatch(r) {
@@ -172,11 +182,11 @@ func (h *Handler) verbOf(r *http.Request, t objects.Target) verbFunc {
 	return verbFuncs[verb]
 }
 
-func (h *Handler) subresourceVerb(r *http.Request, t objects.Target) verbFunc {
+func subresourceVerb(r *http.Request, t objects.Target) verbFunc {
 	verb := subresourceVerbOf(r.Method)
 	sub, _ := t.Kind.Subresource(t.Subresource)
 	if _, ok := proxyVerbs[r.Method]; ok && t.Subresource == proxySubresource {
-		return (*Handler).proxy
+		return streamFuncs[proxySubresource]
 	}
 	if !hasVerb(sub, verb) {
 		return nil

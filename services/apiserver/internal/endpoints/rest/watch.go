@@ -205,7 +205,7 @@ func (s *watchStream) fail(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, objects.ErrDefinitionChanged) {
 		return nil
 	}
-	status := s.handler.statusOf(s.request, err)
+	status := statusOf(s.handler.logger, s.request, err)
 	body, err := marshal(s.form, &status, statusGVK)
 	if err != nil {
 		return err
