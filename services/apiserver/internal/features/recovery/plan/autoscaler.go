@@ -24,13 +24,13 @@ func (p *planner) stoppedTarget(o *Object) string {
 	}
 	for _, kind := range []string{"Deployment.apps", statefulSetKind} {
 		key := Key{kind, o.GetNamespace(), text(o, "spec", "scaleTargetRef", "name")}
-		target := p.byKey[key]
+		target := p.deleted.byKey[key]
 		if target == nil {
 			if target = p.peek(key); target == nil || !atZero(target) {
 				continue
 			}
 		}
-		if len(p.lost(p.claimsWhenStarted(target))) > 0 || p.hazardOf(target).why != "" {
+		if len(p.lost(p.deleted.claimsWhenStarted(target))) > 0 || p.hazardOf(target).why != "" {
 			return key.String()
 		}
 	}
@@ -39,7 +39,7 @@ func (p *planner) stoppedTarget(o *Object) string {
 
 // starter names an existing autoscaler that could scale a workload with data up from zero, or returns "".
 func (p *planner) starter(o *Object) string {
-	if field(o, "spec", "replicas") == nil || len(p.claimsWhenStarted(o)) == 0 && p.hazardOf(o).why == "" {
+	if field(o, "spec", "replicas") == nil || len(p.deleted.claimsWhenStarted(o)) == 0 && p.hazardOf(o).why == "" {
 		return ""
 	}
 	autoscalers, allowed := p.autoscalersOf(o)

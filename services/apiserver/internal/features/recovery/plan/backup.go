@@ -93,15 +93,15 @@ func (p *planner) collectSaved() {
 	if !base.Whole() {
 		p.warn(KeyOf(base.Namespace), "It was being deleted when the backup was taken, so the backup may lack some of its objects.")
 	}
-	p.addDeleted(base.Namespace)
+	p.deleted.add(base.Namespace)
 	for _, o := range base.Objects {
 		// A deleted PVC may have been in use for months. Other objects were about to disappear.
 		if KeyOf(o).Kind != claimKind && (o.GetDeletionTimestamp() == nil || !base.Whole()) {
-			p.addDeleted(o)
+			p.deleted.add(o)
 		}
 	}
 	for _, c := range p.choices {
-		p.addDeleted(c.claim)
+		p.deleted.add(c.claim)
 	}
 	if p.backup.Claim != "" {
 		return
@@ -123,18 +123,18 @@ func (p *planner) collectSaved() {
 // neededClaims returns the PVCs of the saved and the existing workloads. It reports those that are nowhere.
 func (p *planner) neededClaims(namespace string) map[Key]bool {
 	needed := map[Key]bool{}
-	for _, o := range p.deleted {
+	for _, o := range p.deleted.all {
 		// Pods and old ReplicaSets follow their controller, whereas an operator's workload shows what the operator needs.
 		if ref := metav1.GetControllerOf(o); finished(o) || ref != nil && (o.GetKind() == podKind || o.GetKind() == "ReplicaSet") {
 			continue
 		}
 		running := o
-		if revision := p.provenRevision(o); revision != nil {
+		if revision := p.deleted.provenRevision(o); revision != nil {
 			running = o.DeepCopy()
 			set(running, templateOf(revision), "spec", "template")
 		}
-		for _, key := range p.claimsWhenStarted(running) {
-			if !needed[key] && p.byKey[key] == nil && p.get(key, "v1") == nil {
+		for _, key := range p.deleted.claimsWhenStarted(running) {
+			if !needed[key] && p.deleted.byKey[key] == nil && p.get(key, "v1") == nil {
 				p.missing(key, "Not restored, because %s. %s needs it.%s", p.absence("this PVC"), KeyOf(o), p.retainedFor(key, ""))
 				// A stopped workload may never have had the PVC. If the workload exists, an undo may have stopped it for that PVC.
 				p.lastNote().Harmless = len(claimsOf(o)) == 0 && !p.backup.Chosen && p.get(KeyOf(o), o.GroupVersionKind().Version) == nil
@@ -145,7 +145,7 @@ func (p *planner) neededClaims(namespace string) map[Key]bool {
 	workloads, err := p.cluster.Workloads(namespace)
 	p.err = cmp.Or(p.err, err)
 	for _, o := range workloads {
-		for _, key := range p.claimsWhenStarted(o) {
+		for _, key := range p.deleted.claimsWhenStarted(o) {
 			needed[key] = true
 		}
 	}
@@ -163,8 +163,8 @@ func (p *planner) absence(what string) string {
 // omitEarlier drops a PVC that was deleted before the base backup, and that no workload needs.
 func (p *planner) omitEarlier(c choice, base string, harmless bool) {
 	key := KeyOf(c.claim)
-	p.deleted = slices.DeleteFunc(p.deleted, func(o *Object) bool { return o == c.claim })
-	delete(p.byKey, key)
+	p.deleted.all = slices.DeleteFunc(p.deleted.all, func(o *Object) bool { return o == c.claim })
+	delete(p.deleted.byKey, key)
 	if c.data.Snapshot == "" || ephemeral(c.claim) || p.get(key, "v1") != nil {
 		return
 	}
@@ -189,8 +189,8 @@ func (p *planner) addEarlierSecrets(namespace *Object) {
 			continue
 		}
 		for _, o := range b.Objects {
-			if key := KeyOf(o); key.Kind == secretKind && p.byKey[key] == nil && len(p.usersOf(o)) > 0 && p.get(key, "v1") == nil {
-				p.addDeleted(o)
+			if key := KeyOf(o); key.Kind == secretKind && p.deleted.byKey[key] == nil && len(p.usersOf(o)) > 0 && p.get(key, "v1") == nil {
+				p.deleted.add(o)
 				p.warn(key, "It comes from %s, because the newer backups lack it.", b.Name)
 			}
 		}

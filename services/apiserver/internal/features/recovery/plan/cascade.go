@@ -7,6 +7,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // collectionTime is how long after a deletion the garbage collector is expected to have deleted the dependents.
@@ -19,7 +20,7 @@ func (p *planner) collectDeleted() {
 		if !d.Deletes() {
 			continue
 		}
-		p.addDeleted(d.Before)
+		p.deleted.add(d.Before)
 		key := d.Key()
 		if pattern, ok := contents(d.Before); ok {
 			p.collectContents(d, pattern)
@@ -31,8 +32,8 @@ func (p *planner) collectDeleted() {
 	}
 	for _, namespace := range slices.Sorted(maps.Keys(dependentsIn)) {
 		for _, o := range p.deletions(Query{Key: Key{Namespace: namespace}, Until: p.Change.Time.Add(collectionTime)}) {
-			if p.ownerIsDeleted(o) {
-				p.addDeleted(o)
+			if p.deleted.hasOwnerOf(o) {
+				p.deleted.add(o)
 			}
 		}
 	}
@@ -76,29 +77,39 @@ func (p *planner) collectContents(container Delta, pattern Key) {
 	}
 	for _, o := range p.deletions(period) {
 		if contains(container.Before, KeyOf(o)) {
-			p.addDeleted(o)
+			p.deleted.add(o)
 		}
 	}
 }
 
-func (p *planner) addDeleted(o *Object) {
-	if p.byUID[o.GetUID()] == nil {
-		p.deleted, p.byUID[o.GetUID()], p.byKey[KeyOf(o)] = append(p.deleted, o), o, o
+// deletedSet holds what a change deleted, directly or not, or what the backups have. It answers questions about
+// those objects without reading the cluster.
+type deletedSet struct {
+	all   []*Object
+	byUID map[types.UID]*Object
+	byKey map[Key]*Object
+
+	claimsBelow map[*Object][]Key // by top owner; computed on first use
+}
+
+func (d *deletedSet) add(o *Object) {
+	if d.byUID[o.GetUID()] == nil {
+		d.all, d.byUID[o.GetUID()], d.byKey[KeyOf(o)] = append(d.all, o), o, o
 	}
 }
 
-func (p *planner) ownerIsDeleted(o *Object) bool {
-	return slices.ContainsFunc(o.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return p.byUID[r.UID] != nil })
+func (d *deletedSet) hasOwnerOf(o *Object) bool {
+	return slices.ContainsFunc(o.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return d.byUID[r.UID] != nil })
 }
 
 // topOwner returns the topmost deleted object that controls o, or o itself.
-func (p *planner) topOwner(o *Object) *Object {
+func (d *deletedSet) topOwner(o *Object) *Object {
 	for range 16 { // Owner references can form a cycle.
 		ref := metav1.GetControllerOf(o)
-		if ref == nil || p.byUID[ref.UID] == nil {
+		if ref == nil || d.byUID[ref.UID] == nil {
 			break
 		}
-		o = p.byUID[ref.UID]
+		o = d.byUID[ref.UID]
 	}
 	return o
 }

@@ -34,8 +34,8 @@ func (p *planner) keepFinished(o, was *Object) bool {
 		return true
 	}
 	var pods []*corev1.Pod
-	for _, other := range p.deleted {
-		if KeyOf(other).Kind == podKind && p.topOwner(other) == was {
+	for _, other := range p.deleted.all {
+		if KeyOf(other).Kind == podKind && p.deleted.topOwner(other) == was {
 			pods = append(pods, typed[corev1.Pod](other))
 		}
 	}

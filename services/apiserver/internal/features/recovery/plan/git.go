@@ -45,12 +45,12 @@ func (p *planner) rejectGitRequest() {
 // omitSources keeps Git sources out of a copy. Their runners would replace the saved versions with the latest commit,
 // and start the workloads that the restore has stopped.
 func (p *planner) omitSources() {
-	for _, o := range p.deleted {
+	for _, o := range p.deleted.all {
 		if isRunner(o) {
 			p.warn(KeyOf(o), "Git source %s is not copied, so commits do not change the copy.", gitstatus.SourceOf(o))
 		}
 	}
-	p.deleted = slices.DeleteFunc(p.deleted, func(o *Object) bool { return gitstatus.SourceOf(o) != "" })
+	p.deleted.all = slices.DeleteFunc(p.deleted.all, func(o *Object) bool { return gitstatus.SourceOf(o) != "" })
 }
 
 // lacksData reports whether the plan so far omits a PVC, or keeps a workload from starting.

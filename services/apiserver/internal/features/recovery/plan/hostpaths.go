@@ -17,9 +17,9 @@ func (p *planner) hostHazard(o, was *Object) hazard {
 	}
 	if p.podsBelow == nil {
 		p.podsBelow = map[*Object][]*Object{}
-		for _, below := range p.deleted {
+		for _, below := range p.deleted.all {
 			if metav1.GetControllerOf(below) != nil && podSpecPath(KeyOf(below).Kind) != nil {
-				top := p.topOwner(below)
+				top := p.deleted.topOwner(below)
 				p.podsBelow[top] = append(p.podsBelow[top], below)
 			}
 		}
@@ -76,11 +76,11 @@ func (p *planner) missingHostData(o *Object, spec *corev1.PodSpec) string {
 			return missing
 		}
 	}
-	for _, key := range p.claimsWhenStarted(o) {
-		if p.byKey[key] == nil || text(p.byKey[key], "spec", "volumeName") == "" {
+	for _, key := range p.deleted.claimsWhenStarted(o) {
+		if p.deleted.byKey[key] == nil || text(p.deleted.byKey[key], "spec", "volumeName") == "" {
 			continue
 		}
-		volume := p.peek(Key{Kind: volumeKind, Name: text(p.byKey[key], "spec", "volumeName")})
+		volume := p.peek(Key{Kind: volumeKind, Name: text(p.deleted.byKey[key], "spec", "volumeName")})
 		if volume == nil {
 			continue
 		}

@@ -63,9 +63,7 @@ type planner struct {
 	cluster Cluster
 	err     error // the first one; later decisions are discarded
 
-	deleted  []*Object             // what the change deleted, directly or not, or what the backups have
-	byUID    map[types.UID]*Object // the same objects
-	byKey    map[Key]*Object
+	deleted  deletedSet
 	restored map[Key]*Object // by earlier steps
 	implied  map[Key]bool    // the dependents and PVCs of the selected objects
 
@@ -73,7 +71,6 @@ type planner struct {
 	choices []choice
 	intact  map[Key]bool // the existing PVCs that a restore accepts
 
-	claimsBelow map[*Object][]Key              // by top owner; computed on first use
 	podsBelow   map[*Object][]*Object          // the workloads of each top owner; computed on first use
 	autoscalers map[string][]*Object           // by namespace; read on first use
 	secretUsers map[string]map[string][]string // by namespace and Secret; computed on first use
@@ -109,7 +106,8 @@ func New(r Request, cluster Cluster) (Plan, error) {
 }
 
 func newPlanner(r Request, cluster Cluster) *planner {
-	return &planner{Request: r, cluster: cluster, byUID: map[types.UID]*Object{}, byKey: map[Key]*Object{}, restored: map[Key]*Object{},
+	return &planner{Request: r, cluster: cluster, restored: map[Key]*Object{},
+		deleted:     deletedSet{byUID: map[types.UID]*Object{}, byKey: map[Key]*Object{}},
 		autoscalers: map[string][]*Object{}, secretUsers: map[string]map[string][]string{}}
 }
 
@@ -125,9 +123,9 @@ func (p *planner) sortSteps() {
 // extendSelection adds what belongs to the selected objects, so that a workload returns with its volumes.
 func (p *planner) extendSelection() {
 	p.implied = map[Key]bool{}
-	for _, o := range p.deleted {
-		if p.Selected != nil && (p.Selected(KeyOf(o)) || p.Selected(KeyOf(p.topOwner(o)))) {
-			for _, key := range append(p.claimsWhenStarted(o), KeyOf(o)) {
+	for _, o := range p.deleted.all {
+		if p.Selected != nil && (p.Selected(KeyOf(o)) || p.Selected(KeyOf(p.deleted.topOwner(o)))) {
+			for _, key := range append(p.deleted.claimsWhenStarted(o), KeyOf(o)) {
 				p.implied[key] = true
 			}
 		}

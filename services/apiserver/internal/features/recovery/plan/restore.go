@@ -17,9 +17,9 @@ import (
 // restoreAll plans the creation of the deleted objects. An object that exists again is left unchanged, so an
 // undo can be repeated to continue it.
 func (p *planner) restoreAll() {
-	slices.SortStableFunc(p.deleted, byRank)
+	slices.SortStableFunc(p.deleted.all, byRank)
 	var wanted []*Object
-	for _, o := range p.deleted {
+	for _, o := range p.deleted.all {
 		if !derived(o) && p.wanted(o) {
 			wanted = append(wanted, o)
 		}
@@ -32,7 +32,7 @@ func (p *planner) restoreAll() {
 				p.missing(key, "The values of Secrets are never recorded. Its controller, %s %s, may create it again with other values.", ref.Kind, ref.Name)
 			} else if p.backup != nil && key.Kind == claimKind && p.choiceOf(key).data.Snapshot != "" {
 				p.missing(key, "Not restored, because each pod gets a new ephemeral volume.%s", p.alternatives(p.choiceOf(key)))
-			} else if len(p.deleted) == 1 {
+			} else if len(p.deleted.all) == 1 {
 				p.warn(key, "Not restored, because its controller, %s %s, replaces it if needed.", ref.Kind, ref.Name)
 			}
 			continue

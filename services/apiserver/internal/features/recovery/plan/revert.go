@@ -74,7 +74,7 @@ func (p *planner) requireData(live, want *Object) {
 	}
 	mounted, needed := claimsOf(live), claimsOf(want)
 	if atZero(want) && p.starter(want) != "" {
-		mounted, needed = p.claimsWhenStarted(live), p.claimsWhenStarted(want)
+		mounted, needed = p.deleted.claimsWhenStarted(live), p.deleted.claimsWhenStarted(want)
 	}
 	if lost := p.lost(slices.DeleteFunc(needed, func(c Key) bool { return slices.Contains(mounted, c) })); len(lost) > 0 {
 		p.reject("%s would start pods without the data of %s: undo the deletion of the volume first, or change the object with kubectl", key, list(lost))

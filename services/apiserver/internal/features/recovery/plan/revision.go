@@ -45,11 +45,11 @@ func hasTemplate(workload, revision *Object) bool {
 }
 
 // latestRollout returns a deleted workload's newest revision, or nil, and the state of its rollout if that has not succeeded.
-func (p *planner) latestRollout(workload *Object) (latest *Object, open *rollout.State) {
+func (d *deletedSet) latestRollout(workload *Object) (latest *Object, open *rollout.State) {
 	if !checked(workload) {
 		return nil, nil
 	}
-	for _, o := range p.deleted {
+	for _, o := range d.all {
 		isRevision := o.GetKind() == "ReplicaSet" || o.GetKind() == "ControllerRevision"
 		if isRevision && metav1.IsControlledBy(o, workload) && (latest == nil || revisionNumber(o) > revisionNumber(latest)) {
 			latest = o
@@ -70,8 +70,8 @@ func (p *planner) latestRollout(workload *Object) (latest *Object, open *rollout
 
 // provenRevision returns the revision that a deleted workload with checked rollouts must start with, or nil if that
 // is unknown. The first rollout of the new workload is not checked, and would make any template the stable one.
-func (p *planner) provenRevision(workload *Object) *Object {
-	latest, open := p.latestRollout(workload)
+func (d *deletedSet) provenRevision(workload *Object) *Object {
+	latest, open := d.latestRollout(workload)
 	if latest == nil {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (p *planner) provenRevision(workload *Object) *Object {
 	if replicas, _ := field(workload, "spec", "replicas").(int64); !failed(open.Phase) && replicas > 0 && int64(len(open.Touched)) >= replicas {
 		return latest
 	}
-	return p.byKey[Key{KeyOf(latest).Kind, workload.GetNamespace(), open.Stable}]
+	return d.byKey[Key{KeyOf(latest).Kind, workload.GetNamespace(), open.Stable}]
 }
 
 func failed(phase rollout.Phase) bool { return phase == rollout.RolledBack || phase == rollout.Halted }
@@ -95,8 +95,8 @@ func failed(phase rollout.Phase) bool { return phase == rollout.RolledBack || ph
 // useProvenRevision gives a restored workload the template that had passed its checks. It returns why the workload
 // must not start even so, or "".
 func (p *planner) useProvenRevision(o, was *Object) (danger string) {
-	latest, open := p.latestRollout(was)
-	proven := p.provenRevision(was)
+	latest, open := p.deleted.latestRollout(was)
+	proven := p.deleted.provenRevision(was)
 	if proven == nil {
 		if open != nil || checked(was) && slices.ContainsFunc(items(was, "status", "conditions"), unproven) {
 			return "its template had not passed the rollout's checks, and the stable revision is unknown"

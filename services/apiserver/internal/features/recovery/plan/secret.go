@@ -33,7 +33,7 @@ func (p *planner) usersOf(secret *Object) []string {
 	if p.secretUsers[namespace] == nil {
 		workloads, err := p.cluster.Workloads(namespace)
 		p.err, p.secretUsers[namespace] = cmp.Or(p.err, err), map[string][]string{}
-		for _, o := range slices.Concat(p.deleted, workloads) {
+		for _, o := range slices.Concat(p.deleted.all, workloads) {
 			if o.GetNamespace() == namespace && metav1.GetControllerOf(o) == nil {
 				for _, name := range secretsIn(o.Object, "") {
 					p.secretUsers[namespace][name] = append(p.secretUsers[namespace][name], KeyOf(o).String())

@@ -149,11 +149,11 @@ func (p *planner) hasData(key Key) bool {
 	if p.restored[key] != nil {
 		return true
 	}
-	live, was := p.get(key, "v1"), p.byKey[key]
+	live, was := p.get(key, "v1"), p.deleted.byKey[key]
 	if p.backup != nil {
 		return p.intact[key] || p.backup.KeepExisting && was == nil && live != nil
 	}
-	if live != nil && p.ownerIsDeleted(live) {
+	if live != nil && p.deleted.hasOwnerOf(live) {
 		p.rejectTerminating(live) // The garbage collector is about to delete it. Its volume may be retained.
 	}
 	// A PVC that belongs to a pod is deleted with that pod, as in a StatefulSet's scale-down.

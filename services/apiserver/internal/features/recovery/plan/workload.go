@@ -48,7 +48,7 @@ func claimsOf(o *Object) (claims []Key) {
 }
 
 // claimsWhenStarted is like claimsOf, but assumes that a stopped workload is scaled up or resumed.
-func (p *planner) claimsWhenStarted(o *Object) []Key {
+func (d *deletedSet) claimsWhenStarted(o *Object) []Key {
 	if !atZero(o) && field(o, "spec", "suspend") != true {
 		return claimsOf(o)
 	}
@@ -61,7 +61,7 @@ func (p *planner) claimsWhenStarted(o *Object) []Key {
 	claims := claimsOf(o)
 	for _, template := range items(o, "spec", "volumeClaimTemplates") {
 		prefix := (&Object{Object: template}).GetName() + "-" + o.GetName() + "-"
-		for _, deleted := range p.deleted {
+		for _, deleted := range d.all {
 			if ordinal, ok := strings.CutPrefix(deleted.GetName(), prefix); ok && deleted.GetKind() == claimKind && deleted.GetNamespace() == o.GetNamespace() {
 				if _, err := strconv.ParseUint(ordinal, 10, 32); err == nil {
 					claims = append(claims, KeyOf(deleted))
@@ -97,14 +97,14 @@ func (p *planner) makeSafe(o, was *Object) bool {
 	}
 	lost := p.lost(claimsOf(o))
 	if podSpecPath(key.Kind) == nil {
-		lost = p.lost(p.dependentClaims(was))
+		lost = p.lost(p.deleted.dependentClaims(was))
 	}
 	if hazard := p.hostHazard(o, was); hazard.why != "" {
 		return p.avoidHazard(o, hazard, lost)
 	}
 	if len(lost) > 0 || atZero(o) {
 		if starter := p.starter(o); starter != "" {
-			if lost = p.lost(p.claimsWhenStarted(o)); len(lost) > 0 {
+			if lost = p.lost(p.deleted.claimsWhenStarted(o)); len(lost) > 0 {
 				p.skip(o, "Not restored, because %s could start it without the data of %s. Restore the data before you create it.", starter, list(lost))
 				return false
 			}
@@ -176,18 +176,18 @@ func HasCondition(o *Object, types ...any) bool {
 }
 
 // dependentClaims returns the PVCs of what an operator had created for a custom resource.
-func (p *planner) dependentClaims(owner *Object) []Key {
-	if p.claimsBelow == nil {
-		p.claimsBelow = map[*Object][]Key{}
-		for _, o := range p.deleted {
+func (d *deletedSet) dependentClaims(owner *Object) []Key {
+	if d.claimsBelow == nil {
+		d.claimsBelow = map[*Object][]Key{}
+		for _, o := range d.all {
 			if ref := metav1.GetControllerOf(o); ref != nil {
-				top, claims := p.topOwner(o), p.claimsWhenStarted(o)
+				top, claims := d.topOwner(o), d.claimsWhenStarted(o)
 				if KeyOf(o).Kind == claimKind && !ephemeral(o) {
 					claims = []Key{KeyOf(o)}
 				}
-				p.claimsBelow[top] = append(p.claimsBelow[top], claims...)
+				d.claimsBelow[top] = append(d.claimsBelow[top], claims...)
 			}
 		}
 	}
-	return p.claimsBelow[owner]
+	return d.claimsBelow[owner]
 }
