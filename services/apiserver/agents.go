@@ -20,7 +20,7 @@ import (
 // wireAgents creates the hub for tunnels, and the client for all agents.
 func (s *Server) wireAgents() {
 	s.tunnels = tunnel.NewHub(func(ctx context.Context, certificate *x509.Certificate) error {
-		if err := s.waitCaughtUp(ctx); err != nil {
+		if err := s.startup.waitCaughtUp(ctx); err != nil {
 			return err
 		}
 		return s.checkEnrollment(certificate)

@@ -25,7 +25,7 @@ func (s *Server) wireAccess() (err error) {
 		return err
 	}
 	config := auth.AuthenticatorConfig{Tokens: s.tokens, Verify: s.config.KeyPair.Verify, Authorizer: s.authorizer, Expires: s.clientCertificateObserver()}
-	config.Revoked, config.CaughtUp, s.catchingUp = s.checkEnrollment, s.waitCaughtUp, make(chan struct{})
+	config.Revoked, config.CaughtUp = s.checkEnrollment, s.startup.waitCaughtUp
 	config.NoAnonymous = s.config.TestCluster.NoAnonymous
 	config.TokenFile, err = auth.ReadTokenFile(s.config.TestCluster.TokenFile)
 	if err != nil {
@@ -85,7 +85,7 @@ func (s *Server) warnOfPendingIssuer(ctx context.Context) error {
 	if len(options.Issuers) == 0 && len(options.Audiences) == 0 {
 		return nil
 	}
-	err := s.waitCaughtUp(ctx)
+	err := s.startup.waitCaughtUp(ctx)
 	if err == nil && s.replica.Store().View().Level() < level.TokenIssuers {
 		s.logger.Warn("--service-account-issuer and --api-audiences do not apply yet; upgrade all servers, then run `muster upgrade confirm`",
 			"server", s.config.Name, "requiredLevel", level.TokenIssuers)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -22,25 +23,33 @@ const (
 	disconnectInterval = 250 * time.Millisecond
 )
 
+// startupGate delays requests until the server has applied what was committed before it started.
+type startupGate struct {
+	waitReady func(context.Context) error
+	// catchingUp is closed when caughtUp is set, or when the server stops before that.
+	catchingUp chan struct{}
+	caughtUp   atomic.Bool
+}
+
 // catchUp waits until the server has applied what was committed before it started.
-func (s *Server) catchUp(ctx context.Context) error {
-	s.caughtUp.Store(s.replica.WaitReady(ctx) == nil)
-	close(s.catchingUp)
+func (g *startupGate) catchUp(ctx context.Context) error {
+	g.caughtUp.Store(g.waitReady(ctx) == nil)
+	close(g.catchingUp)
 	return nil
 }
 
 // waitCaughtUp delays a request until the server has caught up. A server starts with the state of
 // its last snapshot, which may still contain a revoked node, a revoked token or a deleted binding.
 // Health checks do not wait, because clients choose a server by them.
-func (s *Server) waitCaughtUp(ctx context.Context) error {
-	if s.caughtUp.Load() {
+func (g *startupGate) waitCaughtUp(ctx context.Context) error {
+	if g.caughtUp.Load() {
 		return nil
 	}
 	if method, _ := grpc.Method(ctx); slices.Contains(healthMethods, method) {
 		return nil
 	}
-	wait.For(ctx, s.catchingUp, rpc.CallTimeout)
-	if !s.caughtUp.Load() {
+	wait.For(ctx, g.catchingUp, rpc.CallTimeout)
+	if !g.caughtUp.Load() {
 		return apierrors.NewServiceUnavailable("the server has not reached a quorum since it started")
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/health"
@@ -72,10 +71,7 @@ type Server struct {
 	dialer  *tunnel.Dialer
 	agents  *agentclient.Client
 
-	// catchingUp is closed when caughtUp is set, or when the server stops before that.
-	catchingUp chan struct{}
-	caughtUp   atomic.Bool
-
+	startup    *startupGate
 	authorizer *auth.Authorizer
 	accounts   *serviceaccount.Tokens // nil without a key
 	issuers    *oidc.Issuers          // nil without a file
@@ -165,7 +161,7 @@ type loop func(context.Context) error
 func (s *Server) coreLoops() []loop {
 	compact := func(ctx context.Context) error { return expiry.CompactHistory(ctx, s.replica.Store()) }
 	return []loop{
-		s.cluster.Run, s.catchUp, s.reportHealth,
+		s.cluster.Run, s.startup.catchUp, s.reportHealth,
 		s.rotate, s.disconnectOldCA, s.disconnectRevoked, s.updateEnrollments, s.fillSecrets, s.followIssuers, s.warnOfPendingIssuer,
 		s.bootstrap.Run, s.roles.Run, s.types.Run, s.flows.Run, s.signer.Run, s.aggregator.Run,
 		s.sweeper.Run, compact,
