@@ -120,7 +120,7 @@ sh preinstall
 version=$(%[1]s version | awk '{sub(/^v/, "", $2); print $2}')
 install -D %[1]s /usr/libexec/muster/$version/muster
 ln -sfn /usr/libexec/muster/$version/muster /usr/bin/muster
-install -m 644 *.service ../../cmd/muster/internal/host/upgrade/upgrader/*.service /usr/lib/systemd/system
+install -m 644 *.service $(find ../../cmd -name muster-upgrade.service) /usr/lib/systemd/system
 [ -e /etc/muster/muster.yaml ] || install -D -m 600 muster.yaml /etc/muster/muster.yaml
 sh postinstall`, binary, source))
 }
@@ -141,7 +141,8 @@ func ReleasedBinary(t testing.TB, commit string) string {
 func Release(t testing.TB, commit string) (source string) {
 	t.Helper()
 	source = t.TempDir()
-	const extract = `git -C "$0" archive "$1" deploy/package cmd/muster/internal/host/upgrade/upgrader | tar -x -C "$2"`
+	// The upgrader's directory differs between releases.
+	const extract = `git -C "$0" archive "$1" deploy/package ':(glob)cmd/**/muster-upgrade.service' | tar -x -C "$2"`
 	if _, err := harness.Run(t.Context(), "", "bash", "-o", "pipefail", "-c", extract, harness.Root(), commit, source); err != nil {
 		t.Fatal(err)
 	}

@@ -18,10 +18,16 @@ func TestFewLargeEntriesAreCompacted(t *testing.T) {
 	config.Timing = replica.Timing{SnapshotInterval: 20 * time.Millisecond, SnapshotBytes: 4 * size}
 	m := run(t, config)
 	defer func() { _ = m.halt() }()
-	for range 20 {
+	// Only a snapshot compacts the log, and only new entries cause a snapshot.
+	writes := 0
+	poll.True(t, "compaction", func() bool {
 		m.write(t, put("a", strings.Repeat("v", size)))
+		writes++
+		return m.FirstIndex() > 1
+	})
+	if writes >= 8000 {
+		t.Errorf("the log was compacted only after %d writes, as it would be by their number", writes)
 	}
-	poll.True(t, "compaction", func() bool { return m.FirstIndex() > 1 })
 	if kept := m.Store().View().Index() + 1 - m.FirstIndex(); kept < 8 {
 		t.Errorf("only %d entries are kept for lagging members", kept)
 	}
