@@ -223,7 +223,7 @@ func (n *Node) finishCommit(v localVolume) error {
 	if !r.complete() {
 		return nil
 	}
-	has, err := n.hasCopy(v.Handle, r)
+	has, err := hasCopy(n.cfg.Disk, v.Handle, r)
 	switch {
 	case err != nil:
 		return err

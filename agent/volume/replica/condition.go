@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,11 +18,11 @@ const reportTimeout = 10 * time.Second
 
 // hasCopy reports whether the disk still has the complete copy that a record describes. Another directory, as on a
 // disk that was mounted again, is of an unknown age, and may be incomplete.
-func (n *Node) hasCopy(handle string, r Record) (bool, error) {
+func hasCopy(disk Disk, handle string, r Record) (bool, error) {
 	if !r.complete() {
 		return false, nil
 	}
-	dir, err := n.cfg.Disk.Inspect(Volume{Handle: handle}, Copy)
+	dir, err := disk.Inspect(Volume{Handle: handle}, Copy)
 	if err != nil {
 		return false, err
 	}
@@ -29,10 +30,20 @@ func (n *Node) hasCopy(handle string, r Record) (bool, error) {
 	return dir.Exists && !emptied && !dir.replaces(r.Copy.Directory), nil
 }
 
+// copyReporter publishes the state of this node's copies in the standby condition of their PVCs.
+type copyReporter struct {
+	host    string
+	api     API
+	disk    Disk
+	records *records
+	states  *volumeStates
+	logger  *slog.Logger
+}
+
 // inspectCopy corrects the report of a copy that the disk has lost, or has replaced with an older one.
-func (n *Node) inspectCopy(ctx context.Context, handle string, r Record) {
-	has, err := n.hasCopy(handle, r)
-	state := n.stateOf(r.UID)
+func (p *copyReporter) inspectCopy(ctx context.Context, handle string, r Record) {
+	has, err := hasCopy(p.disk, handle, r)
+	state := p.states.get(r.UID)
 	switch {
 	case err != nil && !errors.Is(err, ErrDiskFailed):
 		return
@@ -43,38 +54,38 @@ func (n *Node) inspectCopy(ctx context.Context, handle string, r Record) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	pv, readErr := n.cfg.API.Volume(ctx, r.Name)
+	pv, readErr := p.api.Volume(ctx, r.Name)
 	if readErr != nil || string(pv.UID) != r.UID {
 		return
 	}
-	if n.records.get(handle).Copy != r.Copy {
+	if p.records.get(handle).Copy != r.Copy {
 		return // A generation that was committed meanwhile may have emptied the copy.
 	}
 	if has {
-		n.compareReport(ctx, decodeVolume(pv), r.Copy)
+		p.compareReport(ctx, decodeVolume(pv), r.Copy)
 	} else {
-		n.reportNoCopy(ctx, decodeVolume(pv), noCopyReason(err, true))
+		p.reportNoCopy(ctx, decodeVolume(pv), noCopyReason(err, true))
 	}
 }
 
 // compareReport is for a copy that this process has not reported yet. If the agent was started with another disk,
 // the PVC may have the time of a copy that is no longer there.
-func (n *Node) compareReport(ctx context.Context, v localVolume, own CopyRecord) {
-	if n.isReporter(v) && own.Epoch == v.Epoch {
-		claim, err := n.cfg.API.Claim(ctx, v.pv.Spec.ClaimRef)
+func (p *copyReporter) compareReport(ctx context.Context, v localVolume, own CopyRecord) {
+	if p.isReporter(v) && own.Epoch == v.Epoch {
+		claim, err := p.api.Claim(ctx, v.pv.Spec.ClaimRef)
 		if err != nil {
 			return
 		}
 		c := localvolume.StandbyCondition(claim)
 		ofOtherCopy := c.Status == corev1.ConditionTrue && c.LastTransitionTime.Unix() != time.Unix(0, own.Since).Unix()
-		if ofOtherCopy && n.stateOf(v.uid()).current.IsZero() {
-			published := n.publish(ctx, v, time.Unix(0, own.Time))
+		if ofOtherCopy && p.states.get(v.uid()).current.IsZero() {
+			published := p.publish(ctx, v, time.Unix(0, own.Time))
 			if !published {
 				return
 			}
 		}
 	}
-	n.updateState(v.uid(), func(state *volumeState) { state.conditionChecked = true })
+	p.states.update(v.uid(), func(state *volumeState) { state.conditionChecked = true })
 }
 
 // noCopyReason returns the reason for a missing copy. err is the result of inspecting its directory.
@@ -89,19 +100,19 @@ func noCopyReason(err error, hadCopy bool) string {
 }
 
 // reportIfNoCopy reports whether this node has a complete copy, and publishes why if it has none.
-func (n *Node) reportIfNoCopy(ctx context.Context, v localVolume, hadCopy bool) bool {
-	if has, _ := n.hasCopy(v.Handle, n.records.get(v.Handle)); has {
+func (p *copyReporter) reportIfNoCopy(ctx context.Context, v localVolume, hadCopy bool) bool {
+	if has, _ := hasCopy(p.disk, v.Handle, p.records.get(v.Handle)); has {
 		return true
 	}
-	_, err := n.cfg.Disk.Inspect(v.Volume, Copy)
-	repaired := n.stateOf(v.uid()).noCopyReason == localvolume.ReasonDiskFailed
-	n.reportNoCopy(ctx, v, noCopyReason(err, hadCopy || repaired || n.records.loadErr != nil))
+	_, err := p.disk.Inspect(v.Volume, Copy)
+	repaired := p.states.get(v.uid()).noCopyReason == localvolume.ReasonDiskFailed
+	p.reportNoCopy(ctx, v, noCopyReason(err, hadCopy || repaired || p.records.loadErr != nil))
 	return false
 }
 
 // reportNoCopy publishes that this node has no complete copy. Another attempt does not hide the failure of the last one.
-func (n *Node) reportNoCopy(ctx context.Context, v localVolume, reason string) {
-	was := n.stateOf(v.uid()).noCopyReason
+func (p *copyReporter) reportNoCopy(ctx context.Context, v localVolume, reason string) {
+	was := p.states.get(v.uid()).noCopyReason
 	hidesFailure := was != "" && reason == localvolume.ReasonNoCopy
 	if was == reason || hidesFailure {
 		return
@@ -117,56 +128,56 @@ func (n *Node) reportNoCopy(ctx context.Context, v localVolume, reason string) {
 	case localvolume.ReasonDiskFailed:
 		text = "has a failed disk"
 	}
-	published := n.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{
+	published := p.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{
 		Status:  corev1.ConditionFalse,
 		Reason:  reason,
-		Message: fmt.Sprintf("Node %s %s", n.cfg.Host, text),
+		Message: fmt.Sprintf("Node %s %s", p.host, text),
 	})
 	if published {
-		n.updateState(v.uid(), func(state *volumeState) { state.noCopyReason = reason })
+		p.states.update(v.uid(), func(state *volumeState) { state.noCopyReason = reason })
 	}
 }
 
 // report publishes that the copies equalled the volumes at a time.
-func (n *Node) report(ctx context.Context, group []localVolume, at time.Time) {
+func (p *copyReporter) report(ctx context.Context, group []localVolume, at time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	for _, v := range group {
-		n.updateState(v.uid(), func(state *volumeState) {
+		p.states.update(v.uid(), func(state *volumeState) {
 			state.current = at
 			state.transferError = nil
 			state.noCopyReason = ""
 		})
-		n.publish(ctx, v, at)
+		p.publish(ctx, v, at)
 	}
 }
 
 // publish writes the time of a copy. The time of the transition identifies the copy.
-func (n *Node) publish(ctx context.Context, v localVolume, at time.Time) bool {
-	since := time.Unix(0, n.records.get(v.Handle).Copy.Since)
-	return n.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{
+func (p *copyReporter) publish(ctx context.Context, v localVolume, at time.Time) bool {
+	since := time.Unix(0, p.records.get(v.Handle).Copy.Since)
+	return p.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{
 		Status:             corev1.ConditionTrue,
 		Reason:             "Replicated",
-		Message:            fmt.Sprintf("Node %s has a copy of the volume as of the last probe time", n.cfg.Host),
+		Message:            fmt.Sprintf("Node %s has a copy of the volume as of the last probe time", p.host),
 		LastProbeTime:      metav1.NewTime(at),
 		LastTransitionTime: metav1.NewTime(since),
 	})
 }
 
 // isReporter reports whether this node writes the ConditionStandby of a volume's PVC.
-func (n *Node) isReporter(v localVolume) bool {
-	return v.Standby == n.cfg.Host && v.pv.Spec.ClaimRef != nil && v.pv.Status.Phase != corev1.VolumeReleased
+func (p *copyReporter) isReporter(v localVolume) bool {
+	return v.Standby == p.host && v.pv.Spec.ClaimRef != nil && v.pv.Status.Phase != corev1.VolumeReleased
 }
 
 // setCondition writes the PVC's ConditionStandby if this node is the standby, and reports whether nothing is left to do.
-func (n *Node) setCondition(ctx context.Context, v localVolume, condition corev1.PersistentVolumeClaimCondition) bool {
-	if !n.isReporter(v) {
+func (p *copyReporter) setCondition(ctx context.Context, v localVolume, condition corev1.PersistentVolumeClaimCondition) bool {
+	if !p.isReporter(v) {
 		return true
 	}
 	condition.Type = localvolume.ConditionStandby
-	err := n.cfg.API.SetCondition(ctx, v.pv.Spec.ClaimRef, condition)
+	err := p.api.SetCondition(ctx, v.pv.Spec.ClaimRef, condition)
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-		n.cfg.Logger.Warn("updating the standby condition of a PVC failed", "volume", v.pv.Name, "error", err)
+		p.logger.Warn("updating the standby condition of a PVC failed", "volume", v.pv.Name, "error", err)
 	}
 	return err == nil
 }

@@ -49,7 +49,7 @@ func (n *Node) Renew(ctx context.Context, request *volumev1.RenewRequest) (*volu
 	_ = beginning.Wait()
 	response := &volumev1.RenewResponse{}
 	for _, ref := range request.GetVolumes() {
-		response.Granted = append(response.Granted, n.grant(ref, caller))
+		response.Granted = append(response.Granted, n.states.grant(&n.records, ref, caller))
 	}
 	return response, nil
 }
@@ -71,23 +71,23 @@ func (n *Node) beginTerm(ctx context.Context, ref *volumev1.ReplicaVolume, calle
 		r.Grantee = caller
 		all[v.Handle] = r
 		// Fence must find this time as soon as it finds the term: the primary granted itself the first lease.
-		n.updateState(r.UID, func(state *volumeState) { state.granted = time.Now() })
+		n.states.update(r.UID, func(state *volumeState) { state.granted = time.Now() })
 		return nil
 	})
 }
 
 // grant reads the record and notes the time under one lock. Fence therefore either sees the time, or has already
 // revoked the term.
-func (n *Node) grant(ref *volumev1.ReplicaVolume, caller string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	_, r := n.records.find(ref.GetUid())
+func (s *volumeStates) grant(records *records, ref *volumev1.ReplicaVolume, caller string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, r := records.find(ref.GetUid())
 	if r.Granted != ref.GetTerm() || r.Grantee != caller || r.Revoked >= r.Granted {
 		return false
 	}
-	state := n.states[r.UID]
+	state := s.byUID[r.UID]
 	state.granted = time.Now()
-	n.states[r.UID] = state
+	s.byUID[r.UID] = state
 	return true
 }
 
@@ -116,7 +116,7 @@ func (n *Node) revoke(refs []*volumev1.ReplicaVolume) error {
 			if r.Granted == 0 || r.Granted != ref.GetTerm() {
 				return failedPrecondition("node %s has granted no lease for PersistentVolume %s in term %d", n.cfg.Host, ref.GetName(), ref.GetTerm())
 			}
-			has, err := n.hasCopy(handle, r)
+			has, err := hasCopy(n.cfg.Disk, handle, r)
 			if err != nil {
 				return err
 			}
@@ -134,7 +134,7 @@ func (n *Node) revoke(refs []*volumev1.ReplicaVolume) error {
 func (n *Node) lastGrant(refs []*volumev1.ReplicaVolume) time.Time {
 	last := n.started // The previous process may have granted a lease just before it ended.
 	for _, ref := range refs {
-		granted := n.stateOf(ref.GetUid()).granted
+		granted := n.states.get(ref.GetUid()).granted
 		if granted.After(last) {
 			last = granted
 		}

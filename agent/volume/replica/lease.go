@@ -179,7 +179,7 @@ func (s *leases) byStandby(volumes []localVolume) map[string]map[string]lease {
 }
 
 func (s *leases) setLeaseError(uid string, err error) {
-	s.node.updateState(uid, func(state *volumeState) { state.leaseError = status.Convert(err).Message() })
+	s.node.states.update(uid, func(state *volumeState) { state.leaseError = status.Convert(err).Message() })
 }
 
 // beginTerms enters new terms. The primary grants itself the first lease, which is safe because the standby fences a

@@ -43,7 +43,7 @@ func (n *Node) runInspections(ctx context.Context) error {
 		for handle, r := range n.records.all() {
 			if r.complete() {
 				interval = inspectInterval
-				n.inspectCopy(ctx, handle, r)
+				n.reporter.inspectCopy(ctx, handle, r)
 			}
 		}
 		examined = n.examineStrays(ctx, own, examined)
@@ -89,7 +89,7 @@ func (n *Node) reportLoss(ctx context.Context, v localVolume) error {
 // reportedLoss is loss, and also counts files that cannot be read for the standby.
 func (n *Node) reportedLoss(v localVolume) (why string, err error) {
 	why, err = n.loss(v)
-	if why == "" && n.stateOf(v.uid()).unreadable {
+	if why == "" && n.states.get(v.uid()).unreadable {
 		why = "reading the volume's files fails with an I/O error"
 	}
 	return why[:min(len(why), maxLoss)], err
@@ -111,7 +111,7 @@ func (n *Node) loss(v localVolume) (why string, _ error) {
 	}
 	dir, why, err := n.inspectLive(v.Volume, r.Live)
 	if why != "" || err != nil {
-		n.updateState(v.uid(), func(state *volumeState) { state.dataMissing = true })
+		n.states.update(v.uid(), func(state *volumeState) { state.dataMissing = true })
 		return why, err
 	}
 	if dir.Empty && r.Live.Directory == "" && v.Standby != "" && localvolume.DataLost(v.pv) != "" {
@@ -227,7 +227,7 @@ func (n *Node) groupLost(v localVolume) bool {
 // disarmUnknownTerm is for data that has returned without its record. The primary may have used its first lease of
 // the term already.
 func (n *Node) disarmUnknownTerm(ctx context.Context, v localVolume) error {
-	if !v.armed() || !n.stateOf(v.uid()).dataMissing {
+	if !v.armed() || !n.states.get(v.uid()).dataMissing {
 		return nil
 	}
 	return n.writeDisarmed(ctx, v)

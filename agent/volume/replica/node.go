@@ -26,10 +26,12 @@ const maxVolumes = 1024
 // may be served before Run.
 type Node struct {
 	volumev1.UnimplementedReplicaServiceServer
-	cfg     Config
-	started time.Time
-	records records
-	leases  leases
+	cfg      Config
+	started  time.Time
+	records  records
+	leases   leases
+	states   volumeStates
+	reporter copyReporter
 	// copies is locked by handle while a copy changes, after the volume's lock if both are needed. sends is
 	// locked by target and handle.
 	copies, sends locks
@@ -41,26 +43,6 @@ type Node struct {
 	sent sync.Map
 	// reads and renewals measure the links to the servers and to the standbys.
 	reads, renewals rtt.Estimator
-
-	mu     sync.Mutex
-	states map[string]volumeState // by the UID of the PersistentVolume
-}
-
-// volumeState is what a node remembers about a volume until it restarts.
-type volumeState struct {
-	// granted is when the last lease was granted, and current when the primary last confirmed the copy.
-	granted, current time.Time
-	// transferError and leaseError are for Status.
-	transferError error
-	leaseError    string
-	// noCopyReason is the reason with which the PVC says that this node has no copy.
-	noCopyReason string
-	// conditionChecked is true once the PVC is known not to describe a copy on another disk.
-	conditionChecked bool
-	// unreadable is true if the last update of the standby failed with an I/O error of this node.
-	unreadable bool
-	// dataMissing is true once this node, as the primary, has not found the data.
-	dataMissing bool
 }
 
 // New loads the records. If that fails, the Node rejects all work on volumes that have a placement.
@@ -69,7 +51,7 @@ func New(cfg Config) *Node {
 	n := &Node{
 		cfg:         cfg,
 		started:     time.Now(),
-		states:      map[string]volumeState{},
+		states:      volumeStates{byUID: map[string]volumeState{}},
 		replan:      make(signal, 1),
 		resweep:     make(signal, 1),
 		reinspect:   make(signal, 1),
@@ -84,6 +66,7 @@ func New(cfg Config) *Node {
 	n.records.store = cfg.Store
 	n.records.current = all
 	n.records.writeMutex = make(chan struct{}, 1)
+	n.reporter = copyReporter{host: cfg.Host, api: cfg.API, disk: cfg.Disk, records: &n.records, states: &n.states, logger: cfg.Logger}
 	n.leases.load(n)
 	return n
 }
@@ -114,8 +97,8 @@ func (n *Node) Status(_ context.Context, request *volumev1.ReplicaServiceStatusR
 	response := &volumev1.ReplicaServiceStatusResponse{}
 	for _, ref := range request.GetVolumes() {
 		handle, r := n.records.find(ref.GetUid())
-		complete, _ := n.hasCopy(handle, r)
-		state := n.stateOf(ref.GetUid())
+		complete, _ := hasCopy(n.cfg.Disk, handle, r)
+		state := n.states.get(ref.GetUid())
 		if r.complete() && !state.current.IsZero() {
 			r.Copy.Time = max(r.Copy.Time, state.current.UnixNano())
 		}
@@ -131,27 +114,6 @@ func (n *Node) Status(_ context.Context, request *volumev1.ReplicaServiceStatusR
 		})
 	}
 	return response, nil
-}
-
-func (n *Node) stateOf(uid string) volumeState {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.states[uid]
-}
-
-func (n *Node) updateState(uid string, change func(*volumeState)) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	state := n.states[uid]
-	change(&state)
-	n.states[uid] = state
-}
-
-// setTransferError remembers the outcome of a transfer for Status.
-func (n *Node) setTransferError(group []localVolume, err error) {
-	for _, v := range group {
-		n.updateState(v.uid(), func(state *volumeState) { state.transferError = err })
-	}
 }
 
 func (n *Node) warn(v localVolume, reason, format string, args ...any) {

@@ -65,7 +65,7 @@ func (n *Node) Replicate(stream volumev1.ReplicaService_ReplicateServer) error {
 		defer func() { done <- err }()
 		defer panics.Recover(n.cfg.Logger, "receiving a volume", &err)
 		err = n.receive(ctx, stream, begin.GetVolumes())
-		n.setTransferError(group, err)
+		n.states.setTransferError(group, err)
 	}()
 	<-ctx.Done()
 	select {
@@ -102,7 +102,7 @@ func (n *Node) receive(ctx context.Context, stream volumev1.ReplicaService_Repli
 	if anyFirst {
 		n.reinspect.notify() // A node with a copy looks more often.
 	}
-	n.report(ctx, group, at)
+	n.reporter.report(ctx, group, at)
 	return stream.Send(&volumev1.ReplicateResponse{Generation: generation})
 }
 
@@ -114,7 +114,7 @@ func (n *Node) prepareGroup(ctx context.Context, group []localVolume, refs []*vo
 	for i, v := range group {
 		hadCopy := n.records.get(v.Handle).complete()
 		err := n.prepare(ctx, v, refs[i].GetLineage())
-		n.reportIfNoCopy(ctx, v, hadCopy)
+		n.reporter.reportIfNoCopy(ctx, v, hadCopy)
 		if err != nil {
 			return nil, "", err
 		}
@@ -137,7 +137,7 @@ func (n *Node) receiveVolume(ctx context.Context, stream volumev1.ReplicaService
 	}
 	if err := n.cfg.Disk.Receive(ctx, v.Volume, first, p); err != nil {
 		if first && errors.Is(err, ErrFull) {
-			n.reportNoCopy(ctx, v, localvolume.ReasonDiskFull)
+			n.reporter.reportNoCopy(ctx, v, localvolume.ReasonDiskFull)
 		}
 		return fmt.Errorf("receive %s on node %s: %w", v.pv.Name, n.cfg.Host, err)
 	}
@@ -213,13 +213,13 @@ func (n *Node) Confirm(ctx context.Context, request *volumev1.ConfirmRequest) (*
 	}
 	for _, v := range group {
 		r := n.records.get(v.Handle)
-		has := n.reportIfNoCopy(ctx, v, r.complete())
+		has := n.reporter.reportIfNoCopy(ctx, v, r.complete())
 		sameGeneration := r.UID == v.uid() && r.Copy.Generation == request.GetGeneration() && r.Copy.Epoch == v.Epoch
 		samePolicy := r.Copy.Retain == retained(v)
 		if !has || !sameGeneration || !samePolicy {
 			return &volumev1.ConfirmResponse{}, nil
 		}
 	}
-	n.report(ctx, group, at)
+	n.reporter.report(ctx, group, at)
 	return &volumev1.ConfirmResponse{Current: true}, nil
 }

@@ -161,9 +161,7 @@ func (n *Node) discardCopy(v localVolume, keep bool) (kept string, err error) {
 
 func (n *Node) forget(v localVolume) error {
 	n.leases.forget(v.Handle)
-	n.mu.Lock()
-	delete(n.states, v.uid())
-	n.mu.Unlock()
+	n.states.forget(v.uid())
 	return n.records.update(func(all map[string]Record) error {
 		delete(all, v.Handle)
 		return nil
@@ -225,7 +223,7 @@ func (n *Node) runSweeps(ctx context.Context) error {
 			own[string(pv.UID)] = true
 		}
 		for handle, r := range n.records.all() {
-			if own[r.UID] || time.Since(n.stateOf(r.UID).current) < sweepInterval {
+			if own[r.UID] || time.Since(n.states.get(r.UID).current) < sweepInterval {
 				continue
 			}
 			err := n.sweep(ctx, handle)
@@ -265,5 +263,5 @@ func (n *Node) mayPredateRestore(r Record) bool {
 		return true
 	}
 	since := localvolume.KnownSince(node)
-	return time.Unix(0, r.Copy.Time).Before(since) && n.stateOf(r.UID).current.Before(since)
+	return time.Unix(0, r.Copy.Time).Before(since) && n.states.get(r.UID).current.Before(since)
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"google.golang.org/grpc/status"
@@ -51,7 +50,7 @@ func (n *Node) lastSent(j job) sent {
 
 func (n *Node) runJob(ctx context.Context, j job) {
 	defer n.sent.Delete(j.route())
-	defer n.setUnreadable(j, nil)
+	defer n.states.setUnreadable(j, nil)
 	retry := firstRetry
 	failures := 0
 	for {
@@ -60,8 +59,8 @@ func (n *Node) runJob(ctx context.Context, j job) {
 		if ctx.Err() != nil {
 			return
 		}
-		n.setTransferError(j.group, err)
-		n.setUnreadable(j, err)
+		n.states.setTransferError(j.group, err)
+		n.states.setUnreadable(j, err)
 		// A transfer that takes longer than the interval must not pause the pods back to back.
 		delay := max(j.interval-time.Since(start), j.interval/4)
 		if err == nil {
@@ -94,16 +93,6 @@ func (n *Node) warnOfFailedTransfer(j job, err error) {
 	why := localvolume.CauseCopyNotUpdated(j.target).Errorf("%s", status.Convert(err).Message())
 	for _, v := range j.group {
 		n.warn(v, "ReplicationFailed", "The copy on node %s was not updated: %v", j.target, why)
-	}
-}
-
-// setUnreadable remembers whether an I/O error of this node keeps a standby from being updated. Errors of the
-// receiver arrive as text.
-func (n *Node) setUnreadable(j job, err error) {
-	for _, v := range j.group {
-		if v.Standby == j.target {
-			n.updateState(v.uid(), func(state *volumeState) { state.unreadable = errors.Is(err, syscall.EIO) })
-		}
 	}
 }
 
