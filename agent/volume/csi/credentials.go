@@ -16,14 +16,14 @@ import (
 
 const tokensKey = "csi.storage.k8s.io/serviceAccount.tokens"
 
-// secrets returns a Secret's data, or an empty map if ref is nil. Credentials are read for each call and never
+// readSecret returns a Secret's data, or an empty map if ref is nil. Credentials are read for each call and never
 // kept.
-func (m *Manager) secrets(ctx context.Context, ref *corev1.SecretReference) (map[string]string, error) {
+func readSecret(ctx context.Context, api *sdk.Client, ref *corev1.SecretReference) (map[string]string, error) {
 	data := map[string]string{}
 	if ref == nil {
 		return data, nil
 	}
-	secret, err := sdk.Get[*corev1.Secret](ctx, m.cfg.Client, ref.Namespace, ref.Name)
+	secret, err := sdk.Get[*corev1.Secret](ctx, api, ref.Namespace, ref.Name)
 	if err != nil {
 		return nil, fmt.Errorf("get the volume's Secret %s/%s: %w", ref.Namespace, ref.Name, err)
 	}
@@ -35,7 +35,7 @@ func (m *Manager) secrets(ctx context.Context, ref *corev1.SecretReference) (map
 
 // addCredentials adds the publish secrets, and the service account tokens that the driver asks for.
 func (m *Manager) addCredentials(ctx context.Context, j *job, d *storagev1.CSIDriverSpec, request *csipb.NodePublishVolumeRequest) (err error) {
-	if request.Secrets, err = m.secrets(ctx, j.Source.NodePublishSecretRef); err != nil {
+	if request.Secrets, err = readSecret(ctx, m.cfg.Client, j.Source.NodePublishSecretRef); err != nil {
 		return err
 	}
 	if len(d.TokenRequests) == 0 || j.Block {

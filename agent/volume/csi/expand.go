@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/agent/volume/kubeletdir"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 )
@@ -74,7 +75,7 @@ func (m *Manager) expandOnline(ctx context.Context, j *job) error {
 		return nil //nolint:nilerr // No expansion is known to be due, and the next refresh checks again.
 	}
 	defer c.close()
-	err = m.expand(ctx, c, j)
+	err = m.expander.expand(ctx, c, j)
 	if err == nil || errors.Is(err, errUnchecked) || ctx.Err() != nil {
 		return nil
 	}
@@ -84,16 +85,24 @@ func (m *Manager) expandOnline(ctx context.Context, j *job) error {
 
 var errUnchecked = errors.New("check whether the volume must be expanded")
 
+// expander expands volumes on the node, and reports the progress in their PVCs.
+type expander struct {
+	nodeName string
+	api      *sdk.Client
+	events   Events
+	pods     kubeletdir.Pods
+}
+
 // expand expands a published volume if its PVC asks for that.
-func (m *Manager) expand(ctx context.Context, c *client, j *job) error {
+func (e *expander) expand(ctx context.Context, c *client, j *job) error {
 	if j.Claim == "" || !c.can[csipb.NodeServiceCapability_RPC_EXPAND_VOLUME] {
 		return nil
 	}
-	claim, err := sdk.Get[*corev1.PersistentVolumeClaim](ctx, m.cfg.Client, j.Namespace, j.Claim)
+	claim, err := sdk.Get[*corev1.PersistentVolumeClaim](ctx, e.api, j.Namespace, j.Claim)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnchecked, err)
 	}
-	pv, err := sdk.Get[*corev1.PersistentVolume](ctx, m.cfg.Client, "", j.Name)
+	pv, err := sdk.Get[*corev1.PersistentVolume](ctx, e.api, "", j.Name)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnchecked, err)
 	}
@@ -106,39 +115,39 @@ func (m *Manager) expand(ctx context.Context, c *client, j *job) error {
 	case kind == noExpansion || claim.Spec.VolumeName != j.Name:
 		return nil
 	case j.ReadOnly:
-		m.announce(j, claim, corev1.EventTypeWarning, "FileSystemResizeFailed", "failed for volume %q requested read-only file system", j.Name)
+		e.announce(j, claim, corev1.EventTypeWarning, "FileSystemResizeFailed", "failed for volume %q requested read-only file system", j.Name)
 		return nil
 	case kind == tracked:
-		if claim, err = m.updateClaim(ctx, claim, func(s *corev1.PersistentVolumeClaimStatus) {
+		if claim, err = e.updateClaim(ctx, claim, func(s *corev1.PersistentVolumeClaimStatus) {
 			s.AllocatedResourceStatuses[corev1.ResourceStorage] = corev1.PersistentVolumeClaimNodeResizeInProgress
 		}); err != nil {
 			return err
 		}
 	}
-	if err := m.callExpand(ctx, c, j, pv, size); err != nil {
-		return m.expansionFailed(ctx, j, claim, kind, err)
+	if err := e.callExpand(ctx, c, j, pv, size); err != nil {
+		return e.expansionFailed(ctx, j, claim, kind, err)
 	}
 	*state = expansionState{size: size.Value()}
-	m.announce(j, claim, corev1.EventTypeNormal, "FileSystemResizeSuccessful", "succeeded for volume %q %s", j.Name, m.cfg.NodeName)
+	e.announce(j, claim, corev1.EventTypeNormal, "FileSystemResizeSuccessful", "succeeded for volume %q %s", j.Name, e.nodeName)
 	j.volume.measure.send()
 	if kind != catchUp {
-		_, err = m.updateClaim(ctx, claim, func(s *corev1.PersistentVolumeClaimStatus) { volumebinding.MarkResized(s, size) })
+		_, err = e.updateClaim(ctx, claim, func(s *corev1.PersistentVolumeClaimStatus) { volumebinding.MarkResized(s, size) })
 	}
 	return err
 }
 
-func (m *Manager) callExpand(ctx context.Context, c *client, j *job, pv *corev1.PersistentVolume, size resource.Quantity) error {
+func (e *expander) callExpand(ctx context.Context, c *client, j *job, pv *corev1.PersistentVolume, size resource.Quantity) error {
 	ref := j.Source.NodeExpandSecretRef
 	if pv.Spec.CSI != nil { // An administrator may have added the reference since the volume was mounted.
 		ref = pv.Spec.CSI.NodeExpandSecretRef
 	}
-	secrets, err := m.secrets(ctx, ref)
+	secrets, err := readSecret(ctx, e.api, ref)
 	if err != nil {
 		return err
 	}
 	staging := j.volume.Staging
 	if staging == "" { // Kubelet passes the path even to drivers that do not stage.
-		staging = j.stagingPath(m.cfg.Pods.Root())
+		staging = j.stagingPath(e.pods.Root())
 	}
 	_, err = c.NodeExpandVolume(ctx, &csipb.NodeExpandVolumeRequest{
 		VolumeId: j.volume.Handle, VolumePath: j.Target, StagingTargetPath: staging,
@@ -149,14 +158,14 @@ func (m *Manager) callExpand(ctx context.Context, c *client, j *job, pv *corev1.
 
 // expansionFailed records a final error in the PVC. An expansion that is marked infeasible is not retried until
 // the resizer starts another.
-func (m *Manager) expansionFailed(ctx context.Context, j *job, claim *corev1.PersistentVolumeClaim, kind expansionKind, cause error) error {
+func (e *expander) expansionFailed(ctx context.Context, j *job, claim *corev1.PersistentVolumeClaim, kind expansionKind, cause error) error {
 	state, code := &j.volume.expansion, status.Code(cause)
 	var err error
 	if kind == tracked && isFinal(cause) {
 		abandoned := state.failed && !claim.Spec.Resources.Requests.Storage().Equal(*claim.Status.AllocatedResources.Storage())
 		infeasible := abandoned || code == codes.InvalidArgument || code == codes.OutOfRange || code == codes.NotFound
 		state.failed = true
-		_, err = m.updateClaim(ctx, claim, func(s *corev1.PersistentVolumeClaimStatus) { markFailed(s, cause, infeasible) })
+		_, err = e.updateClaim(ctx, claim, func(s *corev1.PersistentVolumeClaimStatus) { markFailed(s, cause, infeasible) })
 	}
 	if code == codes.FailedPrecondition { // The pod can use the volume at its old size.
 		state.offlineOnly = true
@@ -180,16 +189,16 @@ func markFailed(s *corev1.PersistentVolumeClaimStatus, cause error, infeasible b
 }
 
 // updateClaim changes a PVC's status. It retries a conflict unless the expansion itself has moved on.
-func (m *Manager) updateClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim, change func(*corev1.PersistentVolumeClaimStatus)) (*corev1.PersistentVolumeClaim, error) {
+func (e *expander) updateClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim, change func(*corev1.PersistentVolumeClaimStatus)) (*corev1.PersistentVolumeClaim, error) {
 	for {
 		changed := claim.DeepCopy()
 		change(&changed.Status)
-		stored, err := sdk.UpdateStatus(ctx, m.cfg.Client, changed)
+		stored, err := sdk.UpdateStatus(ctx, e.api, changed)
 		if err == nil {
 			return stored, nil
 		}
 		if apierrors.IsConflict(err) {
-			now, getErr := sdk.Get[*corev1.PersistentVolumeClaim](ctx, m.cfg.Client, claim.Namespace, claim.Name)
+			now, getErr := sdk.Get[*corev1.PersistentVolumeClaim](ctx, e.api, claim.Namespace, claim.Name)
 			if getErr == nil && now.ResourceVersion != claim.ResourceVersion && sameExpansion(now, claim) {
 				claim = now
 				continue
@@ -205,8 +214,8 @@ func sameExpansion(a, b *corev1.PersistentVolumeClaim) bool {
 }
 
 // announce records an event on both the pod and the PVC, with kubelet's wording.
-func (m *Manager) announce(j *job, claim *corev1.PersistentVolumeClaim, eventType, reason, format string, args ...any) {
+func (e *expander) announce(j *job, claim *corev1.PersistentVolumeClaim, eventType, reason, format string, args ...any) {
 	for _, obj := range []sdk.Object{j.pod, claim} {
-		m.cfg.Events.Event(obj, eventType, reason, "MountVolume.NodeExpandVolume "+format, args...)
+		e.events.Event(obj, eventType, reason, "MountVolume.NodeExpandVolume "+format, args...)
 	}
 }

@@ -43,7 +43,8 @@ type Config struct {
 // Manager manages this node's CSI drivers and their volumes. It is safe for concurrent use. The zero value is a
 // node without drivers.
 type Manager struct {
-	cfg Config
+	cfg      Config
+	expander expander
 	// csiDrivers runs only after the first driver has registered.
 	csiDrivers   *informer.Informer[*storagev1.CSIDriver]
 	watchOnce    sync.Once
@@ -69,7 +70,8 @@ func New(cfg Config) (*Manager, error) {
 	}
 	m := &Manager{
 		cfg: cfg, csiDrivers: informer.New[*storagev1.CSIDriver](cfg.Client, informer.Options{Logger: cfg.Logger}),
-		dial: plugin.Dial, requestToken: sdk.RequestToken,
+		expander: expander{nodeName: cfg.NodeName, api: cfg.Client, events: cfg.Events, pods: cfg.Pods},
+		dial:     plugin.Dial, requestToken: sdk.RequestToken,
 		writing: make(chan struct{}, 1), nodeStale: newSignal(), queued: newSignal(),
 		drivers: map[string][]*instance{}, volumes: map[string]*volume{},
 	}

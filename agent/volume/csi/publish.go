@@ -53,7 +53,7 @@ func (m *Manager) setUp(ctx context.Context, j *job) error {
 		return nil
 	}
 	j.volume.expansion.offlineOnly = false
-	return m.expand(ctx, c, j)
+	return m.expander.expand(ctx, c, j)
 }
 
 func (m *Manager) stage(ctx context.Context, c *client, j *job, attachment map[string]string) error {
@@ -70,7 +70,7 @@ func (m *Manager) stage(ctx context.Context, c *client, j *job, attachment map[s
 	if v.stage == present {
 		return nil
 	}
-	secrets, err := m.secrets(ctx, j.Source.NodeStageSecretRef)
+	secrets, err := readSecret(ctx, m.cfg.Client, j.Source.NodeStageSecretRef)
 	if err != nil {
 		return err
 	}
