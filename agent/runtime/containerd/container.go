@@ -118,7 +118,7 @@ func (r *Runtime) create(ctx context.Context, s sandboxRecord, id string, c runt
 // code 128. Only a failure of containerd or of the standalone log writer is an error.
 func (r *Runtime) start(ctx context.Context, s sandboxRecord, ctr client.Container, c runtime.ContainerConfig) (runtime.Container, error) {
 	podUID, rec := s.PodUID, exitRecord{StartedAt: time.Now()}
-	task, err := r.newLoggedTask(ctx, podUID, ctr, c)
+	task, err := r.logWriters.newLoggedTask(ctx, podUID, ctr, c)
 	if err == nil {
 		r.reweigh(s.CgroupPath)
 		// Taken before the start: a short process may have ended right after it.
@@ -187,7 +187,7 @@ func (r *Runtime) Stop(ctx context.Context, podUID, containerID string, grace ti
 	if err != nil {
 		return fmt.Errorf("stop container %s: %w", containerID, err)
 	}
-	if err := r.stopTask(ctx, ctr, grace); err != nil {
+	if err := stopTask(ctx, ctr, grace); err != nil {
 		return fmt.Errorf("stop container %s: %w", containerID, err)
 	}
 	defer r.locks.lock(podUID)()
@@ -200,7 +200,7 @@ func (r *Runtime) Halt(ctx context.Context, _, containerID string, grace time.Du
 	ctx = r.context(ctx)
 	ctr, err := r.client.LoadContainer(ctx, containerID)
 	if err == nil {
-		err = r.stopTask(ctx, ctr, grace)
+		err = stopTask(ctx, ctr, grace)
 	}
 	if err != nil && !errdefs.IsNotFound(err) {
 		return fmt.Errorf("halt container %s: %w", containerID, err)
@@ -221,7 +221,7 @@ func (r *Runtime) Signal(ctx context.Context, _, containerID, signal string) err
 	return nil
 }
 
-func (r *Runtime) stopTask(ctx context.Context, ctr client.Container, grace time.Duration) error {
+func stopTask(ctx context.Context, ctr client.Container, grace time.Duration) error {
 	task, err := ctr.Task(ctx, nil)
 	if errdefs.IsNotFound(err) {
 		return nil

@@ -13,22 +13,31 @@ import (
 
 	"github.com/musterhq/muster/agent/logs/console"
 	"github.com/musterhq/muster/agent/logs/writer"
+	"github.com/musterhq/muster/agent/logs/writer/unpack"
 	"github.com/musterhq/muster/agent/runtime"
 )
 
 // errStandaloneWriter is not the container's failure. The next attempt uses Config.LogWriter.
 var errStandaloneWriter = errors.New("the standalone log writer did not start")
 
+// logWriters chooses the log writer of each task.
+type logWriters struct {
+	command    []string // Config.LogWriter
+	losses     string   // Config.LogLosses
+	standalone *unpack.Binary
+	state      stateDir
+}
+
 // newLoggedTask creates a task with a log writer. A security module may forbid containerd to execute the
 // standalone writer although the agent may, so the writer's socket must confirm that it has started.
-func (r *Runtime) newLoggedTask(ctx context.Context, podUID string, ctr client.Container, c runtime.ContainerConfig) (client.Task, error) {
-	dir := r.state.consoleDir(podUID, ctr.ID())
+func (w logWriters) newLoggedTask(ctx context.Context, podUID string, ctr client.Container, c runtime.ContainerConfig) (client.Task, error) {
+	dir := w.state.consoleDir(podUID, ctr.ID())
 	var standalone string
 	// With a terminal, the shim starts the writer after runc, so their failures look alike.
 	if !c.TTY {
-		standalone = r.standaloneWriter.Path()
+		standalone = w.standalone.Path()
 	}
-	task, err := newTask(ctx, ctr, r.taskIO(cmp.Or(standalone, r.cfg.LogWriter[0]), dir, c))
+	task, err := newTask(ctx, ctr, w.taskIO(cmp.Or(standalone, w.command[0]), dir, c))
 	if standalone == "" || console.Exists(dir) || ctx.Err() != nil || errdefs.IsUnavailable(err) {
 		return task, err
 	}
@@ -36,14 +45,14 @@ func (r *Runtime) newLoggedTask(ctx context.Context, podUID string, ctr client.C
 		err = deleteTask(ctx, task)
 	}
 	err = errors.Join(errStandaloneWriter, err)
-	r.standaloneWriter.Suspend(err)
+	w.standalone.Suspend(err)
 	return nil, err
 }
 
 // taskIO makes the shim start the log writer and read a terminal's input.
-func (r *Runtime) taskIO(command, dir string, c runtime.ContainerConfig) cio.Creator {
-	arg := writer.Config{Path: c.LogPath, Console: dir, Losses: r.cfg.LogLosses}.Arg()
-	uri := url.URL{Scheme: "binary", Path: command, RawQuery: url.Values{r.cfg.LogWriter[1]: {arg}}.Encode()}
+func (w logWriters) taskIO(command, dir string, c runtime.ContainerConfig) cio.Creator {
+	arg := writer.Config{Path: c.LogPath, Console: dir, Losses: w.losses}.Arg()
+	uri := url.URL{Scheme: "binary", Path: command, RawQuery: url.Values{w.command[1]: {arg}}.Encode()}
 	config := cio.Config{Terminal: c.TTY, Stdout: uri.String(), Stderr: uri.String()}
 	if c.TTY && c.Stdin {
 		config.Stdin = filepath.Join(dir, console.Stdin)

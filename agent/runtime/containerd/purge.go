@@ -144,7 +144,7 @@ func (r *Runtime) endAll(ctx context.Context, label string, grace time.Duration)
 	}
 	var group errgroup.Group
 	for _, c := range list {
-		group.Go(func() error { return r.stopTask(ctx, c, grace) })
+		group.Go(func() error { return stopTask(ctx, c, grace) })
 	}
 	return group.Wait()
 }

@@ -81,7 +81,7 @@ type Runtime struct {
 	executor
 	handlerFinder
 
-	standaloneWriter *unpack.Binary
+	logWriters logWriters
 
 	leaser *leaser
 	state  stateDir
@@ -131,7 +131,10 @@ func New(cfg Config) (*Runtime, error) {
 		executor:      executor{connection: conn, run: rand.Text(), background: newBackground()},
 		handlerFinder: handlerFinder{connection: conn},
 
-		standaloneWriter: unpack.New(cfg.StandaloneLogWriter, filepath.Join(cfg.StateDir, "log-writer"), cfg.Logger),
+		logWriters: logWriters{
+			command: cfg.LogWriter, losses: cfg.LogLosses, state: stateDir(cfg.StateDir),
+			standalone: unpack.New(cfg.StandaloneLogWriter, filepath.Join(cfg.StateDir, "log-writer"), cfg.Logger),
+		},
 	}, nil
 }
 
