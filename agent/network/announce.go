@@ -20,9 +20,10 @@ func (m *Manager) announceAddresses(ctx context.Context, wire announce.Wire) err
 	if host, ok := wire.(*announce.Networks); ok && m.repairs.kernel != nil {
 		m.repairs.spawn(host.Watch(m.repairs.kernel))
 	}
+	owner := addressOwner{cfg: m.cfg, reachesQuorum: m.reachability.reachesQuorum}
 	var sample atomic.Pointer[corev1.Service]
 	announcer := announce.New(announce.Config{
-		Wire: wire, Ask: m.reachability.queryPeers, Problem: m.recordAnnounceEvent, Logger: m.cfg.Logger.With("component", "announce"),
+		Wire: wire, Ask: m.reachability.queryPeers, Problem: owner.recordAnnounceEvent, Logger: m.cfg.Logger.With("component", "announce"),
 		Synced: func(ctx context.Context) error {
 			if err := await(ctx, m.ready); err != nil {
 				return err
@@ -30,11 +31,11 @@ func (m *Manager) announceAddresses(ctx context.Context, wire announce.Wire) err
 			return m.cfg.Services.WaitSynced(ctx)
 		},
 		Owned: func() []netip.Addr {
-			addresses, one := m.ownedAddresses()
+			addresses, one := owner.ownedAddresses()
 			sample.Store(one)
 			return addresses
 		},
-		Majority: func(ctx context.Context) bool { return m.stillOwns(ctx, sample.Load()) },
+		Majority: func(ctx context.Context) bool { return owner.stillOwns(ctx, sample.Load()) },
 	})
 	defer m.cfg.Services.OnChange(func(old, new *corev1.Service) {
 		if old != nil && lbpool.FromPool(&old.Status) || new != nil && lbpool.FromPool(&new.Status) {
@@ -44,15 +45,21 @@ func (m *Manager) announceAddresses(ctx context.Context, wire announce.Wire) err
 	return announcer.Run(ctx)
 }
 
-func (m *Manager) owns(s *corev1.Service) bool {
-	return s != nil && lbpool.Owner(&s.Status) == m.cfg.NodeName
+// addressOwner knows which load balancer IPs this node owns.
+type addressOwner struct {
+	cfg           *Config
+	reachesQuorum func(context.Context) bool
+}
+
+func (o addressOwner) owns(s *corev1.Service) bool {
+	return s != nil && lbpool.Owner(&s.Status) == o.cfg.NodeName
 }
 
 // ownedAddresses also returns one of their Services that another node would take over if this
 // one were lost. One with the policy Local may have nowhere to go, and is the last choice.
-func (m *Manager) ownedAddresses() (addresses []netip.Addr, sample *corev1.Service) {
-	for address, s := range lbpool.Announcers(m.cfg.Services.List()) {
-		if !m.owns(s) {
+func (o addressOwner) ownedAddresses() (addresses []netip.Addr, sample *corev1.Service) {
+	for address, s := range lbpool.Announcers(o.cfg.Services.List()) {
+		if !o.owns(s) {
 			continue
 		}
 		addresses = append(addresses, address)
@@ -66,20 +73,20 @@ func (m *Manager) ownedAddresses() (addresses []netip.Addr, sample *corev1.Servi
 
 // stillOwns reads the Service from the servers. After an outage they may respond before the watch has
 // resumed, and the node must not announce addresses that have since moved.
-func (m *Manager) stillOwns(ctx context.Context, cached *corev1.Service) bool {
+func (o addressOwner) stillOwns(ctx context.Context, cached *corev1.Service) bool {
 	if cached == nil {
-		return m.reachability.reachesQuorum(ctx)
+		return o.reachesQuorum(ctx)
 	}
-	s, err := sdk.Get[*corev1.Service](ctx, m.cfg.Client, cached.Namespace, cached.Name)
-	return err == nil && m.owns(s)
+	s, err := sdk.Get[*corev1.Service](ctx, o.cfg.Client, cached.Namespace, cached.Name)
+	return err == nil && o.owns(s)
 }
 
 // recordAnnounceEvent records a warning event on the Service that has the address.
-func (m *Manager) recordAnnounceEvent(t announce.Problem) {
-	reason, message := describeAnnounceProblem(m.cfg.NodeName, t)
-	for _, s := range m.cfg.Services.List() {
-		if m.owns(s) && slices.Contains(lbpool.Addresses(s), t.Address) {
-			m.cfg.Recorder.Event(s, corev1.EventTypeWarning, reason, "%s", message)
+func (o addressOwner) recordAnnounceEvent(t announce.Problem) {
+	reason, message := describeAnnounceProblem(o.cfg.NodeName, t)
+	for _, s := range o.cfg.Services.List() {
+		if o.owns(s) && slices.Contains(lbpool.Addresses(s), t.Address) {
+			o.cfg.Recorder.Event(s, corev1.EventTypeWarning, reason, "%s", message)
 		}
 	}
 }

@@ -38,7 +38,7 @@ type surroundings struct {
 }
 
 func (m *Manager) updateEncryptedPeers(ctx context.Context, net *podnetwork.Network, nodes []*corev1.Node) (err error) {
-	here := surroundings{name: m.cfg.NodeName, podCIDR: m.podCIDR, plan: m.cfg.Plan.OrDefault(), serviceCIDRs: m.additionalServiceCIDRs()}
+	here := surroundings{name: m.cfg.NodeName, podCIDR: m.podCIDR, plan: m.cfg.Plan.OrDefault(), serviceCIDRs: m.serviceCIDRs.additional()}
 	if here.networks, err = podnetwork.Reached(); err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
@@ -72,6 +71,7 @@ type Manager struct {
 	programs     proxy.Programs
 	podAddresses podAddresses
 	confinement  confinement
+	serviceCIDRs serviceCIDRs
 	// checkpointed is true if the informers were preloaded from a checkpoint.
 	checkpointed bool
 
@@ -84,9 +84,6 @@ type Manager struct {
 	primaryRules   proxy.Applier // Service rules of the primary IP family; nil without a proxy
 	secondaryRules proxy.Applier // Service rules of the secondary IP family; nil unless dual-stack
 	plugins        *cni.Network  // nil with the built-in pod network
-
-	// extraServiceCIDRs are the Service CIDRs that were added to the cluster's initial ones.
-	extraServiceCIDRs atomic.Pointer[[]netip.Prefix]
 }
 
 // New returns a Manager, and preloads the informers from the checkpoint.
@@ -96,6 +93,7 @@ func New(cfg Config) *Manager {
 		monitor:      monitor{cfg: &cfg, healthChanged: make(chan struct{}, 1)},
 		reachability: reachability{cfg: &cfg}, customDNS: newCustomDNS(cfg.Client, cfg.Logger),
 		podAddresses: podAddresses{uids: map[netip.Addr]string{}},
+		serviceCIDRs: serviceCIDRs{cfg: &cfg},
 		started:      make(chan struct{}), registered: make(chan struct{}), ready: make(chan struct{}),
 	}
 	m.confinement = newConfinement(m.cfg)

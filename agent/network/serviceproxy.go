@@ -99,7 +99,7 @@ func (m *Manager) serviceRules() func(proxy.Options) proxy.Rules {
 func (m *Manager) proxyOptions(addresses []netip.Addr) proxy.Options {
 	options := proxy.Options{
 		NodeName: m.cfg.NodeName, NodeAddresses: addresses, NodeIPs: m.NodeIPs(), ExternalIP: m.cfg.ExternalIP,
-		ClusterCIDR: m.cfg.ClusterCIDR, ServiceCIDR: m.cfg.ServiceCIDR, Further: m.additionalServiceCIDRs(),
+		ClusterCIDR: m.cfg.ClusterCIDR, ServiceCIDR: m.cfg.ServiceCIDR, Further: m.serviceCIDRs.additional(),
 		SelfServed: []netip.Addr{m.cfg.ClusterDNS}, OtherNodes: map[netip.Addr]bool{}, Programs: m.programs.Listening(time.Now()),
 	}
 	for _, n := range m.cfg.Nodes.List() {

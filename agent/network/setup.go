@@ -10,6 +10,7 @@ import (
 	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/agent/network/proxy/conntrack"
 	"github.com/musterhq/muster/agent/pod"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // connect sets up the network and starts the loops that sync Nodes, Services and EndpointSlices. It returns
@@ -39,8 +40,8 @@ func (m *Manager) connect(ctx context.Context, group *errgroup.Group, startDNS f
 		}
 		runners = append(runners, second)
 	}
-	for _, wait := range []func(context.Context) error{m.cfg.Services.WaitSynced, m.cfg.EndpointSlices.WaitSynced, m.cfg.Nodes.WaitSynced} {
-		if err := wait(ctx); err != nil {
+	for _, waitSynced := range []func(context.Context) error{m.cfg.Services.WaitSynced, m.cfg.EndpointSlices.WaitSynced, m.cfg.Nodes.WaitSynced} {
+		if err := waitSynced(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -61,7 +62,8 @@ func (m *Manager) connect(ctx context.Context, group *errgroup.Group, startDNS f
 		})
 	}
 	group.Go(func() error {
-		return m.syncServiceCIDRs(ctx, net, func() {
+		return m.serviceCIDRs.sync(ctx, net, func() {
+			wait.Notify(m.repairs.changed)
 			for _, runner := range runners {
 				runner.Notify()
 			}
