@@ -107,36 +107,18 @@ func newCluster(name, dir string, servers, nodes int) *Cluster {
 	return c
 }
 
+func (c *Cluster) subnet() subnet { return subnet{index: c.Index, ipv6: c.IPv6} }
+
 // setIndex gives every member its address.
 func (c *Cluster) setIndex(index int) {
 	c.Index = index
 	first := map[Role]int{Server: 11, Node: 101}
 	for _, m := range c.Members {
-		m.IP = c.address(first[m.Role])
+		m.IP = c.subnet().address(first[m.Role])
 		first[m.Role]++
 	}
 }
 
-// address returns the numbered address in the cluster's subnet.
-func (c *Cluster) address(number int) netip.Addr {
-	if c.IPv6 {
-		return netip.AddrFrom16([16]byte{0xfd, 0, 0, 0x10, 0, 0x89, 0, byte(c.Index), 15: byte(number)})
-	}
-	return netip.AddrFrom4([4]byte{10, 89, byte(c.Index), byte(number)})
-}
-
-func (c *Cluster) gateway() netip.Prefix {
-	if c.IPv6 {
-		return netip.PrefixFrom(c.address(1), 64)
-	}
-	return netip.PrefixFrom(c.address(1), 24)
-}
-
-// pool returns the load balancer addresses, which follow the nodes' addresses.
-func (c *Cluster) pool() string { return fmt.Sprintf("%s-%s", c.address(200), c.address(250)) }
-
-func (c *Cluster) bridge() string                 { return "muster-dev" + strconv.Itoa(c.Index) }
-func (c *Cluster) veth(m *Member) string          { return "md" + strconv.Itoa(c.Index) + "-" + m.Name }
 func (c *Cluster) netns(m *Member) string         { return netnsPrefix(c.Name) + m.Name }
 func (c *Cluster) cgroup(member string) string    { return filepath.Join("muster-dev", c.Name, member) }
 func (c *Cluster) memberDir(m *Member) string     { return filepath.Join(c.dir, m.Name) }

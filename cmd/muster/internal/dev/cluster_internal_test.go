@@ -19,10 +19,10 @@ func TestAddressesAndNamesFit(t *testing.T) {
 	c.setIndex(254)
 	seen := map[string]bool{}
 	for _, m := range c.Members {
-		if len(c.veth(m)) >= unix.IFNAMSIZ {
-			t.Errorf("device name %s is too long", c.veth(m))
+		if len(c.subnet().veth(m)) >= unix.IFNAMSIZ {
+			t.Errorf("device name %s is too long", c.subnet().veth(m))
 		}
-		if !c.gateway().Contains(m.IP) || m.IP == c.gateway().Addr() || seen[m.IP.String()] {
+		if !c.subnet().gateway().Contains(m.IP) || m.IP == c.subnet().gateway().Addr() || seen[m.IP.String()] {
 			t.Errorf("%s has address %s", m.Name, m.IP)
 		}
 		mac := hardwareAddress(m.IP)
@@ -31,8 +31,8 @@ func TestAddressesAndNamesFit(t *testing.T) {
 		}
 		seen[m.IP.String()], seen[mac.String()] = true, true
 	}
-	if len(c.bridge()) >= unix.IFNAMSIZ {
-		t.Errorf("bridge name %s is too long", c.bridge())
+	if len(c.subnet().bridge()) >= unix.IFNAMSIZ {
+		t.Errorf("bridge name %s is too long", c.subnet().bridge())
 	}
 }
 

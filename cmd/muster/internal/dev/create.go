@@ -39,7 +39,7 @@ func (c *Cluster) create(p *progress, plan clusternetwork.Plan) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	p.printf("created network %s and certificates", c.gateway().Masked())
+	p.printf("created network %s and certificates", c.subnet().gateway().Masked())
 	return c.startAll(p)
 }
 

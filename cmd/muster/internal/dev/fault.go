@@ -54,7 +54,7 @@ func (c *Cluster) do(fault Fault, m *Member, process string) error {
 	switch fault {
 	case Kill:
 		if process != "" {
-			return c.killProcess(m, process)
+			return killProcess(m, process)
 		}
 		return c.powerOff(m)
 	case Start:
@@ -77,13 +77,13 @@ func (c *Cluster) do(fault Fault, m *Member, process string) error {
 		if process != "" {
 			return errors.New("a member has only one network link: specify the member without a process")
 		}
-		return c.setLink(m, fault == Heal)
+		return c.subnet().setLink(m, fault == Heal)
 	}
 	return fmt.Errorf("unknown fault %q", fault)
 }
 
 // killProcess kills one process and waits until it is gone.
-func (c *Cluster) killProcess(m *Member, name string) error {
+func killProcess(m *Member, name string) error {
 	for _, p := range m.Processes {
 		if p.Name != name {
 			continue

@@ -50,7 +50,7 @@ func (c *Cluster) specs(m *Member, p nsPaths) []spec {
 		server.args = []string{"server", "--name", m.Name, "--data-dir", c.memberDir(m), "--advertise-address", m.IP.String(),
 			"--manifests-dir="} // The default directory belongs to the host's own cluster.
 		if c.Pool {
-			server.args = append(server.args, "--"+lbpool.PoolFlag, c.pool())
+			server.args = append(server.args, "--"+lbpool.PoolFlag, c.subnet().pool())
 		}
 		for _, part := range c.Disable {
 			server.args = append(server.args, "--disable", part)
@@ -147,7 +147,7 @@ func (c *Cluster) pids(m *Member) ([]int, error) {
 // refusing them.
 func (c *Cluster) powerOff(m *Member) error {
 	if _, err := os.Stat(filepath.Join(netnsDir, c.netns(m))); err == nil && m.Role == Node {
-		if err := c.setLink(m, false); err != nil {
+		if err := c.subnet().setLink(m, false); err != nil {
 			return err
 		}
 	}

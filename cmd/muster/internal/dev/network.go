@@ -45,13 +45,13 @@ func (c *Cluster) createNetwork() error {
 			continue
 		}
 		c.setIndex(index)
-		bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: c.bridge()}}
+		bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: c.subnet().bridge()}}
 		err := netlink.LinkAdd(bridge)
 		if errors.Is(err, unix.EEXIST) {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("create bridge %s: %w", c.bridge(), err)
+			return fmt.Errorf("create bridge %s: %w", c.subnet().bridge(), err)
 		}
 		return c.setUpBridge(bridge)
 	}
@@ -60,15 +60,15 @@ func (c *Cluster) createNetwork() error {
 
 func (c *Cluster) setUpBridge(bridge *netlink.Bridge) error {
 	if err := netlink.LinkSetAlias(bridge, aliasPrefix+c.Name); err != nil {
-		return fmt.Errorf("set alias of bridge %s: %w", c.bridge(), err)
+		return fmt.Errorf("set alias of bridge %s: %w", c.subnet().bridge(), err)
 	}
-	if err := netlink.AddrAdd(bridge, address(c.gateway())); err != nil {
-		return fmt.Errorf("add address to bridge %s: %w", c.bridge(), err)
+	if err := netlink.AddrAdd(bridge, address(c.subnet().gateway())); err != nil {
+		return fmt.Errorf("add address to bridge %s: %w", c.subnet().bridge(), err)
 	}
 	if err := netlink.LinkSetUp(bridge); err != nil {
-		return fmt.Errorf("bring up bridge %s: %w", c.bridge(), err)
+		return fmt.Errorf("bring up bridge %s: %w", c.subnet().bridge(), err)
 	}
-	if err := c.passDocker(); err != nil {
+	if err := c.subnet().passDocker(); err != nil {
 		return err
 	}
 	if c.IPv6 {
@@ -84,16 +84,16 @@ func (c *Cluster) setUpBridge(bridge *netlink.Bridge) error {
 			return fmt.Errorf("enable IP forwarding: %w", err)
 		}
 	}
-	return c.masquerade()
+	return c.subnet().masquerade()
 }
 
 // passDocker lets the members' packets pass Docker's DROP policy. With br_netfilter, it also applies between members.
-func (c *Cluster) passDocker() error {
-	_, err := forward.Sync(context.Background(), forwardChain(c.bridge()), func(t ruleset.Table) []forward.Rule {
-		if !t.Filters(c.gateway().Addr()) {
+func (s subnet) passDocker() error {
+	_, err := forward.Sync(context.Background(), forwardChain(s.bridge()), func(t ruleset.Table) []forward.Rule {
+		if !t.Filters(s.gateway().Addr()) {
 			return nil
 		}
-		return []forward.Rule{{In: c.bridge()}, {Out: c.bridge(), Match: forward.Established}}
+		return []forward.Rule{{In: s.bridge()}, {Out: s.bridge(), Match: forward.Established}}
 	})
 	return err
 }
@@ -119,19 +119,19 @@ func usedSubnets() (map[int]bool, error) {
 }
 
 // masquerade gives members outbound access through NAT, in a per-cluster nftables table.
-func (c *Cluster) masquerade() error {
+func (s subnet) masquerade() error {
 	conn, err := nftables.New()
 	if err != nil {
 		return fmt.Errorf("nftables: %w", err)
 	}
-	table := conn.AddTable(&nftables.Table{Name: tableName(c.bridge()), Family: nftables.TableFamilyIPv4})
+	table := conn.AddTable(&nftables.Table{Name: tableName(s.bridge()), Family: nftables.TableFamilyIPv4})
 	chain := conn.AddChain(&nftables.Chain{
 		Name: "postrouting", Table: table, Type: nftables.ChainTypeNAT,
 		Hooknum: nftables.ChainHookPostrouting, Priority: nftables.ChainPriorityNATSource,
 	})
-	network := c.gateway().Masked().Addr().As4()
+	network := s.gateway().Masked().Addr().As4()
 	device := make([]byte, unix.IFNAMSIZ)
-	copy(device, c.bridge())
+	copy(device, s.bridge())
 	conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: []expr.Any{
 		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: 12, Len: 3}, // source, its first three octets
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: network[:3]},
@@ -149,12 +149,12 @@ func tableName(bridge string) string { return strings.ReplaceAll(bridge, "-", "_
 
 // attach creates a member's network namespace and connects it to the bridge.
 func (c *Cluster) attach(m *Member) error {
-	bridge, err := netlink.LinkByName(c.bridge())
+	bridge, err := netlink.LinkByName(c.subnet().bridge())
 	if err != nil {
-		return fmt.Errorf("attach %s: bridge %s: %w", m.Name, c.bridge(), err)
+		return fmt.Errorf("attach %s: bridge %s: %w", m.Name, c.subnet().bridge(), err)
 	}
 	err = inNewNamespace(c.netns(m), func(namespace netns.NsHandle) error {
-		return c.plug(m, bridge, namespace)
+		return c.subnet().plug(m, bridge, namespace)
 	})
 	if err != nil {
 		return fmt.Errorf("attach %s: %w", m.Name, err)
@@ -163,7 +163,7 @@ func (c *Cluster) attach(m *Member) error {
 }
 
 // plug runs on a thread in the member's namespace; outside is the host's namespace.
-func (c *Cluster) plug(m *Member, bridge netlink.Link, outside netns.NsHandle) error {
+func (s subnet) plug(m *Member, bridge netlink.Link, outside netns.NsHandle) error {
 	host, err := netlink.NewHandleAt(outside)
 	if err != nil {
 		return err
@@ -175,17 +175,17 @@ func (c *Cluster) plug(m *Member, bridge netlink.Link, outside netns.NsHandle) e
 	}
 	defer inside.Close()
 	veth := &netlink.Veth{
-		LinkAttrs:     netlink.LinkAttrs{Name: c.veth(m), MasterIndex: bridge.Attrs().Index},
+		LinkAttrs:     netlink.LinkAttrs{Name: s.veth(m), MasterIndex: bridge.Attrs().Index},
 		PeerName:      memberDevice,
 		PeerNamespace: netlink.NsFd(inside),
 		// The MAC address survives a power-off. Otherwise neighbours would use the old one for up to 10 seconds.
 		PeerHardwareAddr: hardwareAddress(m.IP),
 	}
 	if err := host.LinkAdd(veth); err != nil {
-		return fmt.Errorf("create veth %s: %w", c.veth(m), err)
+		return fmt.Errorf("create veth %s: %w", s.veth(m), err)
 	}
 	if err := host.LinkSetUp(veth); err != nil {
-		return fmt.Errorf("bring up veth %s: %w", c.veth(m), err)
+		return fmt.Errorf("bring up veth %s: %w", s.veth(m), err)
 	}
 	for _, name := range []string{"lo", memberDevice} {
 		link, err := netlink.LinkByName(name)
@@ -193,7 +193,7 @@ func (c *Cluster) plug(m *Member, bridge netlink.Link, outside netns.NsHandle) e
 			return fmt.Errorf("find network interface %s: %w", name, err)
 		}
 		if name == memberDevice {
-			if err := netlink.AddrAdd(link, address(netip.PrefixFrom(m.IP, c.gateway().Bits()))); err != nil {
+			if err := netlink.AddrAdd(link, address(netip.PrefixFrom(m.IP, s.gateway().Bits()))); err != nil {
 				return fmt.Errorf("add address to %s: %w", name, err)
 			}
 		}
@@ -201,7 +201,7 @@ func (c *Cluster) plug(m *Member, bridge netlink.Link, outside netns.NsHandle) e
 			return fmt.Errorf("bring up %s: %w", name, err)
 		}
 	}
-	return netlink.RouteAdd(&netlink.Route{Gw: net.IP(c.gateway().Addr().AsSlice())})
+	return netlink.RouteAdd(&netlink.Route{Gw: net.IP(s.gateway().Addr().AsSlice())})
 }
 
 // hardwareAddress derives a locally administered MAC address from an IP address.
@@ -212,19 +212,19 @@ func hardwareAddress(ip netip.Addr) net.HardwareAddr {
 
 // detach removes a member's veth pair and network namespace.
 func (c *Cluster) detach(m *Member) error {
-	link, err := netlink.LinkByName(c.veth(m))
+	link, err := netlink.LinkByName(c.subnet().veth(m))
 	if err == nil {
 		err = netlink.LinkDel(link)
 	}
 	if err != nil && !errors.As(err, &netlink.LinkNotFoundError{}) {
-		return fmt.Errorf("remove veth %s: %w", c.veth(m), err)
+		return fmt.Errorf("remove veth %s: %w", c.subnet().veth(m), err)
 	}
 	return removeNamespace(c.netns(m))
 }
 
 // setLink sets a member's network link up or down.
-func (c *Cluster) setLink(m *Member, up bool) error {
-	link, err := netlink.LinkByName(c.veth(m))
+func (s subnet) setLink(m *Member, up bool) error {
+	link, err := netlink.LinkByName(s.veth(m))
 	if err != nil {
 		return fmt.Errorf("find network link of %s: %w", m.Name, err)
 	}
@@ -239,8 +239,8 @@ func (c *Cluster) setLink(m *Member, up bool) error {
 	return nil
 }
 
-func (c *Cluster) isCut(m *Member) bool {
-	link, err := netlink.LinkByName(c.veth(m))
+func (s subnet) isCut(m *Member) bool {
+	link, err := netlink.LinkByName(s.veth(m))
 	return err == nil && link.Attrs().Flags&net.FlagUp == 0
 }
 

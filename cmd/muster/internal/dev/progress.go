@@ -22,7 +22,7 @@ func (c *Cluster) printNextSteps(out io.Writer) {
 		then = "simulates a power failure; start brings it back"
 	}
 	if c.Pool {
-		_, _ = fmt.Fprintf(out, "\nServices of type LoadBalancer get addresses from %s, reachable from this machine.\n", c.pool())
+		_, _ = fmt.Fprintf(out, "\nServices of type LoadBalancer get addresses from %s, reachable from this machine.\n", c.subnet().pool())
 	}
 	_, _ = fmt.Fprintf(out, `
   export KUBECONFIG=%s

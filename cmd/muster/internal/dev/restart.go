@@ -47,7 +47,7 @@ func (c *Cluster) restart(p *progress) error {
 
 // restoreNetwork recreates the cluster's bridge in its original subnet.
 func (c *Cluster) restoreNetwork() error {
-	_, err := netlink.LinkByName(c.bridge())
+	_, err := netlink.LinkByName(c.subnet().bridge())
 	if err == nil || !errors.As(err, &netlink.LinkNotFoundError{}) {
 		return err
 	}
@@ -56,11 +56,11 @@ func (c *Cluster) restoreNetwork() error {
 		return err
 	}
 	if used[c.Index] {
-		return fmt.Errorf("its subnet %s is in use: remove the interface or route that uses it", c.gateway().Masked())
+		return fmt.Errorf("its subnet %s is in use: remove the interface or route that uses it", c.subnet().gateway().Masked())
 	}
-	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: c.bridge()}}
+	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: c.subnet().bridge()}}
 	if err := netlink.LinkAdd(bridge); err != nil {
-		return fmt.Errorf("create bridge %s: %w", c.bridge(), err)
+		return fmt.Errorf("create bridge %s: %w", c.subnet().bridge(), err)
 	}
 	return c.setUpBridge(bridge)
 }

@@ -24,7 +24,7 @@ const startTimeout = 10 * time.Second
 // awaitStart waits until a member's processes, or the named one, respond. If one exits, it returns that
 // process's error. If none has responded or exited in time, it prints a warning. It does not wait for the rest of the cluster.
 func (c *Cluster) awaitStart(ctx context.Context, m *Member, process string, warnings io.Writer) error {
-	if c.isCut(m) {
+	if c.subnet().isCut(m) {
 		return nil // it is unreachable
 	}
 	if m.isPaused(process) {

@@ -65,7 +65,7 @@ func (c *Cluster) report(states map[string]readiness) *Report {
 	r := &Report{Name: c.Name, Kubeconfig: c.kubeconfig()}
 	for _, m := range c.Members {
 		cable := "in"
-		if c.isCut(m) {
+		if c.subnet().isCut(m) {
 			cable = "cut"
 		}
 		r.Members = append(r.Members, MemberReport{
