@@ -32,7 +32,6 @@ import (
 	"github.com/musterhq/muster/agent/volume/transfer"
 	"github.com/musterhq/muster/agent/volume/trash"
 	"github.com/musterhq/muster/internal/membership/gossip"
-	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -82,10 +81,10 @@ type Agent struct {
 	// scraper reads the pods' own metrics, at the addresses that the network has assigned.
 	scraper   *podscrape.Scraper
 	addresses podscrape.Addresses
-	// host is the last result of Config.CheckHost.
-	host atomic.Pointer[nodefault.Fault]
-	// hostWorked is true once Config.CheckHost has found no fault, so that pods may be running.
-	hostWorked atomic.Bool
+	localNode localNode
+	host      *hostInspector
+	health    *healthChecker
+	logReader logReader
 	// imagesChanged is signalled after an image was pulled or removed.
 	imagesChanged chan struct{}
 }
@@ -127,6 +126,8 @@ func New(cfg Config) (*Agent, error) {
 	})
 	a.imagesChanged = make(chan struct{}, 1)
 	a.cfg.Runtime = imageWatcher{cfg.Runtime, a.imagesChanged}
+	a.localNode = localNode{name: cfg.NodeName, client: client, nodes: a.nodes, recorder: a.recorder}
+	a.host = &hostInspector{check: cfg.CheckHost, logger: cfg.Logger}
 	a.uplink, a.dialer = a.newUplink(), a.newDialer()
 	a.network = a.newNetwork()
 	a.trash = a.newTrash()
@@ -135,8 +136,10 @@ func New(cfg Config) (*Agent, error) {
 	a.transfers = a.newTransfers()
 	a.stats = a.newStats()
 	a.archive = a.newLogArchive()
+	a.logReader = logReader{pods: a.pods, runtime: a.cfg.Runtime, runtimeName: cfg.RuntimeName, store: a.logs()}
 	a.history = a.openHistory(cfg.MetricsHistoryBytes)
 	a.scraper = a.newScraper()
+	a.health = a.newHealthChecker()
 	a.cfg.Metrics.MustRegister(collector{a})
 	a.countTerminations()
 	return a, nil
@@ -236,7 +239,7 @@ func (a *Agent) start(ctx context.Context, group *errgroup.Group) error {
 	})()
 	upgraded := registrar.Upgraded()
 	group.Go(func() error { return registrar.Run(ctx) })
-	a.inspectHost(ctx)
+	a.host.inspect(ctx)
 	net, err := a.network.Setup(ctx, upgraded)
 	if err != nil {
 		return err

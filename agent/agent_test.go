@@ -78,11 +78,11 @@ func TestLogOfThePreviousInstance(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Runtime = stub{pod: runtime.Pod{Containers: []runtime.Container{{ID: "a", LogPath: "/logs/0.log"}, {ID: "b", LogPath: "/logs/1.log"}}}}
-	a := &Agent{cfg: c}
+	r := logReader{runtime: c.Runtime, runtimeName: c.RuntimeName}
 	for ended, want := range map[string]string{"a": "/logs/0.log", "b": "/logs/1.log"} {
 		p := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "main", LastTerminationState: corev1.ContainerState{
 			Terminated: &corev1.ContainerStateTerminated{ContainerID: "containerd://" + ended}}}}}}
-		if got, err := a.logPath(t.Context(), p, "main", true); err != nil || got != want {
+		if got, err := r.path(t.Context(), p, "main", true); err != nil || got != want {
 			t.Errorf("%s ended last: %s, %v, want %s", ended, got, err, want)
 		}
 	}
@@ -103,8 +103,8 @@ func TestLogEnded(t *testing.T) {
 		{"its pod was removed", "/logs/1.log", stub{err: runtime.ErrNotFound}, true},
 		{"the runtime is away", "/logs/1.log", stub{err: errors.New("connection refused")}, false},
 	} {
-		a := &Agent{cfg: Config{Runtime: tc.runtime}}
-		if got := a.logEnded(t.Context(), "uid", tc.path); got != tc.want {
+		r := logReader{runtime: tc.runtime}
+		if got := r.ended(t.Context(), "uid", tc.path); got != tc.want {
 			t.Errorf("%s: ended %v, want %v", tc.name, got, tc.want)
 		}
 	}

@@ -56,7 +56,7 @@ func (a *Agent) startDevices(ctx context.Context, group *errgroup.Group, d *devi
 				d.signal()
 			}
 		})()
-		return node.ExtendedResources{Client: a.client, Node: a.node, Plugins: d.plugins.Counts, Changed: d.changed, Logger: logger}.Run(ctx)
+		return node.ExtendedResources{Client: a.client, Node: a.localNode.cached, Plugins: d.plugins.Counts, Changed: d.changed, Logger: logger}.Run(ctx)
 	})
 	if a.cfg.KubeletDir == "" {
 		return

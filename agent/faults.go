@@ -2,6 +2,8 @@ package agent
 
 import (
 	"context"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,23 +17,33 @@ import (
 // faultRetry is the delay before a failed update of the Node, or a failed check of the host, is repeated.
 const faultRetry = 10 * time.Second
 
-// inspectHost runs Config.CheckHost, and remembers the result.
-func (a *Agent) inspectHost(ctx context.Context) {
-	if a.cfg.CheckHost == nil {
-		return
-	}
-	found := a.cfg.CheckHost(ctx)
-	if found != a.hostFault() && found.Reason != "" {
-		a.cfg.Logger.Error("the host cannot run ordinary pods", "reason", found.Reason, "error", found.Message)
-	}
-	if found.Reason == "" {
-		a.hostWorked.Store(true)
-	}
-	a.host.Store(&found)
+// hostInspector finds out whether the host can run pods.
+type hostInspector struct {
+	check  func(context.Context) nodefault.Fault // Config.CheckHost
+	logger *slog.Logger
+	// last is the last result of check.
+	last atomic.Pointer[nodefault.Fault]
+	// worked is true once check has found no fault, so that pods may be running.
+	worked atomic.Bool
 }
 
-func (a *Agent) hostFault() nodefault.Fault {
-	if found := a.host.Load(); found != nil {
+// inspect runs Config.CheckHost, and remembers the result.
+func (h *hostInspector) inspect(ctx context.Context) {
+	if h.check == nil {
+		return
+	}
+	found := h.check(ctx)
+	if found != h.fault() && found.Reason != "" {
+		h.logger.Error("the host cannot run ordinary pods", "reason", found.Reason, "error", found.Message)
+	}
+	if found.Reason == "" {
+		h.worked.Store(true)
+	}
+	h.last.Store(&found)
+}
+
+func (h *hostInspector) fault() nodefault.Fault {
+	if found := h.last.Load(); found != nil {
 		return *found
 	}
 	return nodefault.Fault{}
@@ -40,7 +52,7 @@ func (a *Agent) hostFault() nodefault.Fault {
 // blockingFault returns the fault that keeps the node from being Ready. A node that already ran pods stays Ready
 // in spite of its host's fault, because those pods would be evicted. The network must be ready.
 func (a *Agent) blockingFault() nodefault.Fault {
-	if f := a.hostFault(); f.Reason != "" && !a.hostWorked.Load() && a.network.IdleAtStart() {
+	if f := a.host.fault(); f.Reason != "" && !a.host.worked.Load() && a.network.IdleAtStart() {
 		return f
 	}
 	return a.network.Health().NotReady
@@ -60,20 +72,20 @@ func (a *Agent) reportFaults(ctx context.Context, registrar *node.Registrar) err
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-			a.inspectHost(ctx) // A new default runtime changes the Node's runtime handlers.
+			a.host.inspect(ctx) // A new default runtime changes the Node's runtime handlers.
 		case <-a.network.HealthChanged():
 		case <-retry:
 			retry = nil
-			a.inspectHost(ctx)
+			a.host.inspect(ctx)
 		}
 		var err error
 		if self, ok := a.nodes.Get("", a.cfg.NodeName); ok {
-			err = registrar.SetFaults(ctx, self, wantedFaults(self, a.hostFault(), a.network.Health()))
+			err = registrar.SetFaults(ctx, self, wantedFaults(self, a.host.fault(), a.network.Health()))
 		}
 		if err != nil && ctx.Err() == nil {
 			a.cfg.Logger.Warn("node status update failed", "error", err)
 		}
-		if retry == nil && (err != nil || a.hostFault().Reason != "") {
+		if retry == nil && (err != nil || a.host.fault().Reason != "") {
 			retry = time.After(faultRetry)
 		}
 	}

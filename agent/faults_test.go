@@ -27,11 +27,11 @@ func TestNetworkUnavailableOfOthersIsKept(t *testing.T) {
 // Pods may have started since the host worked, and a NotReady node would lose them.
 func TestLaterHostFaultIsReportedButDoesNotBlock(t *testing.T) {
 	var found nodefault.Fault
-	a := &Agent{cfg: Config{Logger: slog.New(slog.DiscardHandler), CheckHost: func(context.Context) nodefault.Fault { return found }}}
-	a.inspectHost(t.Context())
+	h := &hostInspector{logger: slog.New(slog.DiscardHandler), check: func(context.Context) nodefault.Fault { return found }}
+	h.inspect(t.Context())
 	found.Reason = "DefaultRuntimeUnusable"
-	a.inspectHost(t.Context())
-	if a.hostFault() != found || !a.hostWorked.Load() {
-		t.Errorf("fault %+v, worked %v", a.hostFault(), a.hostWorked.Load())
+	h.inspect(t.Context())
+	if h.fault() != found || !h.worked.Load() {
+		t.Errorf("fault %+v, worked %v", h.fault(), h.worked.Load())
 	}
 }

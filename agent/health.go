@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -13,13 +14,19 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/dns"
+	"github.com/musterhq/muster/agent/network/uplink"
 	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/agent/pressure"
+	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/volume/snapshot"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/sdk/informer"
 )
 
 // checkTimeout is shorter than the timeout of `muster health`.
@@ -35,20 +42,46 @@ func (s *service) Health(ctx context.Context, _ *agentv1.HealthRequest) (*agentv
 	if name := (pki.Identity{User: user.Name, Groups: user.Groups}).NodeName(); name != "" && name != a.cfg.NodeName {
 		return nil, status.Errorf(codes.PermissionDenied, "node %s may not query the health of node %s", name, a.cfg.NodeName)
 	}
-	return &agentv1.HealthResponse{Checks: a.checks(ctx)}, nil
+	return &agentv1.HealthResponse{Checks: a.health.checks(ctx)}, nil
 }
 
-func (a *Agent) checks(ctx context.Context) []*agentv1.HealthCheck {
-	checks := []check{
-		{"server", a.checkServer}, {"node", a.checkNode}, {"containerd", a.checkRuntime},
-		{"network", a.checkNetwork}, {"proxy", a.checkProxy}, {"dns", a.checkDNS}, {"disk", a.checkDisk},
-		{"volumes", a.checkVolumes},
+// healthChecker runs the checks of `muster health` on the node's components.
+type healthChecker struct {
+	nodeName      string
+	dataDir       string
+	clusterDomain string
+	clusterDNS    netip.Addr
+	servers       func() []string
+	client        *sdk.Client
+	services      *informer.Informer[*corev1.Service]
+	runtime       runtime.Runtime
+	network       *network.Manager
+	uplink        *uplink.Uplink
+	monitor       *pressure.Monitor
+	snapshots     *snapshot.Manager
+	host          *hostInspector
+}
+
+func (a *Agent) newHealthChecker() *healthChecker {
+	c := &a.cfg
+	return &healthChecker{
+		nodeName: c.NodeName, dataDir: c.DataDir, clusterDomain: c.ClusterDomain, clusterDNS: c.ClusterDNS, servers: c.CurrentServers,
+		client: a.client, services: a.services, runtime: c.Runtime, network: a.network, uplink: a.uplink,
+		monitor: a.monitor, snapshots: a.snapshots, host: a.host,
 	}
-	if fault := a.hostFault(); fault.Reason != "" {
+}
+
+func (h *healthChecker) checks(ctx context.Context) []*agentv1.HealthCheck {
+	checks := []check{
+		{"server", h.checkServer}, {"node", h.checkNode}, {"containerd", h.checkRuntime},
+		{"network", h.checkNetwork}, {"proxy", h.checkProxy}, {"dns", h.checkDNS}, {"disk", h.checkDisk},
+		{"volumes", h.checkVolumes},
+	}
+	if fault := h.host.fault(); fault.Reason != "" {
 		checks = append(checks, check{"host", func(context.Context) (string, error) { return "", warning{errors.New(fault.Message)} }})
 	}
-	if a.uplink.Tunnelled() {
-		checks = append(checks, check{"tunnel", a.checkTunnel})
+	if h.uplink.Tunnelled() {
+		checks = append(checks, check{"tunnel", h.checkTunnel})
 	}
 	return checkAll(ctx, checks)
 }
@@ -85,12 +118,12 @@ func checkAll(ctx context.Context, checks []check) []*agentv1.HealthCheck {
 }
 
 // self reads this node's Node from a server.
-func (a *Agent) self(ctx context.Context) (*corev1.Node, error) {
-	return sdk.Get[*corev1.Node](ctx, a.client, "", a.cfg.NodeName)
+func (h *healthChecker) self(ctx context.Context) (*corev1.Node, error) {
+	return sdk.Get[*corev1.Node](ctx, h.client, "", h.nodeName)
 }
 
-func (a *Agent) checkServer(ctx context.Context) (string, error) {
-	_, err := a.self(ctx)
+func (h *healthChecker) checkServer(ctx context.Context) (string, error) {
+	_, err := h.self(ctx)
 	if join.Revoked(err) {
 		return "", fmt.Errorf("%w: to rejoin, restart with --join and a new token from `muster token create`", join.ErrRevoked)
 	}
@@ -98,13 +131,13 @@ func (a *Agent) checkServer(ctx context.Context) (string, error) {
 		return "", errors.New("no server responds: pods keep running, but the node receives no updates; run `muster doctor` to see which " +
 			"servers are unreachable; if their addresses have changed, set server-address in muster.yaml and restart muster-agent")
 	}
-	return "reached at " + a.client.Server(), nil
+	return "reached at " + h.client.Server(), nil
 }
 
-func (a *Agent) checkNode(ctx context.Context) (string, error) {
-	n, err := a.self(ctx)
+func (h *healthChecker) checkNode(ctx context.Context) (string, error) {
+	n, err := h.self(ctx)
 	if apierrors.IsNotFound(err) {
-		return "", fmt.Errorf("node %s is not registered", a.cfg.NodeName)
+		return "", fmt.Errorf("node %s is not registered", h.nodeName)
 	}
 	if join.Revoked(err) {
 		return "", warning{errors.New("unknown, because the servers reject this node's certificate")}
@@ -123,38 +156,38 @@ func (a *Agent) checkNode(ctx context.Context) (string, error) {
 	return "registered and ready", nil
 }
 
-func (a *Agent) checkRuntime(ctx context.Context) (string, error) {
-	version, err := a.cfg.Runtime.Version(ctx)
+func (h *healthChecker) checkRuntime(ctx context.Context) (string, error) {
+	version, err := h.runtime.Version(ctx)
 	if err != nil {
 		return "", fmt.Errorf("not responding: is it running? (systemctl status containerd): %w", err)
 	}
 	return version, nil
 }
 
-func (a *Agent) checkNetwork(context.Context) (string, error) {
-	if !a.network.Ready() {
+func (h *healthChecker) checkNetwork(context.Context) (string, error) {
+	if !h.network.Ready() {
 		return "", errors.New("not set up yet: the agent's log shows what it is waiting for")
 	}
 	// A restart or a rollback would not help, so this is a warning. If the node is not Ready, checkNode fails.
-	if problem := a.network.Health().Problem; problem.Reason != "" {
+	if problem := h.network.Health().Problem; problem.Reason != "" {
 		return "", warning{errors.New(problem.Message)}
 	}
-	return "set up; `muster doctor` tests the traffic to other nodes", a.network.CNIError()
+	return "set up; `muster doctor` tests the traffic to other nodes", h.network.CNIError()
 }
 
-func (a *Agent) checkProxy(context.Context) (string, error) {
-	if !a.network.Ready() || a.network.CNIError() != nil {
+func (h *healthChecker) checkProxy(context.Context) (string, error) {
+	if !h.network.Ready() || h.network.CNIError() != nil {
 		return "", errors.New("waiting for the network")
 	}
-	svc, ok := a.services.Get(metav1.NamespaceDefault, apiService)
-	mode := a.network.ProxyMode()
+	svc, ok := h.services.Get(metav1.NamespaceDefault, apiService)
+	mode := h.network.ProxyMode()
 	if mode == "" {
 		return "this network has no proxy", nil
 	}
 	if !ok {
 		return "", warning{errors.New("not checked: the node has not seen the Service default/kubernetes")}
 	}
-	programmed, err := a.network.HasServiceRules(svc)
+	programmed, err := h.network.HasServiceRules(svc)
 	if err != nil {
 		return "", fmt.Errorf("read Service rules: %w", err)
 	}
@@ -165,20 +198,20 @@ func (a *Agent) checkProxy(context.Context) (string, error) {
 	return mode + " has rules for the kubernetes Service", nil
 }
 
-func (a *Agent) checkDNS(ctx context.Context) (string, error) {
-	name := apiService + "." + metav1.NamespaceDefault + ".svc." + a.cfg.ClusterDomain + "."
-	answers, err := dns.Ask(ctx, a.cfg.ClusterDNS, name, false)
+func (h *healthChecker) checkDNS(ctx context.Context) (string, error) {
+	name := apiService + "." + metav1.NamespaceDefault + ".svc." + h.clusterDomain + "."
+	answers, err := dns.Ask(ctx, h.clusterDNS, name, false)
 	if err != nil {
 		return "", err
 	}
-	if err := a.network.DNSConfigError(); err != nil {
+	if err := h.network.DNSConfigError(); err != nil {
 		return "", warning{err}
 	}
-	return fmt.Sprintf("%s returns %s for %s", a.cfg.ClusterDNS, answers[0], name), nil
+	return fmt.Sprintf("%s returns %s for %s", h.clusterDNS, answers[0], name), nil
 }
 
-func (a *Agent) checkDisk(context.Context) (string, error) {
-	pressure, err := a.monitor.Measure()
+func (h *healthChecker) checkDisk(context.Context) (string, error) {
+	pressure, err := h.monitor.Measure()
 	switch {
 	case err != nil:
 		return "", err
@@ -186,4 +219,31 @@ func (a *Agent) checkDisk(context.Context) (string, error) {
 		return "", warning{errors.New(pressure.FullDisk)}
 	}
 	return "no disk pressure", nil
+}
+
+// checkVolumes describes how volumes are captured, and warns while a volume cannot be.
+func (h *healthChecker) checkVolumes(context.Context) (string, error) {
+	local := localVolumes(h.dataDir)
+	if handles, err := local.Volumes(); err != nil || len(handles) == 0 {
+		return "no local volumes", err
+	}
+	if err := h.snapshots.Problem(); err != nil {
+		return "", warning{err}
+	}
+	switch h.snapshots.Method() {
+	case snapshot.Subvolume:
+		return "snapshots are btrfs subvolumes", nil
+	case snapshot.Reflink:
+		return "snapshots use reflinks, and pause their pods briefly", nil
+	default:
+		return "snapshots, backups and standbys need a full copy of each volume; for large or busy volumes, put " + local.Dir + " on btrfs or XFS", nil
+	}
+}
+
+func (h *healthChecker) checkTunnel(context.Context) (string, error) {
+	connected, err := h.uplink.Connected()
+	if err != nil && connected > 0 {
+		err = warning{err}
+	}
+	return fmt.Sprintf("connected to %d of %d servers", connected, len(h.servers())), err
 }

@@ -59,7 +59,7 @@ func (w imageWatcher) RemoveImage(ctx context.Context, ref string) error {
 func (a *Agent) imageDirectory(pulled *image.Records) *image.Directory {
 	return image.NewDirectory(image.DirectoryConfig{
 		Path: a.cfg.ImagesDir, StateFile: filepath.Join(a.cfg.DataDir, "image-archives.json"), Store: a.cfg.Runtime, Records: pulled,
-		Notify: a.recordNodeEvent, Logger: a.cfg.Logger.With("component", "images"),
+		Notify: a.localNode.recordEvent, Logger: a.cfg.Logger.With("component", "images"),
 	})
 }
 

@@ -47,7 +47,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	}
 	gatherers := new(support.Gatherers)
 	gatherers.Set("agent", a.cfg.Metrics)
-	supportv1.RegisterSupportServiceServer(both.GRPC, &support.Service{Logger: a.cfg.Logger, Gatherers: gatherers, Checks: a.checks})
+	supportv1.RegisterSupportServiceServer(both.GRPC, &support.Service{Logger: a.cfg.Logger, Gatherers: gatherers, Checks: a.health.checks})
 	if err := guard.CheckServer(both.GRPC); err != nil {
 		return err
 	}
@@ -64,6 +64,6 @@ func (a *Agent) kubeletAPI(streams *stream.Server) http.Handler {
 			}
 			return nil
 		},
-		Logs: a.readLog, Sessions: streams, Logger: a.cfg.Logger.With("component", "kubelet API"),
+		Logs: a.logReader.read, Sessions: streams, Logger: a.cfg.Logger.With("component", "kubelet API"),
 	})
 }

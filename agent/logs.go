@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/diskpolicy"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
+	"github.com/musterhq/muster/sdk/informer"
 )
 
 // The directories of logs in Config.DataDir.
@@ -25,17 +26,25 @@ const maxLogChunk = 32 << 10
 
 // Logs streams a container's log.
 func (s *service) Logs(req *agentv1.LogsRequest, stream agentv1.AgentService_LogsServer) error {
-	return s.agent.readLog(stream.Context(), req, func(data []byte) error { return stream.Send(&agentv1.LogsResponse{Data: data}) })
+	return s.agent.logReader.read(stream.Context(), req, func(data []byte) error { return stream.Send(&agentv1.LogsResponse{Data: data}) })
 }
 
-// readLog sends a container's log in chunks, which the receiver may keep. Its error is a gRPC status.
-func (a *Agent) readLog(ctx context.Context, req *agentv1.LogsRequest, send func([]byte) error) error {
-	p, ok := a.pods.Get(req.GetNamespace(), req.GetPod())
+// logReader reads the logs of this node's containers.
+type logReader struct {
+	pods        *informer.Informer[*corev1.Pod]
+	runtime     runtime.Runtime
+	runtimeName string
+	store       logs.Store
+}
+
+// read sends a container's log in chunks, which the receiver may keep. Its error is a gRPC status.
+func (r logReader) read(ctx context.Context, req *agentv1.LogsRequest, send func([]byte) error) error {
+	p, ok := r.pods.Get(req.GetNamespace(), req.GetPod())
 	if !ok || (req.GetPodUid() != "" && string(p.UID) != req.GetPodUid()) {
 		return status.Errorf(codes.NotFound, "pod %s/%s is not on this node", req.GetNamespace(), req.GetPod())
 	}
 	uid := string(p.UID)
-	path, err := a.logPath(ctx, p, req.GetContainer(), req.GetPrevious())
+	path, err := r.path(ctx, p, req.GetContainer(), req.GetPrevious())
 	if errors.Is(err, logs.ErrNoLog) {
 		if req.GetPrevious() {
 			return status.Errorf(codes.NotFound, "previous terminated container %q in pod %q not found", req.GetContainer(), p.Name)
@@ -51,7 +60,7 @@ func (a *Agent) readLog(ctx context.Context, req *agentv1.LogsRequest, send func
 	if req.GetSinceTime() != nil {
 		opts.Since = req.GetSinceTime().AsTime()
 	}
-	err = logs.Read(ctx, path, opts, func() bool { return a.logEnded(ctx, uid, path) }, chunkWriter(send))
+	err = logs.Read(ctx, path, opts, func() bool { return r.ended(ctx, uid, path) }, chunkWriter(send))
 	if ctxErr := ctx.Err(); ctxErr != nil {
 		return status.FromContextError(ctxErr).Err()
 	}
@@ -61,21 +70,21 @@ func (a *Agent) readLog(ctx context.Context, req *agentv1.LogsRequest, send func
 	return nil
 }
 
-// logPath finds the log of a container's latest or previous instance. As in Kubernetes, the previous instance
+// path finds the log of a container's latest or previous instance. As in Kubernetes, the previous instance
 // is the one in lastState: while a container waits for its restart, that is the latest.
-func (a *Agent) logPath(ctx context.Context, p *corev1.Pod, container string, previous bool) (string, error) {
+func (r logReader) path(ctx context.Context, p *corev1.Pod, container string, previous bool) (string, error) {
 	if id := lastTerminatedID(&p.Status, container); previous && id != "" {
-		state, err := a.cfg.Runtime.Pod(ctx, string(p.UID))
+		state, err := r.runtime.Pod(ctx, string(p.UID))
 		if err != nil && !errors.Is(err, runtime.ErrNotFound) {
 			return "", err
 		}
 		for _, c := range state.Containers {
-			if a.cfg.RuntimeName+"://"+c.ID == id {
+			if r.runtimeName+"://"+c.ID == id {
 				return c.LogPath, nil
 			}
 		}
 	}
-	dir := a.logs().Container(logs.Pod{Namespace: p.Namespace, Name: p.Name, UID: string(p.UID)}, container)
+	dir := r.store.Container(logs.Pod{Namespace: p.Namespace, Name: p.Name, UID: string(p.UID)}, container)
 	return logs.Instance(dir, previous)
 }
 
@@ -90,9 +99,9 @@ func lastTerminatedID(s *corev1.PodStatus, container string) (id string) {
 	return ""
 }
 
-// logEnded reports whether the container that writes a log has exited.
-func (a *Agent) logEnded(ctx context.Context, uid, path string) bool {
-	state, err := a.cfg.Runtime.Pod(ctx, uid)
+// ended reports whether the container that writes a log has exited.
+func (r logReader) ended(ctx context.Context, uid, path string) bool {
+	state, err := r.runtime.Pod(ctx, uid)
 	if errors.Is(err, runtime.ErrNotFound) {
 		return true
 	}

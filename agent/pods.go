@@ -58,7 +58,7 @@ func (a *Agent) runPods(ctx context.Context, net pod.Network, registrar *node.Re
 	group.Go(func() error { return a.runVolumes(ctx, volumes) })
 	a.startDevices(ctx, group, devices, manager, plugins)
 	group.Go(func() error { return a.watchPlugins(ctx, plugins) })
-	images := image.NewCollector(a.cfg.Runtime, volumes.Images, config.Pulled, a.recordNodeEvent, a.cfg.Logger.With("component", "images"))
+	images := image.NewCollector(a.cfg.Runtime, volumes.Images, config.Pulled, a.localNode.recordEvent, a.cfg.Logger.With("component", "images"))
 	images.Archives = config.Archives
 	group.Go(func() error { return images.Run(ctx) })
 	group.Go(func() error { return config.Archives.Run(ctx) })
@@ -84,8 +84,8 @@ func (a *Agent) newPodConfig(net pod.Network, registrar *node.Registrar) (pod.Co
 		NodeName: a.cfg.NodeName, NodeIPs: a.network.NodeIPs,
 		Dir: filepath.Join(a.cfg.DataDir, "pods"), Logs: a.logs(), BindDir: filepath.Join(a.cfg.DataDir, "binds"), CgroupParent: a.cfg.CgroupParent,
 		ClusterDomain: a.cfg.ClusterDomain, ClusterDNS: []netip.Addr{a.cfg.ClusterDNS},
-		Allocatable: registrar.Allocatable(), Capacity: registrar.Capacity(), Node: a.ownNode,
-		SELinux: node.SELinux(), AppArmor: node.AppArmor(), UnsafeSysctls: a.cfg.UnsafeSysctls, SeccompDir: seccompDir, NodeReady: a.nodeReady,
+		Allocatable: registrar.Allocatable(), Capacity: registrar.Capacity(), Node: a.localNode.get,
+		SELinux: node.SELinux(), AppArmor: node.AppArmor(), UnsafeSysctls: a.cfg.UnsafeSysctls, SeccompDir: seccompDir, NodeReady: a.localNode.ready,
 		AssignedPods: a.pods.List, RejectReason: a.monitor.RejectReason,
 		RuntimeName: a.cfg.RuntimeName, Runtime: a.cfg.Runtime, Pulled: pulled, Network: net, Call: a.cfg.Call, NewTrap: a.traps(),
 		AwaitResume: a.snapshots.AwaitResume, KubeletPods: exposed, Images: &image.Builtin{Importer: a.cfg.Runtime, Write: a.cfg.OwnImage},
@@ -96,7 +96,7 @@ func (a *Agent) newPodConfig(net pod.Network, registrar *node.Registrar) (pod.Co
 }
 
 func (a *Agent) runEvictor(ctx context.Context, manager *pod.Manager, images *image.Collector, registrar *node.Registrar) error {
-	evictor := pressure.Evictor{Monitor: a.monitor, Pods: manager, Images: images, Notify: a.recordNodeEvent, Logger: a.cfg.Logger.With("component", "eviction")}
+	evictor := pressure.Evictor{Monitor: a.monitor, Pods: manager, Images: images, Notify: a.localNode.recordEvent, Logger: a.cfg.Logger.With("component", "eviction")}
 	evictor.CheckWrites, evictor.EmptyTrash = registrar.CheckWrites, a.trash.GiveWay
 	evictor.Histories = append(evictor.Histories, a.snapshots, a.archive) // Copies of volumes can be recreated, and logs are larger than metrics.
 	if a.history != nil {
@@ -139,27 +139,6 @@ func (a *Agent) Halt(ctx context.Context, periods []pod.ShutdownPeriod) error {
 		volumes.ReportHalted(ctx, func() (*sdk.Client, error) { return sdk.Dial(a.cfg.clientConfig()) })
 	}
 	return err
-}
-
-// recordNodeEvent records an event on this node's Node.
-func (a *Agent) recordNodeEvent(eventType, reason, message string) {
-	if n, ok := a.nodes.Get("", a.cfg.NodeName); ok {
-		a.recorder.Event(n, eventType, reason, "%s", message)
-	}
-}
-
-// ownNode returns this node's Node, from the cache if cached is set and the cache has it.
-func (a *Agent) ownNode(ctx context.Context, cached bool) (*corev1.Node, error) {
-	if n, ok := a.nodes.Get("", a.cfg.NodeName); ok && cached {
-		return n, nil
-	}
-	return sdk.Get[*corev1.Node](ctx, a.client, "", a.cfg.NodeName)
-}
-
-// nodeReady reports whether the Node is Ready.
-func (a *Agent) nodeReady() bool {
-	n, ok := a.nodes.Get("", a.cfg.NodeName)
-	return ok && node.IsReady(n)
 }
 
 // RenewTokens replaces the pods' service account tokens with tokens signed by keyID. It returns an error

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -19,7 +18,6 @@ import (
 	"github.com/musterhq/muster/agent/volume/replica/fence"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 )
 
@@ -35,7 +33,7 @@ func (a *Agent) newReplicas() replicas {
 	copies := disk.Disk{Local: local, Snapshots: a.snapshots, Space: a.snapshots.Space()}
 	r := replicas{fence: fence.New(a.cfg.Runtime.Pod), peers: &replica.Peers{KeyPair: a.cfg.KeyPair, Dialer: a.dialer.Dial, Find: a.findAgent}}
 	r.Node = replica.New(replica.Config{
-		Host: access.HostLabel(a.cfg.NodeName), Node: a.currentNode, Pods: a.pods.List, Peer: r.peers.Client, API: replica.NewAPI(a.client),
+		Host: access.HostLabel(a.cfg.NodeName), Node: a.localNode.current, Pods: a.pods.List, Peer: r.peers.Client, API: replica.NewAPI(a.client),
 		Mounts: volumeMounts{a}, Store: copies, Disk: copies, Fence: r.fence, Logger: a.cfg.Logger.With("component", "replica"),
 		Volumes: func() []*corev1.PersistentVolume {
 			if own := a.ownVolumes.Load(); own != nil {
@@ -55,17 +53,6 @@ func (a *Agent) newReplicas() replicas {
 		},
 	})
 	return r
-}
-
-// currentNode returns this node, or nil. It bypasses the cache, which can be from before a restore of the cluster.
-func (a *Agent) currentNode() *corev1.Node {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	node, err := sdk.Get[*corev1.Node](ctx, a.client, "", a.cfg.NodeName)
-	if err != nil {
-		return nil
-	}
-	return node
 }
 
 // runReplicas must be called once a.ownVolumes is set.

@@ -96,22 +96,3 @@ func (a *Agent) wakeVolumeUsers(old, now *corev1.PersistentVolume) {
 		a.retryMounts(now)
 	}
 }
-
-// checkVolumes describes how volumes are captured, and warns while a volume cannot be.
-func (a *Agent) checkVolumes(context.Context) (string, error) {
-	local := localVolumes(a.cfg.DataDir)
-	if handles, err := local.Volumes(); err != nil || len(handles) == 0 {
-		return "no local volumes", err
-	}
-	if err := a.snapshots.Problem(); err != nil {
-		return "", warning{err}
-	}
-	switch a.snapshots.Method() {
-	case snapshot.Subvolume:
-		return "snapshots are btrfs subvolumes", nil
-	case snapshot.Reflink:
-		return "snapshots use reflinks, and pause their pods briefly", nil
-	default:
-		return "snapshots, backups and standbys need a full copy of each volume; for large or busy volumes, put " + local.Dir + " on btrfs or XFS", nil
-	}
-}

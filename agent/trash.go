@@ -55,7 +55,7 @@ func (a *Agent) unusedOrphans(ctx context.Context) ([]string, error) {
 
 func (a *Agent) warnOfLostTrash(e *trashv1.Entry, message string) {
 	const reason = "TrashEvicted"
-	a.recordNodeEvent(corev1.EventTypeWarning, reason, message)
+	a.localNode.recordEvent(corev1.EventTypeWarning, reason, message)
 	if c := e.GetClaim(); c.GetName() != "" {
 		meta := metav1.ObjectMeta{Namespace: c.GetNamespace(), Name: c.GetName(), UID: types.UID(c.GetUid())}
 		a.recorder.Event(&corev1.PersistentVolumeClaim{ObjectMeta: meta}, corev1.EventTypeWarning, reason, "%s", message)

@@ -97,11 +97,3 @@ func (a *Agent) reachInPodNetwork(ctx context.Context, n *corev1.Node) (*agentv1
 	}
 	return &agentv1.ReachResponse{Reached: err == nil || errors.Is(err, syscall.ECONNREFUSED)}, nil
 }
-
-func (a *Agent) checkTunnel(context.Context) (string, error) {
-	connected, err := a.uplink.Connected()
-	if err != nil && connected > 0 {
-		err = warning{err}
-	}
-	return fmt.Sprintf("connected to %d of %d servers", connected, len(a.cfg.CurrentServers())), err
-}

@@ -110,7 +110,7 @@ func (a *Agent) newVolumes(plugins plugin.Handlers) (*persistent.Volumes, error)
 	plugins[registration.CSIPlugin] = external
 	return persistent.New(persistent.Config{
 		Dir: filepath.Join(a.cfg.DataDir, "mounts"), Local: local, Images: a.cfg.Runtime,
-		CSI: external, Node: a.labels, Gate: a.transfers.Gate,
+		CSI: external, Node: a.localNode.labels, Gate: a.transfers.Gate,
 		API: persistent.NewAPI(a.client), Events: a.recorder, Logger: a.cfg.Logger.With("component", "volume"),
 	})
 }
@@ -138,7 +138,7 @@ func (a *Agent) runVolumes(ctx context.Context, volumes *persistent.Volumes) err
 		return provisioner.New(provisioner.Config{
 			Client: a.client, Local: localVolumes(a.cfg.DataDir), Volumes: own, InUse: volumes.InUse,
 			Reserve: a.snapshots.Space().Withheld, Fill: a.fillVolume, Delete: a.trash.Delete,
-			Node: a.node, Events: a.recorder, Logger: a.cfg.Logger.With("component", "volume"),
+			Node: a.localNode.cached, Events: a.recorder, Logger: a.cfg.Logger.With("component", "volume"),
 		}).Run(ctx)
 	})
 	return group.Wait()
@@ -156,17 +156,4 @@ func (a *Agent) watchVolumes(ctx context.Context, own *informer.Informer[*corev1
 			return ctx.Err()
 		}
 	}
-}
-
-func (a *Agent) labels() map[string]string {
-	if n := a.node(); n != nil {
-		return n.Labels
-	}
-	return nil
-}
-
-// node returns this node's Node from the cache, or nil.
-func (a *Agent) node() *corev1.Node {
-	n, _ := a.nodes.Get("", a.cfg.NodeName)
-	return n
 }
