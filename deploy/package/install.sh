@@ -170,7 +170,7 @@ choose_service() {
 		fi
 	done
 	if [ -n "$member" ] && [ -n "$token" ] && ! read_config | grep -qxF "join: $token"; then
-		fail "this machine already belongs to a cluster; omit --join. To rejoin with its data, as after a restore, add 'join: TOKEN' to $config and restart $service.service; see docs/how-to/backup-and-restore.md. To delete its pods and cluster data instead, run \`muster uninstall\` first"
+		fail "this machine already belongs to a cluster; omit --join. To rejoin with its data, as after a restore, add 'join: TOKEN' to $config and restart $service.service; see docs/how-to/restore-cluster.md. To delete its pods and cluster data instead, run \`muster uninstall\` first"
 	fi
 	[ "$service" != muster-agent ] || [ -n "$token$member" ] || read_settings | grep -Eq '^join(-file)?:' ||
 		fail "a node needs --join TOKEN; run \`muster token create --role node\` on a server"

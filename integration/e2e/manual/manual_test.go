@@ -25,8 +25,8 @@ import (
 var order = []string{
 	"install", "high-availability", "add-nodes", "remote-access",
 	"troubleshoot-services", "load-balancers", "dual-stack", "dns", "users-and-tokens", "certificates",
-	"check-health", "troubleshoot-pods", "autoscaling", "backup-and-restore#save-a-backup-to-a-file", "node-maintenance",
-	"disaster-recovery", "backup-and-restore", "disaster-recovery#recover-from-a-full-disk", "uninstall",
+	"check-health", "troubleshoot-pods", "autoscaling", "restore-cluster#save-a-backup-to-a-file", "node-maintenance",
+	"disaster-recovery", "restore-cluster", "disaster-recovery#recover-from-a-full-disk", "uninstall",
 }
 
 // elsewhere lists the pages that git_test.go and the tests in ../rollout and ../../thirdparty/dockercompose run.

@@ -12,100 +12,104 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli/host"
 )
 
-// minRepeatedWords is the length from which a repeated passage is replaced by a link.
-const minRepeatedWords = 30
+const (
+	// commandIndexPage lists the top-level commands and describes the shared flags.
+	commandIndexPage = "commands.md"
+	// commandsDir has one page for each top-level command, and no other pages.
+	commandsDir = "commands"
+)
 
-// commandWriter writes the commands' sections, and describes each flag and each long passage only once.
-type commandWriter struct {
-	strings.Builder
-	flags *flagIndex
-	// firstUse maps a paragraph to the command whose section has it.
-	firstUse map[string]*cobra.Command
-}
-
-func commandsPage() string {
+// commandPages returns the command reference by file name.
+func commandPages() map[string]string {
 	root := cli.Command()
 	root.InitDefaultCompletionCmd()
-	sections := &commandWriter{flags: newFlagIndex(root), firstUse: map[string]*cobra.Command{}}
-	contents := "\n## Contents\n\n| Purpose | Commands |\n|---|---|\n"
+	shared := findSharedFlags(root)
+	pages := map[string]string{commandIndexPage: commandIndex(root, shared)}
+	for _, top := range subcommands(root) {
+		var sections []string
+		for _, c := range visibleCommands(top) {
+			sections = append(sections, commandSection(c, shared))
+		}
+		pages[pageOf(top)] = generatedNotice + strings.Join(sections, "\n")
+	}
+	return pages
+}
+
+// pageOf returns the file name of a top-level command's page.
+func pageOf(top *cobra.Command) string {
+	return commandsDir + "/" + top.Name() + ".md"
+}
+
+// commandIndex lists the top-level commands in the groups of the help.
+func commandIndex(root *cobra.Command, shared sharedFlags) string {
+	var b strings.Builder
+	b.WriteString(generatedNotice + commandsIntro)
 	for _, group := range append(slices.Clone(root.Groups()), &cobra.Group{Title: "Other commands"}) {
-		var links []string
-		for _, top := range root.Commands() {
-			if top.GroupID != group.ID || !top.IsAvailableCommand() {
-				continue
-			}
-			links = append(links, link(top.Name(), top))
-			for _, c := range visibleCommands(top) {
-				sections.write(c)
+		fmt.Fprintf(&b, "\n## %s\n\n| Command | Purpose |\n|---|---|\n", strings.TrimSuffix(group.Title, ":"))
+		for _, top := range subcommands(root) {
+			if top.GroupID == group.ID {
+				fmt.Fprintf(&b, "| [`%s`](%s) | %s |\n", top.CommandPath(), pageOf(top), cell(top.Short))
 			}
 		}
-		contents += fmt.Sprintf("| %s | %s |\n", strings.TrimSuffix(group.Title, ":"), strings.Join(links, ", "))
 	}
-	return generatedNotice + commandsIntro + contents +
-		"\n## Shared flags\n\nEvery command accepts these flags:\n" + flagList(visibleFlags(root.PersistentFlags())) +
-		"\nEach command's section says which of these flags it accepts:\n" + flagList(sections.flags.sharedFlags()) + sections.String()
+	b.WriteString("\n## Shared flags\n\nEvery command accepts these flags:\n")
+	b.WriteString(flagList(visibleFlags(root.PersistentFlags())))
+	b.WriteString("\nEach command's section says which of these connection and output flags it accepts:\n")
+	b.WriteString(flagList(shared))
+	return b.String()
+}
+
+// subcommands returns the children of c, without the hidden ones.
+func subcommands(c *cobra.Command) []*cobra.Command {
+	return slices.DeleteFunc(slices.Clone(c.Commands()), func(sub *cobra.Command) bool { return !sub.IsAvailableCommand() })
 }
 
 // visibleCommands returns c and its descendants, without the hidden ones.
 func visibleCommands(c *cobra.Command) []*cobra.Command {
-	if !c.IsAvailableCommand() {
-		return nil
-	}
 	out := []*cobra.Command{c}
-	for _, sub := range c.Commands() {
+	for _, sub := range subcommands(c) {
 		out = append(out, visibleCommands(sub)...)
 	}
 	return out
 }
 
-func link(text string, c *cobra.Command) string {
-	return fmt.Sprintf("[`%s`](#%s)", text, strings.ReplaceAll(c.CommandPath(), " ", "-"))
-}
-
-func (w *commandWriter) write(c *cobra.Command) {
-	fmt.Fprintf(w, "\n## %s\n", c.CommandPath())
+// commandSection describes one command. The heading of a top-level command is the title of its page.
+func commandSection(c *cobra.Command, shared sharedFlags) string {
+	var b strings.Builder
+	heading := "##"
+	if c.Parent() == c.Root() {
+		heading = "#"
+	}
+	fmt.Fprintf(&b, "%s %s\n", heading, c.CommandPath())
 	if _, arguments, ok := strings.Cut(c.Use, " "); ok {
-		fmt.Fprintf(w, "\nArguments: `%s`\n", arguments)
+		fmt.Fprintf(&b, "\nArguments: `%s`\n", arguments)
 	}
-	w.writeHelp(c)
+	b.WriteString(markdown(cmp.Or(c.Long, c.Short+".")))
 	if len(c.Aliases) > 0 {
-		fmt.Fprintf(w, "\nAlias: `%s`.\n", strings.Join(c.Aliases, "`, `"))
+		fmt.Fprintf(&b, "\nAlias: `%s`.\n", strings.Join(c.Aliases, "`, `"))
 	}
-	var subcommands []string
-	for _, sub := range c.Commands() {
-		if sub.IsAvailableCommand() {
-			subcommands = append(subcommands, link(sub.Name(), sub))
-		}
-	}
-	if len(subcommands) > 0 {
-		fmt.Fprintf(w, "\nSubcommands: %s.\n", strings.Join(subcommands, ", "))
-	}
+	b.WriteString(subcommandTable(c))
 	if isHostCommand(c) {
-		w.WriteString("\nRequires Linux.\n")
+		b.WriteString("\nRequires Linux.\n")
 	}
 	if c.Example != "" {
-		fmt.Fprintf(w, "\n```text\n%s\n```\n", dedent(c.Example))
+		fmt.Fprintf(&b, "\n```text\n%s\n```\n", dedent(c.Example))
 	}
-	w.WriteString(w.flags.describeAll(c))
+	b.WriteString(describeFlags(c, shared))
+	return b.String()
 }
 
-// writeHelp writes a command's description, with a link in place of each long passage that an earlier command has.
-func (w *commandWriter) writeHelp(c *cobra.Command) {
-	paragraphs := strings.Split(strings.Trim(cmp.Or(c.Long, c.Short+"."), "\n"), "\n\n")
-	for len(paragraphs) > 0 {
-		source, n := w.firstUse[paragraphs[0]], 1
-		for source != nil && n < len(paragraphs) && w.firstUse[paragraphs[n]] == source {
-			n++
-		}
-		passage := strings.Join(paragraphs[:n], "\n\n")
-		if words := strings.Fields(passage); source != nil && len(words) >= minRepeatedWords {
-			fmt.Fprintf(w, "\nSee also \"%s …\" under %s.\n", escape(strings.Join(words[:6], " ")), link(source.CommandPath(), source))
-		} else {
-			w.WriteString(markdown(passage))
-		}
-		w.firstUse[paragraphs[0]] = cmp.Or(source, c)
-		paragraphs = paragraphs[n:]
+// subcommandTable links to the sections of c's subcommands, which are on the same page.
+func subcommandTable(c *cobra.Command) string {
+	var rows strings.Builder
+	for _, sub := range subcommands(c) {
+		anchor := strings.ReplaceAll(sub.CommandPath(), " ", "-")
+		fmt.Fprintf(&rows, "| [`%s`](#%s) | %s |\n", sub.Name(), anchor, cell(sub.Short))
 	}
+	if rows.Len() == 0 {
+		return ""
+	}
+	return "\n| Subcommand | Purpose |\n|---|---|\n" + rows.String()
 }
 
 // isHostCommand reports whether c requires Linux although its parent does not.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -10,84 +9,57 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// minSharedUses is the number of commands from which a flag is described under "Shared flags".
-const minSharedUses = 3
+// sharedNames are the connection and output flags, which the reference describes only once.
+var sharedNames = []string{"context", "kubeconfig", "output"}
 
-// flagIndex decides where each flag is described. Two flags are the same if their list items are.
-type flagIndex struct {
-	root *cobra.Command
-	// keys has the distinct items of each configuration key.
-	keys map[string][]string
-	// shared has the most common flag of each name.
-	shared map[string]*pflag.Flag
-}
+// sharedFlags has the most common flag of each shared name. Two flags are the same if their list items are.
+type sharedFlags []*pflag.Flag
 
-func newFlagIndex(root *cobra.Command) *flagIndex {
-	x := &flagIndex{root: root, keys: map[string][]string{}, shared: map[string]*pflag.Flag{}}
-	for _, service := range services {
-		for _, f := range keysOf(root, service.command) {
-			if !slices.Contains(x.keys[f.Name], flagItem(f)) {
-				x.keys[f.Name] = append(x.keys[f.Name], flagItem(f))
+func findSharedFlags(root *cobra.Command) sharedFlags {
+	var shared sharedFlags
+	for _, name := range sharedNames {
+		var common *pflag.Flag
+		uses := map[string]int{}
+		for _, c := range visibleCommands(root) {
+			f := c.LocalFlags().Lookup(name)
+			if f == nil {
+				continue
+			}
+			uses[flagItem(f)]++
+			if common == nil || uses[flagItem(f)] > uses[flagItem(common)] {
+				common = f
 			}
 		}
+		shared = append(shared, common)
 	}
-	uses := map[string]int{}
-	for _, c := range visibleCommands(root) {
-		for _, f := range visibleFlags(c.LocalNonPersistentFlags()) {
-			item, common := flagItem(f), x.shared[f.Name]
-			uses[item]++
-			if uses[item] >= minSharedUses && !x.isKey(f) && (common == nil || uses[item] > uses[flagItem(common)]) {
-				x.shared[f.Name] = f
-			}
-		}
-	}
-	return x
+	return shared
 }
 
-// isKey reports whether the configuration reference describes f, and no other flag of that name.
-func (x *flagIndex) isKey(f *pflag.Flag) bool {
-	return slices.Equal(x.keys[f.Name], []string{flagItem(f)})
+func (s sharedFlags) contains(f *pflag.Flag) bool {
+	return slices.ContainsFunc(s, func(common *pflag.Flag) bool { return flagItem(common) == flagItem(f) })
 }
 
-func (x *flagIndex) sharedFlags() (flags []*pflag.Flag) {
-	for _, name := range slices.Sorted(maps.Keys(x.shared)) {
-		flags = append(flags, x.shared[name])
-	}
-	return flags
-}
-
-// describeAll describes the flags that only c has, and says where the others are described.
-func (x *flagIndex) describeAll(c *cobra.Command) string {
-	flags, text := visibleFlags(c.LocalNonPersistentFlags()), ""
-	for _, service := range services {
-		keys := keysOf(x.root, service.command)
-		others := slices.DeleteFunc(slices.Clone(flags), func(f *pflag.Flag) bool {
-			return slices.ContainsFunc(keys, func(key *pflag.Flag) bool { return flagItem(key) == flagItem(f) })
-		})
-		if len(flags)-len(others) == len(keys) {
-			flags = others
-			text = fmt.Sprintf("\nEvery [configuration key](configuration.md#keys) of the service `%s` is also a flag.\n", service.unit)
-		}
-	}
+// describeFlags describes the flags of c in full, except that it only names the shared flags.
+func describeFlags(c *cobra.Command, shared sharedFlags) string {
 	var own []*pflag.Flag
-	var shared, keys []string
-	for _, f := range flags {
-		switch common := x.shared[f.Name]; {
-		case x.isKey(f):
-			keys = append(keys, "`--"+f.Name+"`")
-		case common != nil && flagItem(common) == flagItem(f):
-			shared = append(shared, "`--"+f.Name+"`")
-		default:
+	var names []string
+	for _, f := range visibleFlags(c.LocalFlags()) {
+		if shared.contains(f) {
+			names = append(names, "`--"+f.Name+"`")
+		} else {
 			own = append(own, f)
 		}
 	}
-	if len(keys) > 0 {
-		text += "\nFlags that are [configuration keys](configuration.md#keys): " + strings.Join(keys, ", ") + ".\n"
+	text := flagList(own)
+	if len(names) > 0 {
+		text += fmt.Sprintf("\n[Shared flags](../%s#shared-flags): %s.\n", commandIndexPage, strings.Join(names, ", "))
 	}
-	if len(shared) > 0 {
-		text += "\n[Shared flags](#shared-flags): " + strings.Join(shared, ", ") + ".\n"
+	for _, service := range services {
+		if c.CommandPath() == "muster "+service.command {
+			text += fmt.Sprintf("\nEvery flag except `--config` is also a [configuration key](../configuration.md#keys) of the service `%s`.\n", service.unit)
+		}
 	}
-	return flagList(own) + text
+	return text
 }
 
 func visibleFlags(set *pflag.FlagSet) (flags []*pflag.Flag) {

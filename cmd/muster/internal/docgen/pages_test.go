@@ -287,6 +287,12 @@ func TestIndexListsEveryPage(t *testing.T) {
 	for _, link := range all["docs/README.md"].Links {
 		listed[filepath.Join("docs", link.Text)] = true
 	}
+	// The commands' pages have their own index.
+	for _, link := range all["docs/reference/"+commandIndexPage].Links {
+		if filepath.Dir(link.Text) == commandsDir {
+			listed[filepath.Join("docs/reference", link.Text)] = true
+		}
+	}
 	for name := range all {
 		if strings.HasPrefix(name, "docs/") && !listed[name] {
 			t.Errorf("docs/README.md has no link to %s", name)

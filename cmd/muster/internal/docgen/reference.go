@@ -31,11 +31,19 @@ var services = []struct{ unit, command string }{{"muster", "start"}, {"muster-se
 
 // referencePages returns the generated pages by file name.
 func referencePages() map[string]string {
-	return map[string]string{"commands.md": commandsPage(), "configuration.md": configurationPage(), "annotations.md": annotationsPage()}
+	pages := commandPages()
+	pages["configuration.md"] = configurationPage()
+	pages["annotations.md"] = annotationsPage()
+	return pages
 }
 
+// writeReference writes the generated pages, and deletes those of commands that are no longer listed.
 func writeReference(dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	commands := filepath.Join(dir, commandsDir)
+	if err := os.RemoveAll(commands); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(commands, 0o755); err != nil {
 		return err
 	}
 	for name, text := range referencePages() {

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,12 +19,31 @@ func TestReferenceIsUpToDate(t *testing.T) {
 	}
 }
 
-func TestEveryFlagIsDescribed(t *testing.T) {
-	reference := commandsPage() + configurationPage()
-	for _, c := range visibleCommands(cli.Command()) {
-		for _, f := range visibleFlags(c.LocalFlags()) {
-			if _, help := describe(f); !strings.Contains(reference, escape(help)) && !strings.Contains(reference, cell(help)) {
-				t.Errorf("%s --%s is not described", c.CommandPath(), f.Name)
+func TestNoPageOutlivesItsCommand(t *testing.T) {
+	files, err := os.ReadDir(filepath.Join(root, "docs", "reference", commandsDir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages := commandPages()
+	for _, file := range files {
+		if name := commandsDir + "/" + file.Name(); pages[name] == "" {
+			t.Errorf("docs/reference/%s describes no command: run go generate ./cmd/muster/internal/docgen", name)
+		}
+	}
+}
+
+func TestEveryFlagIsDescribedWithItsCommand(t *testing.T) {
+	pages := commandPages()
+	for _, top := range subcommands(cli.Command()) {
+		for _, c := range visibleCommands(top) {
+			_, section, _ := strings.Cut(pages[pageOf(top)], "# "+c.CommandPath()+"\n")
+			section, _, _ = strings.Cut(section, "\n## muster ")
+			for _, f := range visibleFlags(c.LocalFlags()) {
+				named := slices.Contains(sharedNames, f.Name) && strings.Contains(section, "`--"+f.Name+"`")
+				inIndex := named && strings.Contains(pages[commandIndexPage], flagItem(f))
+				if !inIndex && !strings.Contains(section, flagItem(f)) {
+					t.Errorf("%s --%s is not described", c.CommandPath(), f.Name)
+				}
 			}
 		}
 	}

@@ -77,7 +77,7 @@ func (p *plan) identify(m *machine) error {
 	if m.member != nil {
 		if m.member.ClusterID != p.cluster.id {
 			return errors.New("the machine belongs to another cluster. After a restore, keep its data and rejoin it with a token: " +
-				"see docs/how-to/backup-and-restore.md. Otherwise omit it, or run `muster leave` or `muster uninstall` there first, which deletes its pods")
+				"see docs/how-to/restore-cluster.md. Otherwise omit it, or run `muster leave` or `muster uninstall` there first, which deletes its pods")
 		}
 		if m.Name != "" && m.Name != m.member.Name {
 			return fmt.Errorf("the machine has already joined as %q, and cannot be renamed", m.member.Name)
