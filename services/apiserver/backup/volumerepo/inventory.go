@@ -11,6 +11,7 @@ import (
 )
 
 // An inventory is a text file with a line for each snapshot. Its last line proves that it is complete.
+// Messages and the manual call it the catalog, because an inventory there lists an application's objects.
 const (
 	inventoryHeader = "# PVC REPOSITORY SNAPSHOT TAKEN\n"
 	inventoryEnd    = "# end\n"
@@ -33,7 +34,7 @@ func (s Set) SaveInventory(ctx context.Context, of backup.Name, volumes []backup
 	}
 	name := s.Path(strings.TrimSuffix(of.String(), ageSuffix) + inventorySuffix)
 	if err := s.Tree.Save(ctx, name, append(text, inventoryEnd...)); err != nil {
-		return fmt.Errorf("save inventory %s: %w", name, err)
+		return fmt.Errorf("save catalog %s: %w", name, err)
 	}
 	return nil
 }
@@ -44,7 +45,7 @@ func (s Set) readInventory(ctx context.Context, name string, keep Retention) err
 	if err != nil {
 		return err
 	}
-	damaged := fmt.Errorf("the inventory %s is damaged: repair or delete it", s.Path(name))
+	damaged := fmt.Errorf("the catalog %s is damaged: repair or delete it", s.Path(name))
 	if !strings.HasSuffix(strings.TrimSpace(string(data)), strings.TrimSpace(inventoryEnd)) {
 		return damaged
 	}
