@@ -48,6 +48,21 @@ func (c *Client) Kinds(ctx context.Context) ([]Kind, error) {
 	return kinds, wrap(err, "list", "kinds", "", "")
 }
 
+// FeatureLevel returns the cluster's feature level, which every authenticated client may read. It returns 0 if the server
+// runs v0.5.0 or older. It is retried while no server is available.
+func (c *Client) FeatureLevel(ctx context.Context) (uint32, error) {
+	level, err := withRetry(ctx, c, shouldRetry, func(ctx context.Context) (uint32, error) {
+		ctx, cancel := c.withDefaultTimeout(ctx)
+		defer cancel()
+		resp, err := c.objects.Kinds(ctx, &apiv1.KindsRequest{})
+		if err != nil {
+			return 0, fromGRPC(ctx, err)
+		}
+		return resp.GetFeatureLevel(), nil
+	})
+	return level, wrap(err, "get", "feature level", "", "")
+}
+
 // Metadata is a metadata-only client for a type that is known only at run time. Its methods return objects
 // as PartialObjectMetadata.
 type Metadata struct {

@@ -314,7 +314,9 @@ func (*KindsRequest) Descriptor() ([]byte, []int) {
 type KindsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// kinds are the served kinds, in no particular order.
-	Kinds         []*Kind `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`
+	Kinds []*Kind `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`
+	// feature_level is the cluster's feature level. Servers up to v0.5.0 leave it unset.
+	FeatureLevel  uint32 `protobuf:"varint,2,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -354,6 +356,13 @@ func (x *KindsResponse) GetKinds() []*Kind {
 		return x.Kinds
 	}
 	return nil
+}
+
+func (x *KindsResponse) GetFeatureLevel() uint32 {
+	if x != nil {
+		return x.FeatureLevel
+	}
+	return 0
 }
 
 // Kind describes a kind in one version of an API group.
@@ -2804,9 +2813,10 @@ var File_muster_api_v1_object_proto protoreflect.FileDescriptor
 const file_muster_api_v1_object_proto_rawDesc = "" +
 	"\n" +
 	"\x1amuster/api/v1/object.proto\x12\rmuster.api.v1\x1a\x19google/protobuf/any.proto\x1a\x1bmuster/access/v1/role.proto\"\x0e\n" +
-	"\fKindsRequest\":\n" +
+	"\fKindsRequest\"_\n" +
 	"\rKindsResponse\x12)\n" +
-	"\x05kinds\x18\x01 \x03(\v2\x13.muster.api.v1.KindR\x05kinds\"\xd1\x01\n" +
+	"\x05kinds\x18\x01 \x03(\v2\x13.muster.api.v1.KindR\x05kinds\x12#\n" +
+	"\rfeature_level\x18\x02 \x01(\rR\ffeatureLevel\"\xd1\x01\n" +
 	"\x04Kind\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x18\n" +

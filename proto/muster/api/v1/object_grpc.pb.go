@@ -65,7 +65,7 @@ const (
 // has no quorum and while the server is shutting down. A health Watch reports a change within four
 // seconds. Server reflection also describes the Kubernetes messages.
 type ObjectServiceClient interface {
-	// Kinds lists the kinds that the cluster serves.
+	// Kinds lists the kinds that the cluster serves, and reports its feature level.
 	Kinds(ctx context.Context, in *KindsRequest, opts ...grpc.CallOption) (*KindsResponse, error)
 	// Get returns one object. The read is linearizable.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
@@ -286,7 +286,7 @@ type ObjectService_ExchangeClient = grpc.BidiStreamingClient[ExchangeRequest, Ex
 // has no quorum and while the server is shutting down. A health Watch reports a change within four
 // seconds. Server reflection also describes the Kubernetes messages.
 type ObjectServiceServer interface {
-	// Kinds lists the kinds that the cluster serves.
+	// Kinds lists the kinds that the cluster serves, and reports its feature level.
 	Kinds(context.Context, *KindsRequest) (*KindsResponse, error)
 	// Get returns one object. The read is linearizable.
 	Get(context.Context, *GetRequest) (*GetResponse, error)

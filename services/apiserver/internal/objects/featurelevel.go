@@ -18,6 +18,9 @@ const needsFeatureLevel = "not supported until all servers run this version of M
 // position matches a list index in a field path.
 var position = regexp.MustCompile(`\[\d+\]`)
 
+// FeatureLevel returns the cluster's feature level, as far as this server has applied the log.
+func (s *Service) FeatureLevel() uint32 { return s.replica.Store().View().Level() }
+
 // toLevel drops the fields that an older release would not store, while the cluster can still roll back to
 // it.
 func (p *plan) toLevel(k *registry.Kind, obj registry.Object) {

@@ -19,7 +19,7 @@ var metadataType = typePrefix + registry.TypeName(reflect.TypeFor[metav1.Partial
 // Kinds lists the served kinds.
 func (s *Service) Kinds(ctx context.Context, _ *apiv1.KindsRequest) (*apiv1.KindsResponse, error) {
 	s.objects.CatchUp(ctx)
-	out := &apiv1.KindsResponse{}
+	out := &apiv1.KindsResponse{FeatureLevel: s.objects.FeatureLevel()}
 	first := map[string]string{} // the type that represents a storage version that is not served
 	for _, k := range s.objects.Kinds().Kinds() {
 		kind := &apiv1.Kind{
