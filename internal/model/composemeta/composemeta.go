@@ -1,7 +1,11 @@
 // Package composemeta has the labels and annotations of `muster compose` that the server reads.
 package composemeta
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/metakey"
+)
 
 const (
 	// ManagedByLabel has the value Manager on every object of a project.
@@ -10,9 +14,9 @@ const (
 	// ProjectLabel has the project's name.
 	ProjectLabel = "app.kubernetes.io/part-of"
 	// FollowedTagsLabel marks the ConfigMap in which the runner of a Git source notes its checks of image tags.
-	FollowedTagsLabel = "muster-compose/followed-tags"
+	FollowedTagsLabel = metakey.ComposeFollowedTags
 	// StoppedAnnotation is on the workload of a service that a user has stopped.
-	StoppedAnnotation = "muster-compose/stopped"
+	StoppedAnnotation = metakey.ComposeStopped
 	// OneOffLabel has the value True on the Job and the pod of `muster compose run`.
 	OneOffLabel = "com.docker.compose.oneoff"
 )

@@ -40,6 +40,8 @@ func Check(name string, form Form, at Place, others []Place) string {
 	here := fmt.Sprintf("%s.%ss[%s]", at.Path, form, name)
 	key, known := find(name, form)
 	switch {
+	case known && !InDomain(name): // Only Muster's commands set these keys.
+		return ""
 	case known && key.appliesTo(at.Kind) && key.Form == form:
 		if value, ok := at.Annotations[key.Requires]; key.Requires != "" && (!ok || value == "false") {
 			return here + " has no effect without the annotation " + key.Requires

@@ -15,7 +15,7 @@ import (
 var private = regexp.MustCompile(`^agent/runtime/containerd/|/webhook/reinvocation\.go$|^internal/model/metakey/|_test\.go$`)
 
 func TestTheTableMatchesTheSource(t *testing.T) {
-	literal, tree := regexp.MustCompile(`"((?:[a-z]+\.)?muster\.io/[\w-]*\w)"`), os.DirFS("../../..")
+	literal, tree := regexp.MustCompile(`"((?:(?:[a-z]+\.)?muster\.io|muster-compose|muster-restore)/[\w-]*\w)"`), os.DirFS("../../..")
 	used := map[string]string{}
 	for _, dir := range []string{"agent", "cmd", "internal", "sdk", "services"} {
 		err := fs.WalkDir(tree, dir, func(name string, _ fs.DirEntry, err error) error {
@@ -23,7 +23,7 @@ func TestTheTableMatchesTheSource(t *testing.T) {
 				return err
 			}
 			text, err := fs.ReadFile(tree, name)
-			if !strings.Contains(string(text), "muster.io/") {
+			if !strings.Contains(string(text), "muster") {
 				return err
 			}
 			for _, match := range literal.FindAllSubmatch(text, -1) {
@@ -36,12 +36,14 @@ func TestTheTableMatchesTheSource(t *testing.T) {
 		}
 	}
 	for name, file := range used {
-		if !slices.ContainsFunc(metakey.Keys(), func(k metakey.Key) bool { return k.Name == name }) {
+		if !metakey.InDomain(name) {
+			t.Errorf("%s spells out %s: use a constant of package metakey", file, name)
+		} else if !slices.ContainsFunc(metakey.Keys(), func(k metakey.Key) bool { return k.Name == name }) {
 			t.Errorf("%s uses %s: add it to the table", file, name)
 		}
 	}
 	for _, key := range metakey.Keys() {
-		if used[key.Name] == "" && !strings.HasPrefix(key.Name, "muster.io/health-check-") {
+		if used[key.Name] == "" && metakey.InDomain(key.Name) && !strings.HasPrefix(key.Name, "muster.io/health-check-") {
 			t.Errorf("no code uses %s", key.Name)
 		}
 	}
@@ -49,7 +51,7 @@ func TestTheTableMatchesTheSource(t *testing.T) {
 
 func TestEveryKeyIsAcceptedOnlyInItsPlace(t *testing.T) {
 	for _, key := range metakey.Keys() {
-		if key.Form != metakey.Annotation && key.Form != metakey.Label || key.On == nil {
+		if key.Form != metakey.Annotation && key.Form != metakey.Label || key.On == nil || !metakey.InDomain(key.Name) {
 			continue
 		}
 		for _, kind := range key.On {

@@ -1,5 +1,5 @@
-// Package metakey lists every name in the domain muster.io that appears in API objects. The API server uses the table
-// to warn about annotations and labels without an effect, and the reference page is generated from it.
+// Package metakey lists every name in Muster's domains that appears in API objects. The API server uses the table
+// to warn about annotations and labels of muster.io without an effect, and the reference page is generated from it.
 package metakey
 
 import (
@@ -39,7 +39,7 @@ type Key struct {
 
 // Keys returns the table. The caller must not modify it.
 var Keys = sync.OnceValue(func() []Key {
-	return slices.Concat(workloadKeys(), volumeKeys(), networkKeys(), dockerKeys(), internalKeys(), otherNames())
+	return slices.Concat(workloadKeys(), volumeKeys(), networkKeys(), dockerKeys(), internalKeys(), otherNames(), commandKeys())
 })
 
 // The kinds that have keys.

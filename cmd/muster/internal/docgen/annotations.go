@@ -11,10 +11,10 @@ const annotationsIntro = `<!-- Generated from internal/model/metakey by go gener
 
 # Annotations and labels
 
-This page lists all annotations, labels and other names in the domain ` + "`muster.io`" + `. Names are case-sensitive. A key for
-a Pod also works in a workload's pod template.
+This page lists all annotations, labels and other names in the domains ` + "`muster.io`, `muster-compose` and `muster-restore`" + `.
+Names are case-sensitive. A key for a Pod also works in a workload's pod template.
 
-If you create or update an object with a key that is unknown, or that has no effect on that object, the API server returns a
+If you create or update an object with a ` + "`muster.io`" + ` key that is unknown, or that has no effect on that object, the API server returns a
 warning that names the right key and object. To check a manifest, run
 ` + "`kubectl apply --dry-run=server --warnings-as-errors -f FILE`" + `.
 `

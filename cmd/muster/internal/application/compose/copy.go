@@ -19,12 +19,13 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/imagevolume"
+	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 )
 
 // copyAnnotation is on a pod that mounts the volumes of an idle service for `cp`. Its value is the service.
-const copyAnnotation = "muster-compose/copy"
+const copyAnnotation = metakey.ComposeCopy
 
 // CopyTarget is the remote end of `muster compose cp`. Index and OneOffs are as in RunningContainers.
 type CopyTarget struct {

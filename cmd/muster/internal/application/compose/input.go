@@ -12,12 +12,13 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/sdk"
 )
 
 // The Secret with a project's pasted files lacks the project's labels, so no version of `up` or `down` prunes it. A
 // database that comes back from the trash needs the passwords that it had.
-const inputType corev1.SecretType = "muster-compose/input"
+const inputType corev1.SecretType = metakey.ComposeInput
 
 // The keys of that Secret.
 const (

@@ -20,13 +20,14 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/internal/text/shell"
 	"github.com/musterhq/muster/sdk"
 )
 
 // digestAnnotation is on the PVC of a relative path. It has the digest that the local files had when they were copied, or
 // when the user chose to ignore them.
-const digestAnnotation = "muster-compose/source-digest"
+const digestAnnotation = metakey.ComposeSourceDigest
 
 // planDirectories decides for each relative path whether it is copied. A path that has files and is not copied causes an
 // error or a warning, unless its services already run on a copy of the same files.

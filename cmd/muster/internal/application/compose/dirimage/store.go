@@ -13,13 +13,14 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	"github.com/musterhq/muster/internal/model/filesimage"
+	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/sdk"
 )
 
 // The metadata and keys of a receipt.
 const (
-	labelProject     = "muster-compose/files-of"
-	annotationUnused = "muster-compose/unused-since"
+	labelProject     = metakey.ComposeFilesOf
+	annotationUnused = metakey.ComposeUnusedSince
 
 	keyName      = "name"
 	keyTree      = "tree"

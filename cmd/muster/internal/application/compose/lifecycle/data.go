@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	"github.com/musterhq/muster/internal/model/imagevolume"
+	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 )
@@ -59,7 +60,7 @@ func (c *Controller) CheckAgentsKeepVolumes(ctx context.Context, s watched.Snaps
 }
 
 // DatabaseAnnotation is on the pod of a one-off container that can write to its service's database files.
-const DatabaseAnnotation = "muster-compose/writes-database"
+const DatabaseAnnotation = metakey.ComposeWritesDatabase
 
 // DatabaseWriter returns the pod of a one-off container that can write to a service's database files, or nil.
 func (c *Controller) DatabaseWriter(s watched.Snapshot, name string) *corev1.Pod {

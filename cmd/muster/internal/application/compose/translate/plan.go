@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/musterhq/muster/internal/model/composemeta"
+	"github.com/musterhq/muster/internal/model/metakey"
 )
 
 // Labels of the objects of a project.
@@ -24,7 +25,7 @@ const AnnotationHash = "com.docker.compose.config-hash"
 
 // AnnotationMount is on the PVCs that are not named volumes, with one of the two values.
 const (
-	AnnotationMount = "muster-compose/mount"
+	AnnotationMount = metakey.ComposeMount
 	MountBind       = "bind"
 	MountAnonymous  = "anonymous"
 )

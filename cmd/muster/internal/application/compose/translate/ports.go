@@ -18,6 +18,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/internal/model/ports"
 	"github.com/musterhq/muster/internal/model/published"
 )
@@ -31,7 +32,7 @@ const (
 const loopback = "127.0.0.1"
 
 // publisherLabel is on the pods that have a published Service. Its value is that of LabelProject.
-const publisherLabel = "muster-compose/publisher"
+const publisherLabel = metakey.ComposePublisher
 
 // port parses a port number. It returns 0 for anything else.
 func port(text string) int32 {

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -16,7 +17,7 @@ func RestartOp(w sdk.Object, rerun bool) sdk.Operation {
 	now := time.Now().UTC().Format(time.RFC3339Nano)
 	annotations := fmt.Sprintf(`"kubectl.kubernetes.io/restartedAt":%q`, now)
 	if rerun {
-		annotations += fmt.Sprintf(`,"muster-compose/started-at":%q`, now)
+		annotations += fmt.Sprintf(`,%q:%q`, metakey.ComposeStartedAt, now)
 	}
 	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{%s}}}}}`, annotations)
 	return PatchOp(w, patch)

@@ -7,14 +7,15 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/sdk"
 )
 
 // ServicesAnnotation lists the services of a workload in JSON, so that only `up` needs the Compose file.
-const ServicesAnnotation = "muster-compose/services"
+const ServicesAnnotation = metakey.ComposeServices
 
 // OneOffAnnotation marks the Job and the pod of `run` with the name of its service, whose container comes first.
-const OneOffAnnotation = "muster-compose/one-off"
+const OneOffAnnotation = metakey.ComposeOneOff
 
 // Unit is a workload with its services. It has several if they share a pod.
 type Unit struct {

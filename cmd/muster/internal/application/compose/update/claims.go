@@ -10,6 +10,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 )
@@ -19,7 +20,7 @@ const (
 	ClaimKind = "PersistentVolumeClaim"
 	// UnfilledAnnotation marks a PVC from before its first copy until after it. An interrupted copy leaves the PVC
 	// bound and empty, like one that a pod has used.
-	UnfilledAnnotation = "muster-compose/unfilled"
+	UnfilledAnnotation = metakey.ComposeUnfilled
 )
 
 // NodeOfData returns the node of the existing volumes in a volume's group, or "".

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
@@ -15,7 +16,7 @@ import (
 
 // annotationCopyOf lists a PVC among the restore points of the PVC that it names, so that data that has moved from the
 // trash into a copy can still be restored in place. It grants nothing.
-const annotationCopyOf = "muster-restore/copy-of"
+const annotationCopyOf = metakey.RestoreCopyOf
 
 func (l listing) addCopies(ctx context.Context) {
 	for c := range stored.List[claim](l.view, claims, l.request.GetNamespace()) {
