@@ -115,7 +115,8 @@ func (h *history) track(rt *rapid.T) {
 		rt.Fatalf("a good image failed: %s", h.cluster)
 	case image == "erring" && state.Strategy == rollout.Canary && state.Step > 0:
 		rt.Fatalf("a canary with errors passed its first step: %s", h.cluster)
-	case state.Phase == rollout.Succeeded && !strings.HasPrefix(image, "v") && state.Steps > 0:
+	// Blue-green sees errors only after its switch, so a bad image can become stable before its verdict.
+	case state.Phase == rollout.Succeeded && !strings.HasPrefix(image, "v") && state.Steps > 0 && image != h.stable:
 		rt.Fatalf("a bad image succeeded: %s", h.cluster)
 	case state.Phase == rollout.Succeeded:
 		h.stable = image
