@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/ports"
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -38,12 +39,12 @@ func (o Options) Check() error {
 	isReserved := ports.Owner(corev1.ProtocolUDP, int32(port)) != "" || port == nodelink.RelayPort || port == nodelink.WireGuardPort
 	switch {
 	case o.PodMTU != 0 && (o.PodMTU < minMTU || o.PodMTU > maxMTU):
-		return fmt.Errorf("--pod-mtu must be between %d and %d, not %d", minMTU, maxMTU, o.PodMTU)
+		return badflag.Errorf("pod-mtu", "--pod-mtu must be between %d and %d, not %d", minMTU, maxMTU, o.PodMTU)
 	case port == 0 || port == podnetwork.VXLANPort:
 	case port < 1024 || port > 65535:
-		return fmt.Errorf("--vxlan-port must be between 1024 and 65535, not %d", port)
+		return badflag.Errorf("vxlan-port", "--vxlan-port must be between 1024 and 65535, not %d", port)
 	case isReserved || port >= ports.NodePortFirst && port <= ports.NodePortLast:
-		return fmt.Errorf("--vxlan-port %d is one of Muster's other ports or a node port: choose another, such as 4789", port)
+		return badflag.Errorf("vxlan-port", "--vxlan-port %d is one of Muster's other ports or a node port: choose another, such as 4789", port)
 	}
 	return nil
 }

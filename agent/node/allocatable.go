@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/agent/host/hugepages"
 	"github.com/musterhq/muster/internal/bounded"
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // DefaultMaxPods is kubelet's default.
@@ -37,11 +38,11 @@ func (r Reservation) Sum() (corev1.ResourceList, error) {
 		for key, text := range amounts {
 			name := corev1.ResourceName(key)
 			if name != corev1.ResourceCPU && name != corev1.ResourceMemory && name != corev1.ResourceEphemeralStorage {
-				return nil, fmt.Errorf("%s: %q cannot be reserved: use cpu, memory or ephemeral-storage", flag, key)
+				return nil, badflag.Errorf(flag, "%s: %q cannot be reserved: use cpu, memory or ephemeral-storage", flag, key)
 			}
 			amount, err := bounded.Quantity(text)
 			if err != nil || amount.Sign() < 0 {
-				return nil, fmt.Errorf("%s: %s=%s is invalid: use a quantity that is not negative, such as cpu=200m or memory=512Mi", flag, key, text)
+				return nil, badflag.Errorf(flag, "%s: %s=%s is invalid: use a quantity that is not negative, such as cpu=200m or memory=512Mi", flag, key, text)
 			}
 			amount.Add(sum[name])
 			sum[name] = amount

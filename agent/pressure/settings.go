@@ -1,12 +1,13 @@
 package pressure
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // Settings are kubelet's eviction settings, with the same names.
@@ -52,22 +53,22 @@ func (s Settings) Thresholds() ([]Threshold, error) {
 	for _, signal := range slices.Sorted(maps.Keys(soft)) {
 		gracePeriod, err := time.ParseDuration(s.SoftGracePeriod[string(signal)])
 		if err != nil || gracePeriod <= 0 {
-			return nil, fmt.Errorf("eviction-soft: %s requires a duration in eviction-soft-grace-period, such as %s=1m30s", signal, signal)
+			return nil, badflag.Errorf("eviction-soft", "eviction-soft: %s requires a duration in eviction-soft-grace-period, such as %s=1m30s", signal, signal)
 		}
 		out = append(out, Threshold{Signal: signal, Below: soft[signal], GracePeriod: gracePeriod})
 	}
 	for name := range s.SoftGracePeriod {
 		if _, ok := soft[Signal(name)]; !ok {
-			return nil, fmt.Errorf("eviction-soft-grace-period: %s has no threshold in eviction-soft", name)
+			return nil, badflag.Errorf("eviction-soft-grace-period", "eviction-soft-grace-period: %s has no threshold in eviction-soft", name)
 		}
 	}
 	for name, text := range s.MinimumReclaim {
 		if _, ok := of(Signal(name)); !ok {
-			return nil, fmt.Errorf("eviction-minimum-reclaim: %w", unknown(name))
+			return nil, badflag.Errorf("eviction-minimum-reclaim", "eviction-minimum-reclaim: %w", unknown(name))
 		}
 		amount, err := parseAmount(text)
 		if err != nil {
-			return nil, fmt.Errorf("eviction-minimum-reclaim: %s: %w", name, err)
+			return nil, badflag.Errorf("eviction-minimum-reclaim", "eviction-minimum-reclaim: %s: %w", name, err)
 		}
 		for i := range out {
 			if out[i].Signal == Signal(name) {
@@ -76,7 +77,7 @@ func (s Settings) Thresholds() ([]Threshold, error) {
 		}
 	}
 	if s.TransitionPeriod < 0 {
-		return nil, errors.New("eviction-pressure-transition-period cannot be negative")
+		return nil, badflag.Errorf("eviction-pressure-transition-period", "eviction-pressure-transition-period cannot be negative")
 	}
 	// A zero threshold is disabled.
 	out = slices.DeleteFunc(out, func(t Threshold) bool { return t.Below == Amount{} })
@@ -89,18 +90,18 @@ func parse(flag string, list []string) (map[Signal]Amount, error) {
 	for _, text := range list {
 		name, value, ok := strings.Cut(text, "<")
 		if !ok {
-			return nil, fmt.Errorf("%s: invalid threshold %q: use a form such as memory.available<500Mi or nodefs.available<5%%", flag, text)
+			return nil, badflag.Errorf(flag, "%s: invalid threshold %q: use a form such as memory.available<500Mi or nodefs.available<5%%", flag, text)
 		}
 		signal := Signal(strings.TrimSpace(name))
 		if _, ok := of(signal); !ok {
-			return nil, fmt.Errorf("%s: %w", flag, unknown(name))
+			return nil, badflag.Errorf(flag, "%s: %w", flag, unknown(name))
 		}
 		if _, twice := out[signal]; twice {
-			return nil, fmt.Errorf("%s: %s is specified twice", flag, signal)
+			return nil, badflag.Errorf(flag, "%s: %s is specified twice", flag, signal)
 		}
 		amount, err := parseAmount(strings.TrimSpace(value))
 		if err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", flag, signal, err)
+			return nil, badflag.Errorf(flag, "%s: %s: %w", flag, signal, err)
 		}
 		out[signal] = amount
 	}

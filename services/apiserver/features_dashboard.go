@@ -3,7 +3,6 @@ package apiserver
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"iter"
 	"net"
@@ -15,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/musterhq/muster/internal/model/ports"
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/transport/serve"
@@ -83,14 +83,14 @@ func (c Config) checkDashboard() error {
 	owner := ports.Owner(corev1.ProtocolTCP, port)
 	switch host := c.DashboardHost; {
 	case owner != "":
-		return fmt.Errorf("--dashboard-port %d is reserved for %s: choose another port", port, owner)
+		return badflag.Errorf("dashboard-port", "--dashboard-port %d is reserved for %s: choose another port", port, owner)
 	case port >= ports.NodePortFirst && port <= ports.NodePortLast:
-		return fmt.Errorf("--dashboard-port %d is in the NodePort range: choose another port", port)
+		return badflag.Errorf("dashboard-port", "--dashboard-port %d is in the NodePort range: choose another port", port)
 	case host == "":
 	case len(validation.IsDNS1123Subdomain(host)) > 0 || net.ParseIP(host) != nil:
-		return fmt.Errorf("--dashboard-host %q is not a DNS name in lower case, such as muster.example.com", host)
+		return badflag.Errorf("dashboard-host", "--dashboard-host %q is not a DNS name in lower case, such as muster.example.com", host)
 	case c.DashboardIssuer == "":
-		return errors.New("--dashboard-host needs an ACME issuer in --dashboard-issuer")
+		return badflag.Errorf("dashboard-host", "--dashboard-host needs an ACME issuer in --dashboard-issuer")
 	}
 	return nil
 }

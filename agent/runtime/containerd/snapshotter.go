@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/containerd/containerd/v2/plugins"
+
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // checkTimeout bounds CheckSnapshotter and CheckVersion.
@@ -44,6 +46,6 @@ func (s *imageStore) CheckSnapshotter(ctx context.Context) error {
 	if !ok {
 		reason = "containerd has no such plugin"
 	}
-	return fmt.Errorf("snapshotter %q is unavailable (%s): set --snapshotter to one of [%s], or configure the snapshotter in containerd",
+	return badflag.Errorf("snapshotter", "snapshotter %q is unavailable (%s): set --snapshotter to one of [%s], or configure the snapshotter in containerd",
 		s.cfg.Snapshotter, reason, strings.Join(usable, ", "))
 }

@@ -1,8 +1,9 @@
 package clusternetwork
 
 import (
-	"fmt"
 	"net/netip"
+
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // family holds what differs between IPv4 and IPv6.
@@ -69,15 +70,15 @@ func (f family) parse(flag, text string, defaults netip.Prefix) (netip.Prefix, e
 	p, err := netip.ParsePrefix(text)
 	switch {
 	case err != nil:
-		return p, fmt.Errorf("--%s %q is not a valid CIDR; use a CIDR like %s", flag, text, defaults)
+		return p, badflag.Errorf(flag, "--%s %q is not a valid CIDR; use a CIDR like %s", flag, text, defaults)
 	case familyOf(p).name != f.name:
-		return p, fmt.Errorf("--%s: %s must be an %s CIDR in this position; use a CIDR like %s", flag, text, f.name, defaults)
+		return p, badflag.Errorf(flag, "--%s: %s must be an %s CIDR in this position; use a CIDR like %s", flag, text, f.name, defaults)
 	case p != p.Masked():
-		return p, fmt.Errorf("--%s %s is not aligned to a /%d; did you mean %s?", flag, text, p.Bits(), p.Masked())
+		return p, badflag.Errorf(flag, "--%s %s is not aligned to a /%d; did you mean %s?", flag, text, p.Bits(), p.Masked())
 	}
 	for _, r := range reserved {
 		if r.Overlaps(p) {
-			return p, fmt.Errorf("--%s %s: %s is a reserved range; use a CIDR like %s", flag, text, r, defaults)
+			return p, badflag.Errorf(flag, "--%s %s: %s is a reserved range; use a CIDR like %s", flag, text, r, defaults)
 		}
 	}
 	return p, nil

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // The flags that configure a cluster's network.
@@ -90,7 +92,7 @@ func canonicalCIDRs(ranges string) string {
 func (f family) second(pods, services string) (Ranges, error) {
 	r, first := f.defaults, f.other().defaults
 	if pods == "" || services == "" {
-		return r, fmt.Errorf("a dual-stack cluster needs both IP families for pods and for Services: use --%s %s,%s and --%s %s,%s, for example",
+		return r, badflag.Errorf(PodFlag, "a dual-stack cluster needs both IP families for pods and for Services: use --%s %s,%s and --%s %s,%s, for example",
 			PodFlag, first.PodCIDR, r.PodCIDR, ServiceFlag, first.ServiceCIDR, r.ServiceCIDR)
 	}
 	var errs [2]error
@@ -106,14 +108,14 @@ func (p Plan) checkSecond() error {
 		return nil
 	}
 	if maxBits := p.Second.NodeMaskSize - (p.NodeMaskSize - p.PodCIDR.Bits()); p.Second.PodCIDR.Bits() > maxBits {
-		return fmt.Errorf("--%s: %s fits fewer nodes than %s, at a /%d per node: use at least a /%d",
+		return badflag.Errorf(PodFlag, "--%s: %s fits fewer nodes than %s, at a /%d per node: use at least a /%d",
 			PodFlag, p.Second.PodCIDR, p.PodCIDR, p.Second.NodeMaskSize, maxBits)
 	}
 	if longest := familyOf(p.Second.ServiceCIDR).maxServiceMask; p.Second.ServiceCIDR.Bits() > longest {
-		return fmt.Errorf("--%s %s is too small: use at least a /%d", ServiceFlag, p.Second.ServiceCIDR, longest)
+		return badflag.Errorf(ServiceFlag, "--%s %s is too small: use at least a /%d", ServiceFlag, p.Second.ServiceCIDR, longest)
 	}
 	if p.Second.PodCIDR.Overlaps(p.Second.ServiceCIDR) {
-		return fmt.Errorf("pod CIDR %s and Service CIDR %s overlap: choose different CIDRs with --%s and --%s", p.Second.PodCIDR, p.Second.ServiceCIDR, PodFlag, ServiceFlag)
+		return badflag.Errorf(PodFlag, "pod CIDR %s and Service CIDR %s overlap: choose different CIDRs with --%s and --%s", p.Second.PodCIDR, p.Second.ServiceCIDR, PodFlag, ServiceFlag)
 	}
 	return nil
 }
@@ -121,38 +123,38 @@ func (p Plan) checkSecond() error {
 func (p Plan) checkMask() error {
 	f := familyOf(p.PodCIDR)
 	if p.NodeMaskSize < 1 || p.NodeMaskSize > f.maxNodeMask {
-		return fmt.Errorf("--%s %d: use a value up to %d, which allows %d pods per node; %d allows as many pods as a node can run",
+		return badflag.Errorf(MaskFlag, "--%s %d: use a value up to %d, which allows %d pods per node; %d allows as many pods as a node can run",
 			MaskFlag, p.NodeMaskSize, f.maxNodeMask, podsIn(p.PodCIDR, f.maxNodeMask), f.defaults.NodeMaskSize)
 	}
 	if p.PodCIDR.Bits() <= p.NodeMaskSize {
 		return nil
 	}
 	if p.PodCIDR.Bits() > f.maxNodeMask {
-		return fmt.Errorf("--%s %s is too small: use at least a /%d, which is enough for one node", PodFlag, p.PodCIDR, f.maxNodeMask)
+		return badflag.Errorf(PodFlag, "--%s %s is too small: use at least a /%d, which is enough for one node", PodFlag, p.PodCIDR, f.maxNodeMask)
 	}
-	return fmt.Errorf("--%s %s is too small for one node, which needs a /%d: use a larger CIDR, or smaller node CIDRs with --%s (%d to %d)",
+	return badflag.Errorf(PodFlag, "--%s %s is too small for one node, which needs a /%d: use a larger CIDR, or smaller node CIDRs with --%s (%d to %d)",
 		PodFlag, p.PodCIDR, p.NodeMaskSize, MaskFlag, p.PodCIDR.Bits(), f.maxNodeMask)
 }
 
 func (p Plan) checkRanges() error {
 	if f := familyOf(p.ServiceCIDR); p.ServiceCIDR.Bits() > f.maxServiceMask {
-		return fmt.Errorf("--%s %s is too small: use at least a /%d, preferably a CIDR like %s", ServiceFlag, p.ServiceCIDR, f.maxServiceMask, f.defaults.ServiceCIDR)
+		return badflag.Errorf(ServiceFlag, "--%s %s is too small: use at least a /%d, preferably a CIDR like %s", ServiceFlag, p.ServiceCIDR, f.maxServiceMask, f.defaults.ServiceCIDR)
 	}
 	if p.PodCIDR.Overlaps(p.ServiceCIDR) {
-		return fmt.Errorf("pod CIDR %s and Service CIDR %s overlap: choose different CIDRs with --%s and --%s", p.PodCIDR, p.ServiceCIDR, PodFlag, ServiceFlag)
+		return badflag.Errorf(PodFlag, "pod CIDR %s and Service CIDR %s overlap: choose different CIDRs with --%s and --%s", p.PodCIDR, p.ServiceCIDR, PodFlag, ServiceFlag)
 	}
 	return nil
 }
 
 func checkDomain(name string) error {
 	if lower := strings.ToLower(strings.Trim(name, ".")); lower != name && len(validation.IsDNS1123Subdomain(lower)) == 0 {
-		return fmt.Errorf("--%s %q: did you mean %s?", DomainFlag, name, lower)
+		return badflag.Errorf(DomainFlag, "--%s %q: did you mean %s?", DomainFlag, name, lower)
 	}
 	if problems := validation.IsDNS1123Subdomain(name); len(problems) > 0 {
-		return fmt.Errorf("--%s %q is not a valid domain: use lowercase letters, digits, dashes and dots, as in cluster.local", DomainFlag, name)
+		return badflag.Errorf(DomainFlag, "--%s %q is not a valid domain: use lowercase letters, digits, dashes and dots, as in cluster.local", DomainFlag, name)
 	}
 	if len(name) > maxDomainLength {
-		return fmt.Errorf("--%s %s has %d characters: the maximum is %d, or pod DNS names would be too long", DomainFlag, name, len(name), maxDomainLength)
+		return badflag.Errorf(DomainFlag, "--%s %s has %d characters: the maximum is %d, or pod DNS names would be too long", DomainFlag, name, len(name), maxDomainLength)
 	}
 	return nil
 }
@@ -170,7 +172,7 @@ func (c Choice) Check(has Plan) error {
 		// A flag may name only the primary CIDR, as it did before the cluster became dual-stack.
 		first, _, _ := strings.Cut(f.is, ",")
 		if f.asked != "" && f.asked != f.is && f.asked != first {
-			errs = append(errs, fmt.Errorf("--%s %s: the cluster was created with %s, which cannot be changed; omit the flag, or create a new cluster in another --data-dir", f.name, f.asked, f.is))
+			errs = append(errs, badflag.Errorf(f.name, "--%s %s: the cluster was created with %s, which cannot be changed; omit the flag, or create a new cluster in another --data-dir", f.name, f.asked, f.is))
 		}
 	}
 	return errors.Join(errs...)
@@ -186,7 +188,7 @@ func (c Choice) Extend(has Plan) (Plan, error) {
 		return has, c.Check(has)
 	}
 	if own := familyOf(has.PodCIDR); c.first().name != own.name {
-		return has, fmt.Errorf("the cluster's primary IP family is %s, so its CIDRs must come first: use --%s %s,CIDR and --%s %s,CIDR", own.name, PodFlag, has.PodCIDR, ServiceFlag, has.ServiceCIDR)
+		return has, badflag.Errorf(PodFlag, "the cluster's primary IP family is %s, so its CIDRs must come first: use --%s %s,CIDR and --%s %s,CIDR", own.name, PodFlag, has.PodCIDR, ServiceFlag, has.ServiceCIDR)
 	}
 	c.PodCIDR, c.ServiceCIDR = pods, services
 	if err := c.Check(has); err != nil {

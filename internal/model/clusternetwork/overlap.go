@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // Network is a network that a machine is attached to or has a route to.
@@ -117,7 +119,7 @@ func (p Plan) CheckMachine(machine []Network) error {
 	var errs []error
 	for _, c := range p.Clashes(machine) {
 		if !c.Wide {
-			errs = append(errs, fmt.Errorf("%s: choose another CIDR, such as %s", c, c.Instead()))
+			errs = append(errs, badflag.Errorf(c.Flag, "%s: choose another CIDR, such as %s", c, c.Instead()))
 		}
 	}
 	return errors.Join(errs...)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // PoolFlag is the server flag that configures the pool.
@@ -145,7 +146,7 @@ func (p Pool) CheckCluster(pods, services []netip.Prefix) error {
 		for _, prefix := range prefixes {
 			for _, r := range p.ranges {
 				if r.overlaps(addressRange{first: prefix.Addr(), last: clusternetwork.LastAddress(prefix)}) {
-					return fmt.Errorf("--%s %s: the range overlaps the %s CIDR %s; use unused addresses from the nodes' network", PoolFlag, r.text, what, prefix)
+					return badflag.Errorf(PoolFlag, "--%s %s: the range overlaps the %s CIDR %s; use unused addresses from the nodes' network", PoolFlag, r.text, what, prefix)
 				}
 			}
 		}
@@ -158,7 +159,7 @@ func (p Pool) CheckTaken(taken map[netip.Addr]string) error {
 	for _, a := range slices.SortedFunc(maps.Keys(taken), netip.Addr.Compare) {
 		for _, r := range p.ranges {
 			if r.overlaps(addressRange{first: a, last: a}) {
-				return fmt.Errorf("--%s %s: %s is %s address; use unused addresses outside the DHCP range", PoolFlag, r.text, a, taken[a])
+				return badflag.Errorf(PoolFlag, "--%s %s: %s is %s address; use unused addresses outside the DHCP range", PoolFlag, r.text, a, taken[a])
 			}
 		}
 	}

@@ -2,10 +2,11 @@
 package logging
 
 import (
-	"fmt"
 	"io"
 	"log/slog"
 	"strings"
+
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // New returns a logger that writes to w. The format is "text" or "json", and the level "debug", "info",
@@ -14,7 +15,7 @@ import (
 func New(w io.Writer, format, level string) (*slog.Logger, error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
-		return nil, fmt.Errorf("log level %q: choose debug, info, warn or error", level)
+		return nil, badflag.Errorf("log-level", "log level %q: choose debug, info, warn or error", level)
 	}
 	w = withPriority(w, levelOf)
 	options := &slog.HandlerOptions{Level: l}
@@ -24,5 +25,5 @@ func New(w io.Writer, format, level string) (*slog.Logger, error) {
 	case "json":
 		return slog.New(withRecent(slog.NewJSONHandler(w, options), l)), nil
 	}
-	return nil, fmt.Errorf("log format %q: choose text or json", format)
+	return nil, badflag.Errorf("log-format", "log format %q: choose text or json", format)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/transport/egress"
 	"github.com/musterhq/muster/internal/userfile"
 )
@@ -55,17 +56,17 @@ func (c S3Config) check() (*url.URL, error) {
 		return nil, errors.New("set only one of --backup-s3-credentials-file and --backup-s3-credential-chain")
 	}
 	if _, ok := addressing[c.Addressing]; !ok {
-		return nil, errors.New("--backup-s3-addressing must be auto, path or virtual-host")
+		return nil, badflag.Errorf("backup-s3-addressing", "--backup-s3-addressing must be auto, path or virtual-host")
 	}
 	u, err := url.Parse(c.Endpoint)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
-		return nil, errors.New("--backup-s3-endpoint must be a URL without a user or a path, such as https://s3.eu-central-1.amazonaws.com")
+		return nil, badflag.Errorf("backup-s3-endpoint", "--backup-s3-endpoint must be a URL without a user or a path, such as https://s3.eu-central-1.amazonaws.com")
 	}
 	if u.Scheme == "http" && c.CAFile != "" {
-		return nil, errors.New("--backup-s3-ca-file needs an endpoint that begins with https://")
+		return nil, badflag.Errorf("backup-s3-ca-file", "--backup-s3-ca-file needs an endpoint that begins with https://")
 	}
 	if c.Addressing == "virtual-host" && net.ParseIP(u.Hostname()) != nil {
-		return nil, errors.New("--backup-s3-addressing virtual-host needs an endpoint with a DNS name, not an IP address")
+		return nil, badflag.Errorf("backup-s3-addressing", "--backup-s3-addressing virtual-host needs an endpoint with a DNS name, not an IP address")
 	}
 	return u, nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // These lists and plugins together name all of Kubernetes' admission plugins.
@@ -38,11 +40,11 @@ func (s Selection) Validate() error {
 		case !slices.Contains(known, name):
 			return fmt.Errorf("unknown admission plugin %q: use a name from kube-apiserver --help", name)
 		case s.Disables(name) && slices.Contains(mandatory, name):
-			return fmt.Errorf("the admission plugin %s always applies: remove it from --disable-admission-plugins", name)
+			return badflag.Errorf("disable-admission-plugins", "the admission plugin %s always applies: remove it from --disable-admission-plugins", name)
 		case s.enables(name) && slices.Contains(missing, name):
-			return fmt.Errorf("the admission plugin %s is not implemented: remove it from --enable-admission-plugins, or use an admission policy", name)
+			return badflag.Errorf("enable-admission-plugins", "the admission plugin %s is not implemented: remove it from --enable-admission-plugins, or use an admission policy", name)
 		case name == "NamespaceExists" && s.enables(name) && s.Disables("NamespaceLifecycle"):
-			return fmt.Errorf("the admission plugin %s needs NamespaceLifecycle: remove NamespaceLifecycle from --disable-admission-plugins", name)
+			return badflag.Errorf("disable-admission-plugins", "the admission plugin %s needs NamespaceLifecycle: remove NamespaceLifecycle from --disable-admission-plugins", name)
 		}
 	}
 	return nil

@@ -2,10 +2,10 @@ package auth
 
 import (
 	"context"
-	"fmt"
 
 	"k8s.io/apiserver/pkg/authentication/token/tokenfile"
 
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/security/access"
 )
 
@@ -20,7 +20,7 @@ func ReadTokenFile(path string) (TokenFile, error) {
 	}
 	tokens, err := tokenfile.NewCSV(path)
 	if err != nil {
-		return TokenFile{}, fmt.Errorf(`--token-auth-file: %w: specify a file with lines of the form TOKEN,USER,UID,"GROUP,GROUP"`, err)
+		return TokenFile{}, badflag.Errorf("token-auth-file", `--token-auth-file: %w: specify a file with lines of the form TOKEN,USER,UID,"GROUP,GROUP"`, err)
 	}
 	return TokenFile{tokens}, nil
 }

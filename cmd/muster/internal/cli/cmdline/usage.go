@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // usageError distinguishes an invalid command line from a failure at run time.
@@ -281,7 +282,7 @@ func OneOf(flag, value string, choices ...string) error {
 		return nil
 	}
 	last := len(choices) - 1
-	return UsageError(fmt.Errorf("--%s %q: choose %s or %s", flag, value, strings.Join(choices[:last], ", "), choices[last]))
+	return UsageError(badflag.Errorf(flag, "--%s %q: choose %s or %s", flag, value, strings.Join(choices[:last], ", "), choices[last]))
 }
 
 // foreignFlags lists, for each Muster flag, its names in Kubernetes, kubeadm, K3s and Docker Swarm. The address

@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 func newAgent() *cobra.Command {
@@ -86,7 +87,7 @@ func checkNode(config *node.Config) error {
 	return errors.Join(checkAllocatable(config), cmdline.OneOf("proxy-mode", config.ProxyMode, proxy.ModeAuto, proxy.ModeIPVS, proxy.ModeNFTables),
 		cmdline.OneOf("overlay", config.Overlay, podnetwork.OverlayVXLAN, podnetwork.OverlayWireGuard, podnetwork.OverlayRoutes), cmdline.OneOf("tunnel", config.Tunnel, tunnelModes...),
 		checkPlugins(config), checkPodNetwork(config.Network, config.CNIDir),
-		checkRuntime(config), pod.CheckUnsafeSysctls(config.UnsafeSysctls))
+		checkRuntime(config), badflag.Mark("allowed-unsafe-sysctls", pod.CheckUnsafeSysctls(config.UnsafeSysctls)))
 }
 
 func checkPlugins(config *node.Config) error {
@@ -94,9 +95,9 @@ func checkPlugins(config *node.Config) error {
 	case config.CNIDir == "":
 		return nil
 	case !filepath.IsAbs(config.CNIDir):
-		return cmdline.UsageError(fmt.Errorf("--cni-conf-dir: %q is not an absolute path; CNI plugins usually install their configuration in %s", config.CNIDir, cni.DefaultDir))
+		return cmdline.UsageError(badflag.Errorf("cni-conf-dir", "--cni-conf-dir: %q is not an absolute path; CNI plugins usually install their configuration in %s", config.CNIDir, cni.DefaultDir))
 	case config.Overlay != podnetwork.OverlayVXLAN:
-		return cmdline.UsageError(errors.New("--overlay applies only to the built-in pod network and cannot be combined with --cni-conf-dir"))
+		return cmdline.UsageError(badflag.Errorf("overlay", "--overlay applies only to the built-in pod network and cannot be combined with --cni-conf-dir"))
 	}
 	return nil
 }

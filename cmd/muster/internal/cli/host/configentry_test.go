@@ -99,14 +99,19 @@ func TestDataDirOfAServiceHasNoVariable(t *testing.T) {
 }
 
 func TestLaterErrorsNameTheLine(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "muster.yaml")
-	if err := os.WriteFile(path, []byte("\nlog-format: jason\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c := newServer()
-	c.SilenceErrors, c.SilenceUsage = true, true
-	c.SetArgs([]string{"--config", path, "--data-dir", t.TempDir()})
-	if err := c.Execute(); !strings.Contains(fmt.Sprint(err), "log-format is set in "+path+":2") {
-		t.Error(err)
+	for key, value := range map[string]string{
+		"log-format": "jason", "overlay": "gre", "pod-mtu": "1", "eviction-hard": "memory", "kube-reserved": "gpu=1",
+		"allowed-unsafe-sysctls": "vm.swappiness",
+	} {
+		path := filepath.Join(t.TempDir(), "muster.yaml")
+		if err := os.WriteFile(path, []byte("log-level: info\n"+key+": "+value+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c := newAgent()
+		c.SilenceErrors, c.SilenceUsage = true, true
+		c.SetArgs([]string{"--config", path, "--data-dir", t.TempDir()})
+		if err := c.Execute(); !strings.Contains(fmt.Sprint(err), key+" is set in "+path+":2") {
+			t.Errorf("%s: %v", key, err)
+		}
 	}
 }

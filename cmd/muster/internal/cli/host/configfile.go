@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/internal/compat/flagerror"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/userfile"
 )
 
@@ -64,7 +64,7 @@ func withOrigin(err error, entries []configEntry) error {
 		return nil
 	}
 	for _, entry := range entries {
-		if flagerror.Mentions(err.Error(), entry.name, entry.value.Value) {
+		if badflag.Is(err, entry.name) {
 			return fmt.Errorf("%w (%s is set in %s)", err, entry.name, entry.at)
 		}
 	}

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -9,6 +8,7 @@ import (
 	agentnode "github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // addAllocatableFlags adds kubelet's flags that limit what pods can request of a node.
@@ -26,7 +26,7 @@ func checkAllocatable(config *node.Config) error {
 		return cmdline.UsageError(fmt.Errorf("--%w", err))
 	}
 	if config.MaxPods < 1 {
-		return cmdline.UsageError(errors.New("--max-pods must be at least 1"))
+		return cmdline.UsageError(badflag.Errorf("max-pods", "--max-pods must be at least 1"))
 	}
 	return nil
 }

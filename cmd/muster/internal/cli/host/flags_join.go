@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -38,9 +39,9 @@ func (f *joinFlags) read(c *cobra.Command, logger *slog.Logger, dataDir string) 
 	inFile, inLine := c.Flags().Changed("join-file"), c.Flags().Changed("join")
 	switch {
 	case inFile && inLine:
-		return "", cmdline.UsageError(errors.New("--join and --join-file cannot be combined"))
+		return "", cmdline.UsageError(badflag.Errorf("join", "--join and --join-file cannot be combined"))
 	case inLine && strings.TrimSpace(f.token) == "":
-		return "", cmdline.UsageError(errors.New("--join: the token is empty"))
+		return "", cmdline.UsageError(badflag.Errorf("join", "--join: the token is empty"))
 	case !inFile:
 		return f.token, nil
 	}
@@ -61,13 +62,13 @@ func (f *joinFlags) wait(ctx context.Context, logger *slog.Logger, dataDir strin
 			return string(content), nil
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("--join-file: %w", err)
+			return "", badflag.Errorf("join-file", "--join-file: %w", err)
 		}
 		if member, err := join.IsMember(dataDir); member || err != nil {
 			return "", err
 		}
 		if _, missing := os.Stat(filepath.Dir(f.file)); missing != nil || ctx.Err() != nil {
-			return "", fmt.Errorf("--join-file: %w: create the file with `muster token create --out-dir DIR`", err)
+			return "", badflag.Errorf("join-file", "--join-file: %w: create the file with `muster token create --out-dir DIR`", err)
 		}
 		if !reported {
 			logger.Info("waiting for the join token file", "file", f.file)

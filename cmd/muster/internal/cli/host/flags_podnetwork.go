@@ -1,7 +1,6 @@
 package host
 
 import (
-	"errors"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -9,6 +8,7 @@ import (
 	"github.com/musterhq/muster/agent/network"
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // addPodNetworkFlags adds the flags that adapt the pod network to the host and its network.
@@ -25,7 +25,7 @@ func addPodNetworkFlags(c *cobra.Command, options *network.Options) {
 
 func checkPodNetwork(options network.Options, cniDir string) error {
 	if cniDir != "" && (options.VXLANPort != 0 || options.PodMTU != 0) {
-		return cmdline.UsageError(errors.New("--vxlan-port and --pod-mtu apply only to the built-in pod network, not with --cni-conf-dir"))
+		return cmdline.UsageError(badflag.Errorf("vxlan-port", "--vxlan-port and --pod-mtu apply only to the built-in pod network, not with --cni-conf-dir"))
 	}
 	if err := options.Check(); err != nil {
 		return cmdline.UsageError(err)

@@ -1,8 +1,6 @@
 package host
 
 import (
-	"errors"
-	"fmt"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -10,6 +8,7 @@ import (
 	"github.com/musterhq/muster/agent/cri"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // addRuntimeFlags adds the flags for images, the CRI socket and kubelet's image credential providers.
@@ -26,13 +25,13 @@ func addRuntimeFlags(c *cobra.Command, config *node.Config) {
 func checkRuntime(config *node.Config) error {
 	switch {
 	case config.CRISocket != "" && !filepath.IsAbs(config.CRISocket):
-		return cmdline.UsageError(fmt.Errorf("--cri-socket: %q is not an absolute path", config.CRISocket))
+		return cmdline.UsageError(badflag.Errorf("cri-socket", "--cri-socket: %q is not an absolute path", config.CRISocket))
 	case config.CRISocket != "" && filepath.Clean(config.CRISocket) == filepath.Clean(config.Containerd):
-		return cmdline.UsageError(errors.New("--cri-socket is a socket that the agent creates; use --containerd for containerd's socket"))
+		return cmdline.UsageError(badflag.Errorf("cri-socket", "--cri-socket is a socket that the agent creates; use --containerd for containerd's socket"))
 	case config.ImagesDir != "" && !filepath.IsAbs(config.ImagesDir):
-		return cmdline.UsageError(fmt.Errorf("--images-dir: %q is not an absolute path", config.ImagesDir))
+		return cmdline.UsageError(badflag.Errorf("images-dir", "--images-dir: %q is not an absolute path", config.ImagesDir))
 	case (config.ProviderConfig == "") != (config.ProviderBinDir == ""):
-		return cmdline.UsageError(errors.New("--image-credential-provider-config and --image-credential-provider-bin-dir must be set together"))
+		return cmdline.UsageError(badflag.Errorf("image-credential-provider-config", "--image-credential-provider-config and --image-credential-provider-bin-dir must be set together"))
 	}
 	if _, err := config.CredentialProviders(); err != nil {
 		return cmdline.UsageError(err)

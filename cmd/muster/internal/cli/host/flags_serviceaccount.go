@@ -1,11 +1,10 @@
 package host
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/services/apiserver"
 )
 
@@ -26,7 +25,7 @@ func checkServiceAccounts(options apiserver.ServiceAccountOptions) error {
 		return cmdline.UsageError(err)
 	}
 	if !options.Discoverable() {
-		return cmdline.UsageError(fmt.Errorf("--service-account-issuer %q: use an HTTPS URL without a query or fragment, such as https://id.example.com", options.Issuers[0]))
+		return cmdline.UsageError(badflag.Errorf("service-account-issuer", "--service-account-issuer %q: use an HTTPS URL without a query or fragment, such as https://id.example.com", options.Issuers[0]))
 	}
 	return nil
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/supervise"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
@@ -142,7 +143,7 @@ func checkName(given string) error {
 		return err
 	}
 	better := strings.Trim(invalidNameChars.ReplaceAllString(strings.ToLower(name), "-"), "-.")
-	return fmt.Errorf("invalid node name %q: use lowercase letters, digits and dashes, such as --name %s", name, cmp.Or(better, "node1"))
+	return badflag.Errorf("name", "invalid node name %q: use lowercase letters, digits and dashes, such as --name %s", name, cmp.Or(better, "node1"))
 }
 
 // invalidNameChars matches the characters that a node name cannot contain.

@@ -37,6 +37,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/reexec"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
@@ -137,7 +138,7 @@ func run(ctx context.Context, config Config, revoked bool) error {
 		return err
 	}
 	if err := self.Networking.CheckAddress(ip); err != nil {
-		return fmt.Errorf("--node-ip: %w", err)
+		return badflag.Errorf("node-ip", "--node-ip: %w", err)
 	}
 	release, err := lock.Take(self.DataDir)
 	if err != nil {
@@ -337,7 +338,7 @@ func addresses(given string) (first string, second netip.Addr, err error) {
 		second, err = netip.ParseAddr(strings.TrimSpace(other))
 	}
 	if err != nil || second.Is6() == ip.Is6() {
-		return first, second, fmt.Errorf("--node-ip %s: specify one address, or one IPv4 and one IPv6 address", given)
+		return first, second, badflag.Errorf("node-ip", "--node-ip %s: specify one address, or one IPv4 and one IPv6 address", given)
 	}
 	return first, second, nil
 }
@@ -382,7 +383,7 @@ func (c *Config) CredentialProviders() ([]image.Provider, error) {
 	}
 	providers, err := image.ReadProviders(c.ProviderConfig, c.ProviderBinDir)
 	if err != nil {
-		return nil, fmt.Errorf("--image-credential-provider-config: %w", err)
+		return nil, badflag.Errorf("image-credential-provider-config", "--image-credential-provider-config: %w", err)
 	}
 	return providers, nil
 }

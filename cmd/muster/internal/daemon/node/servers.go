@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/enroll"
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 const (
@@ -43,7 +44,7 @@ func CheckServerAddress(host string) error {
 	if _, err := netip.ParseAddr(host); host == "" || err == nil || len(validation.IsDNS1123Subdomain(host)) == 0 {
 		return nil
 	}
-	return fmt.Errorf("--server-address %q: specify an IP address or a lowercase DNS name, without a scheme or a port", host)
+	return badflag.Errorf("server-address", "--server-address %q: specify an IP address or a lowercase DNS name, without a scheme or a port", host)
 }
 
 // searchFrom returns how the node at an address looks for servers, and the channel of the hosts that it finds.

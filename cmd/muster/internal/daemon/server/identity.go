@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/failpoint"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -133,7 +134,7 @@ func (i *Identity) checkAddress(plan clusternetwork.Plan) error {
 		return err
 	}
 	if err := plan.CheckAddress(address); err != nil {
-		return fmt.Errorf("--advertise-address: %w", err)
+		return badflag.Errorf("advertise-address", "--advertise-address: %w", err)
 	}
 	return nil
 }
@@ -180,7 +181,7 @@ func (i *Identity) ensure(ctx context.Context, logger *slog.Logger, token string
 	case token != "":
 		err = i.join(ctx, logger, token, nonVoter)
 	case nonVoter:
-		err = errors.New("--non-voter: the first server of a cluster must be a voter; use --join TOKEN to add this server to an existing cluster")
+		err = badflag.Errorf("non-voter", "--non-voter: the first server of a cluster must be a voter; use --join TOKEN to add this server to an existing cluster")
 	default:
 		if err = i.Init(); err == nil {
 			logger.Info("created a new cluster; use this kubeconfig with kubectl and muster", "KUBECONFIG", i.Kubeconfig())
@@ -205,7 +206,7 @@ func (i *Identity) ensure(ctx context.Context, logger *slog.Logger, token string
 	}
 	// A restored server is always a voter, whatever its configuration in the old cluster.
 	if err == nil && nonVoter && !m.NonVoter && len(m.RestoredFrom) == 0 {
-		err = fmt.Errorf("--non-voter: server %s is a voter; to make it a non-voter, remove it (`muster member remove %s`), move %s away and rejoin", m.Name, m.Name, i.DataDir)
+		err = badflag.Errorf("non-voter", "--non-voter: server %s is a voter; to make it a non-voter, remove it (`muster member remove %s`), move %s away and rejoin", m.Name, m.Name, i.DataDir)
 	}
 	return m, err
 }

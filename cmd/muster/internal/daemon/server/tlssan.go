@@ -2,12 +2,13 @@ package server
 
 import (
 	"crypto/x509"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // tlsNames validates and normalizes the values of --tls-san.
@@ -25,7 +26,7 @@ func tlsNames(given []string) ([]string, error) {
 		}
 		// A name whose last label is numeric is a mistyped address.
 		if last := host[strings.LastIndex(host, ".")+1:]; len(valid(host)) > 0 || strings.Trim(last, "0123456789") == "" {
-			return nil, fmt.Errorf("--tls-san %q: specify IP addresses or DNS names without a port, such as api.example.com or *.example.com", name)
+			return nil, badflag.Errorf("tls-san", "--tls-san %q: specify IP addresses or DNS names without a port, such as api.example.com or *.example.com", name)
 		}
 		out = append(out, host)
 	}

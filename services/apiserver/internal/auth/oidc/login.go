@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/wait"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
 
@@ -97,7 +98,7 @@ func (s *Issuers) clientSecrets() (secrets map[string]string, err error) {
 		err = errors.Join(errors.New("each line must have the form ISSUER_URL: SECRET, with each issuer once"), syntax)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("--dashboard-oidc-secrets %s: %w", s.config.SecretsFile, err)
+		return nil, badflag.Errorf("dashboard-oidc-secrets", "--dashboard-oidc-secrets %s: %w", s.config.SecretsFile, err)
 	}
 	return secrets, nil
 }

@@ -16,6 +16,7 @@ import (
 	api "k8s.io/apiserver/pkg/apis/apiserver"
 	"k8s.io/apiserver/pkg/authentication/cel"
 
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/userfile"
@@ -57,7 +58,7 @@ func Open(config Config) (*Issuers, error) {
 	s := &Issuers{config: config, compiler: cel.NewDefaultCompiler()}
 	first, err := s.load(&rules{})
 	if err != nil {
-		return nil, fmt.Errorf("--authentication-config %s: %w", config.File, err)
+		return nil, badflag.Errorf("authentication-config", "--authentication-config %s: %w", config.File, err)
 	}
 	if _, err := s.clientSecrets(); err != nil {
 		return nil, err

@@ -1,14 +1,13 @@
 package serviceaccount
 
 import (
-	"errors"
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -32,20 +31,20 @@ func (o Options) Validate() error {
 	for i, issuer := range o.Issuers {
 		_, err := url.Parse(issuer)
 		if issuer == "" || issuer == legacyIssuer || (strings.Contains(issuer, ":") && err != nil) {
-			return fmt.Errorf("--service-account-issuer %q: use a URL such as https://id.example.com", issuer)
+			return badflag.Errorf("service-account-issuer", "--service-account-issuer %q: use a URL such as https://id.example.com", issuer)
 		}
 		if slices.Contains(o.Issuers[:i], issuer) {
-			return fmt.Errorf("--service-account-issuer %q is repeated: specify each issuer once", issuer)
+			return badflag.Errorf("service-account-issuer", "--service-account-issuer %q is repeated: specify each issuer once", issuer)
 		}
 	}
 	if slices.Contains(o.Audiences, "") {
-		return errors.New("--api-audiences: an audience is empty: remove it")
+		return badflag.Errorf("api-audiences", "--api-audiences: an audience is empty: remove it")
 	}
 	if o.KeysURI != "" && !isHTTPS(o.KeysURI) {
-		return fmt.Errorf("--service-account-jwks-uri %q: use a URL such as https://id.example.com%s", o.KeysURI, KeysPath)
+		return badflag.Errorf("service-account-jwks-uri", "--service-account-jwks-uri %q: use a URL such as https://id.example.com%s", o.KeysURI, KeysPath)
 	}
 	if o.MaxLifetime != 0 && (o.MaxLifetime < time.Hour || o.MaxLifetime > maxSeconds*time.Second) {
-		return errors.New("--service-account-max-token-expiration: use a duration between 1 hour and 2^32 seconds")
+		return badflag.Errorf("service-account-max-token-expiration", "--service-account-max-token-expiration: use a duration between 1 hour and 2^32 seconds")
 	}
 	return nil
 }

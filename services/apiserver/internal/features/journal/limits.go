@@ -2,12 +2,12 @@ package journal
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/services/apiserver/internal/features/journal/segment"
 )
 
@@ -34,10 +34,10 @@ func (s Settings) Enabled() bool { return s.Days > 0 && s.SizeMiB > 0 }
 // Validate returns an error that names the invalid flag.
 func (s Settings) Validate() error {
 	if s.Days < 0 || s.Days > maxDays {
-		return fmt.Errorf("--history-days must be between 0 and %d, not %d", maxDays, s.Days)
+		return badflag.Errorf("history-days", "--history-days must be between 0 and %d, not %d", maxDays, s.Days)
 	}
 	if s.SizeMiB < 0 || s.SizeMiB > maxSizeMiB {
-		return fmt.Errorf("--history-size must be between 0 and %d MiB, not %d", maxSizeMiB, s.SizeMiB)
+		return badflag.Errorf("history-size", "--history-size must be between 0 and %d MiB, not %d", maxSizeMiB, s.SizeMiB)
 	}
 	return nil
 }

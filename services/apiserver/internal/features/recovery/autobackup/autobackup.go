@@ -9,7 +9,6 @@ package autobackup
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/process/tick"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -120,17 +120,17 @@ func New(config Config) (s *Service, err error) {
 	case config.Identity == nil:
 		return s, nil
 	case config.Every != 0 && config.Every < minInterval:
-		return nil, fmt.Errorf("--backup-every %v: must be at least %v, or 0 for backups on request only", config.Every, minInterval)
+		return nil, badflag.Errorf("backup-every", "--backup-every %v: must be at least %v, or 0 for backups on request only", config.Every, minInterval)
 	case config.Keep < 1 || config.Keep > maxKeep:
-		return nil, fmt.Errorf("--backup-keep %d: must be between 1 and %d", config.Keep, maxKeep)
+		return nil, badflag.Errorf("backup-keep", "--backup-keep %d: must be between 1 and %d", config.Keep, maxKeep)
 	case config.VerifyMiB < 0 || config.VerifyMiB > maxVerifyMiB:
-		return nil, fmt.Errorf("--backup-verify-mib %d: must be between 0 and %d", config.VerifyMiB, maxVerifyMiB)
+		return nil, badflag.Errorf("backup-verify-mib", "--backup-verify-mib %d: must be between 0 and %d", config.VerifyMiB, maxVerifyMiB)
 	case !explicit:
 		config.Storage.Location = filepath.Join(config.DataDir, backup.DefaultDirectory)
 	}
 	s.storage, err = storage.New(config.Storage)
 	if err != nil {
-		return nil, fmt.Errorf("--backup-to: %w", err)
+		return nil, badflag.Errorf("backup-to", "--backup-to: %w", err)
 	}
 	location := s.storage.Location()
 	s.own = server{
