@@ -1,0 +1,39 @@
+package apiserver_test
+
+import (
+	"testing"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/musterhq/muster/internal/compat/levelprobe"
+	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/internal/security/pki"
+	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/services/apiserver"
+)
+
+func TestEveryAuthenticatedClientReadsTheFeatureLevel(t *testing.T) {
+	t.Parallel()
+	for _, want := range []uint32{level.Compose, level.Max} {
+		server := startServer(t, func(c *apiserver.Config) { c.Level = want })
+		bindRole(t, server.client(t, pki.AdminIdentity()), "default", "edit", rbacv1.Subject{Kind: "User", Name: "ann"})
+		editor := server.sdkClient(t, func(c *sdk.Config) {
+			c.TLS = newKeyPair(t, server.authority, pki.Identity{User: "ann"}).PeerTLS(pki.IsServer, "h2")
+		})
+		if got, err := editor.FeatureLevel(t.Context()); got != want || err != nil {
+			t.Errorf("an editor reads level %d, want %d: %v", got, want, err)
+		}
+
+		probe := levelprobe.Workload("default", map[string]string{"app": "a"})
+		_, err := new(sdk.Transaction).Add(sdk.CreateOp(probe)).DryRun(t.Context(), editor)
+		if levelprobe.Rejected(err) != (want < level.DockerBehaviour) {
+			t.Errorf("the probe for older servers at level %d: %v", want, err)
+		}
+
+		anonymous := server.sdkClient(t, func(c *sdk.Config) { c.TLS.GetClientCertificate = nil })
+		if got, err := anonymous.FeatureLevel(t.Context()); got != 0 || !apierrors.IsUnauthorized(err) {
+			t.Errorf("an anonymous client reads level %d: %v", got, err)
+		}
+	}
+}
