@@ -3,8 +3,9 @@ package apiserver_test
 import (
 	"testing"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	rbacv1 "k8s.io/api/rbac/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/compat/levelprobe"
 	"github.com/musterhq/muster/internal/model/level"
@@ -32,7 +33,7 @@ func TestEveryAuthenticatedClientReadsTheFeatureLevel(t *testing.T) {
 		}
 
 		anonymous := server.sdkClient(t, func(c *sdk.Config) { c.TLS.GetClientCertificate = nil })
-		if got, err := anonymous.FeatureLevel(t.Context()); got != 0 || !apierrors.IsUnauthorized(err) {
+		if got, err := anonymous.FeatureLevel(t.Context()); got != 0 || status.Code(err) != codes.Unauthenticated {
 			t.Errorf("an anonymous client reads level %d: %v", got, err)
 		}
 	}
