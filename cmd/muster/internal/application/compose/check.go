@@ -125,20 +125,25 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 	var errs []error
 	for _, s := range services {
 		_, isPlanned := d.Manifests[watched.KeyOf(s)]
-		isUpdated := s.Namespace == d.Namespace && d.Owns(s) && d.updates(workload.ServiceLabel(s)) && (isPlanned || !prune.IsKept(s))
+		isOwn := s.Namespace == d.Namespace && d.Owns(s)
+		isUpdated := isOwn && d.updates(workload.ServiceLabel(s)) && (isPlanned || !prune.IsKept(s))
 		if len(s.Status.LoadBalancer.Ingress) == 0 || isUpdated {
 			continue
 		}
 		isIngress := s.Namespace == ingressconfig.Namespace
+		orphan := slices.IndexFunc(d.keptOrphans, func(u *unit.Unit) bool { return workload.ServiceLabel(u.Workload) == workload.ServiceLabel(s) })
 		for _, p := range s.Status.LoadBalancer.Ingress[0].Ports {
 			port := portName(p.Port, p.Protocol)
 			m, conflicts := wanted[port]
 			switch {
 			case !conflicts, p.Error != nil, isIngress && m.Key().Kind == "Ingress":
-			case s.Namespace == d.Namespace && d.Owns(s) && prune.IsKept(s):
+			case isOwn && prune.IsKept(s):
 				errs = append(errs, fmt.Errorf("service %s: port %s still belongs to %s, for which pruning is disabled: run `kubectl delete -n %s %[3]s`",
 					workload.ServiceLabel(m.Typed), port, watched.KeyOf(s), d.Namespace))
-			case d.HoldOrphans && s.Namespace == d.Namespace && d.Owns(s):
+			case isOwn && orphan >= 0:
+				errs = append(errs, fmt.Errorf("service %s: port %s still belongs to service %s: %s",
+					workload.ServiceLabel(m.Typed), port, workload.ServiceLabel(s), d.removalOf(d.keptOrphans[orphan])))
+			case isOwn && d.HoldOrphans:
 				errs = append(errs, fmt.Errorf("service %s: port %s still belongs to service %s: confirm its removal with `muster git prune`",
 					workload.ServiceLabel(m.Typed), port, workload.ServiceLabel(s)))
 			case m.Key().Kind == "Ingress":

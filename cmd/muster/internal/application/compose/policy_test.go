@@ -148,3 +148,34 @@ func (c *cluster) describeExcept(name string) (parts []string) {
 	}
 	return parts
 }
+
+func TestRemoveOrphansStartsNoSecondWriterBesideAKeptService(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = "services: {%s: {image: runs, volumes: ['data:%s']}}\nvolumes: {data: }"
+		c.must(c.up(fmt.Sprintf(file, "old", "/var/lib/db/data"), options{}))
+		disablePruning[*appsv1.Deployment]("old")(c)
+		err := c.up(fmt.Sprintf(file, "new", "/var/lib/db"), options{RemoveOrphans: true})
+		c.fails(err, "service old has left the file", "pruning is disabled")
+		c.equal(names[*appsv1.Deployment](c), "old")
+	})
+}
+
+func TestPortOfAKeptServiceNamesTheCommandThatFreesIt(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = "services: {z: {image: runs}, %s: {image: runs, ports: ['8080:80']}}"
+		_, err := c.commit(fmt.Sprintf(file, "old")).Deploy(c.Context(), c.source())
+		c.fails(err, "has no address") // The fake cluster has no load balancer.
+		disablePruning[*appsv1.Deployment]("old")(c)
+		for _, s := range list[*corev1.Service](c.Context(), c) {
+			if s.Spec.Type == corev1.ServiceTypeLoadBalancer {
+				s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1", Ports: []corev1.PortStatus{{Port: 8080}}}}
+				_, err := sdk.UpdateStatus(c.Context(), c.api, s)
+				c.must(err)
+			}
+		}
+		next := fmt.Sprintf(file, "new")
+		_, err = c.commit(next).Deploy(c.Context(), c.source())
+		c.fails(err, "still belongs to service old: pruning is disabled")
+		c.fails(c.up(next, options{RemoveOrphans: true}), "still belongs to service old: pruning is disabled")
+	})
+}

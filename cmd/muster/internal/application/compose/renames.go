@@ -21,7 +21,7 @@ import (
 // checkRenames rejects a renamed service that would run alongside its old workload, on the same files. A database's lock
 // file does not prevent that, because the two have separate PID namespaces.
 func (d *deployment) checkRenames() error {
-	if d.HoldOrphans {
+	if d.HoldOrphans || d.RemoveOrphans { // The user expects the old service to be gone.
 		return d.checkHeldOrphans()
 	}
 	var errs []error
