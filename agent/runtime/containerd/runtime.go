@@ -26,6 +26,7 @@ import (
 	"github.com/musterhq/muster/agent/logs/writer/unpack"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/runtime/containerd/registry"
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // Config selects the containerd instance and the state directory.
@@ -148,7 +149,8 @@ func (r *Runtime) Close() error {
 func (r *Runtime) Version(ctx context.Context) (string, error) {
 	v, err := r.client.Version(ctx)
 	if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded || errdefs.IsUnavailable(err) {
-		return "", fmt.Errorf("containerd is not responding at %s: is it running? (systemctl status containerd; use --containerd for another socket): %w", r.cfg.Address, err)
+		return "", badflag.Errorf("containerd",
+			"containerd is not responding at %s: is it running? (systemctl status containerd; use --containerd for another socket): %w", r.cfg.Address, err)
 	}
 	if err != nil {
 		return "", fmt.Errorf("get containerd version: %w", err)

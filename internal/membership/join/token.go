@@ -6,9 +6,10 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // TokenPrefix begins every join token.
@@ -70,12 +71,12 @@ func (t Token) String() string {
 func ParseToken(s string) (Token, error) {
 	_, encoded, ok := strings.Cut(strings.Map(partOfToken, s), TokenPrefix)
 	if !ok {
-		return Token{}, fmt.Errorf("%w (it starts with %q)", ErrBadToken, TokenPrefix)
+		return Token{}, badflag.Errorf("join", "%w (it starts with %q)", ErrBadToken, TokenPrefix)
 	}
 	var t Token
 	raw, err := base64.RawURLEncoding.DecodeString(encoded)
 	if err != nil || json.Unmarshal(raw, &t) != nil || len(t.Addresses) == 0 || t.Pin == "" || t.ID == "" || t.Secret == "" {
-		return Token{}, fmt.Errorf("%w; the token is truncated or corrupt", ErrBadToken)
+		return Token{}, badflag.Errorf("join", "%w; the token is truncated or corrupt", ErrBadToken)
 	}
 	return t, nil
 }

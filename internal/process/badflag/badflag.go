@@ -20,6 +20,14 @@ func Mark(flag string, err error) error {
 	return &flagError{flag: flag, err: err}
 }
 
+// MarkAll records that err is about a combination of flags, because a file may set only one of them.
+func MarkAll(err error, flags ...string) error {
+	for _, flag := range flags {
+		err = Mark(flag, err)
+	}
+	return err
+}
+
 // Is reports whether any error in err's tree is about the flag.
 func Is(err error, flag string) bool { return errors.Is(err, &flagError{flag: flag}) }
 

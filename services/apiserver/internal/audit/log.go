@@ -3,7 +3,6 @@ package audit
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
 
+	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 )
@@ -45,11 +45,12 @@ func Open(c Config, authorizer *auth.Authorizer, logger *slog.Logger) (*Log, err
 		return nil, nil
 	}
 	if c.PolicyFile == "" || c.Path == "" {
-		return nil, errors.New("open audit log: both a policy (--audit-policy-file) and a path (--audit-log-path) are needed")
+		err := errors.New("open audit log: both a policy (--audit-policy-file) and a path (--audit-log-path) are needed")
+		return nil, badflag.MarkAll(err, "audit-policy-file", "audit-log-path")
 	}
 	policy, err := LoadPolicy(c.PolicyFile)
 	if err != nil {
-		return nil, err
+		return nil, badflag.Mark("audit-policy-file", err)
 	}
 	var out io.Writer = os.Stdout
 	if c.Path != "-" {
@@ -58,7 +59,7 @@ func Open(c Config, authorizer *auth.Authorizer, logger *slog.Logger) (*Log, err
 			maxAge: time.Duration(min(c.MaxAge, maxDays)) * 24 * time.Hour, clock: retention.New(nil), logger: logger.With("component", "audit"),
 		}
 		if _, err := file.Write(nil); err != nil {
-			return nil, fmt.Errorf("open audit log: %w", err)
+			return nil, badflag.Errorf("audit-log-path", "open audit log: %w", err)
 		}
 		out = file
 	}

@@ -101,17 +101,26 @@ func TestDataDirOfAServiceHasNoVariable(t *testing.T) {
 func TestLaterErrorsNameTheLine(t *testing.T) {
 	for key, value := range map[string]string{
 		"log-format": "jason", "overlay": "gre", "pod-mtu": "1", "eviction-hard": "memory", "kube-reserved": "gpu=1",
-		"allowed-unsafe-sysctls": "vm.swappiness",
+		"allowed-unsafe-sysctls": "vm.swappiness", "image-credential-provider-bin-dir": t.TempDir(),
 	} {
-		path := filepath.Join(t.TempDir(), "muster.yaml")
-		if err := os.WriteFile(path, []byte("log-level: info\n"+key+": "+value+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		c := newAgent()
-		c.SilenceErrors, c.SilenceUsage = true, true
-		c.SetArgs([]string{"--config", path, "--data-dir", t.TempDir()})
-		if err := c.Execute(); !strings.Contains(fmt.Sprint(err), key+" is set in "+path+":2") {
-			t.Errorf("%s: %v", key, err)
-		}
+		expectLine(t, newAgent(), key, value)
+	}
+	expectLine(t, newAgent(), "pod-mtu", "1400", "--cni-conf-dir", t.TempDir())
+	expectLine(t, newServer(), "advertise-address", "server.example.com")
+	expectLine(t, newServer(), "encryption-key-file", filepath.Join(t.TempDir(), "missing"))
+	expectLine(t, newServer(), "join", "garbage", "--advertise-address", "127.0.0.1")
+}
+
+// expectLine runs a command with an invalid value on the second line of its configuration file.
+func expectLine(t *testing.T, c *cobra.Command, key, value string, args ...string) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "muster.yaml")
+	if err := os.WriteFile(path, []byte("log-level: info\n"+key+": "+value+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.SilenceErrors, c.SilenceUsage = true, true
+	c.SetArgs(append(args, "--config", path, "--data-dir", t.TempDir()))
+	if err := c.Execute(); !strings.Contains(fmt.Sprint(err), key+" is set in "+path+":2") {
+		t.Errorf("%s: %v", key, err)
 	}
 }

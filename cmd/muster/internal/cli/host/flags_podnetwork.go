@@ -1,6 +1,7 @@
 package host
 
 import (
+	"errors"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -25,7 +26,8 @@ func addPodNetworkFlags(c *cobra.Command, options *network.Options) {
 
 func checkPodNetwork(options network.Options, cniDir string) error {
 	if cniDir != "" && (options.VXLANPort != 0 || options.PodMTU != 0) {
-		return cmdline.UsageError(badflag.Errorf("vxlan-port", "--vxlan-port and --pod-mtu apply only to the built-in pod network, not with --cni-conf-dir"))
+		err := errors.New("--vxlan-port and --pod-mtu apply only to the built-in pod network, not with --cni-conf-dir")
+		return cmdline.UsageError(badflag.MarkAll(err, "vxlan-port", "pod-mtu", "cni-conf-dir"))
 	}
 	if err := options.Check(); err != nil {
 		return cmdline.UsageError(err)

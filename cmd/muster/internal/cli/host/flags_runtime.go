@@ -1,6 +1,7 @@
 package host
 
 import (
+	"errors"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -31,7 +32,8 @@ func checkRuntime(config *node.Config) error {
 	case config.ImagesDir != "" && !filepath.IsAbs(config.ImagesDir):
 		return cmdline.UsageError(badflag.Errorf("images-dir", "--images-dir: %q is not an absolute path", config.ImagesDir))
 	case (config.ProviderConfig == "") != (config.ProviderBinDir == ""):
-		return cmdline.UsageError(badflag.Errorf("image-credential-provider-config", "--image-credential-provider-config and --image-credential-provider-bin-dir must be set together"))
+		err := errors.New("--image-credential-provider-config and --image-credential-provider-bin-dir must be set together")
+		return cmdline.UsageError(badflag.MarkAll(err, "image-credential-provider-config", "image-credential-provider-bin-dir"))
 	}
 	if _, err := config.CredentialProviders(); err != nil {
 		return cmdline.UsageError(err)

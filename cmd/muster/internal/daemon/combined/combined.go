@@ -72,10 +72,10 @@ func Run(ctx context.Context, c Config) error {
 	}
 	if ip, err := netip.ParseAddr(c.Server.AdvertiseAddress); err == nil {
 		if err := node.CheckAddress(ip); err != nil {
-			return err
+			return badflag.Mark("advertise-address", err)
 		}
 		if err := c.checkFamily(ip); err != nil {
-			return err
+			return badflag.Mark("advertise-address", err)
 		}
 	}
 	if err := c.checkNameAvailable(ctx); err != nil {

@@ -323,7 +323,7 @@ func (c *Config) complete() (ip, second netip.Addr, err error) {
 	if second.IsValid() {
 		err = CheckAddress(second)
 	}
-	return ip, second, errors.Join(CheckAddress(ip), err)
+	return ip, second, badflag.Mark("node-ip", errors.Join(CheckAddress(ip), err))
 }
 
 // addresses parses --node-ip, which may include a second address of the other IP family.

@@ -52,7 +52,7 @@ func (i *Identity) complete(token string) error {
 	}
 	i.DataDir = dir
 	if err := i.KeyFiles.Check(dir); err != nil {
-		return err
+		return badflag.Mark("encryption-key-file", err)
 	}
 	if i.Name, err = provision.HostName(i.Name); err != nil {
 		return err
@@ -95,7 +95,7 @@ func (i *Identity) Init() error {
 		return err
 	}
 	if err := os.MkdirAll(i.DataDir, 0o700); err != nil {
-		return fmt.Errorf("create data directory (use --data-dir to choose another): %w", err)
+		return badflag.Errorf("data-dir", "create data directory (use --data-dir to choose another): %w", err)
 	}
 	failpoint.Hit("server/init/begin")
 	cluster, err := provision.NewCluster(i.ClusterName)

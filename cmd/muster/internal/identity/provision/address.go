@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/process/badflag"
 )
 
 // AddressHints help to choose the address at which other members reach this machine.
@@ -60,7 +61,7 @@ func HostAddress(flag, given string, c AddressHints) (netip.Addr, error) {
 	if given != "" {
 		address, err := netip.ParseAddr(given)
 		if err != nil {
-			return netip.Addr{}, fmt.Errorf("--%s: %w", flag, err)
+			return netip.Addr{}, badflag.Errorf(flag, "--%s: %w", flag, err)
 		}
 		return address, nil
 	}
