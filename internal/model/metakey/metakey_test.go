@@ -51,7 +51,7 @@ func TestTheTableMatchesTheSource(t *testing.T) {
 
 func TestEveryKeyIsAcceptedOnlyInItsPlace(t *testing.T) {
 	for _, key := range metakey.Keys() {
-		if key.Form != metakey.Annotation && key.Form != metakey.Label || key.On == nil || !metakey.InDomain(key.Name) {
+		if (key.Form != metakey.Annotation && key.Form != metakey.Label) || key.On == nil || !metakey.InDomain(key.Name) {
 			continue
 		}
 		for _, kind := range key.On {

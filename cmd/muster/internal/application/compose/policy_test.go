@@ -179,3 +179,11 @@ func TestPortOfAKeptServiceNamesTheCommandThatFreesIt(t *testing.T) {
 		c.fails(c.up(next, options{RemoveOrphans: true}), "still belongs to service old: pruning is disabled")
 	})
 }
+
+func TestAnnotationInTheFileKeepsAService(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.must(c.up("services: {web: {image: runs}, old: {image: runs, annotations: {muster.io/prune: disabled}}}", options{}))
+		c.must(c.up("services: {web: {image: runs}}", options{RemoveOrphans: true}))
+		c.equal(names[*appsv1.Deployment](c), "old web")
+	})
+}

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/internal/model/rollout"
 )
 
@@ -43,6 +44,9 @@ func (t *translator) addWorkload(p *pod) {
 	maps.Copy(p.Labels, meta.Labels)
 	for _, s := range p.members {
 		t.copyLabels(s.at.At("deploy", "labels"), deployOf(s).Labels, &meta)
+		if value := s.Annotations[prune.KeepAnnotation]; value != "" { // Pruning reads the workload, and not its pods.
+			meta.Annotations[prune.KeepAnnotation] = value
+		}
 		policy, _ := t.restartOf(s)
 		if !slices.Contains([]string{"", "no", "always", "unless-stopped", "on-failure"}, policy) {
 			t.reject(s.at.At("restart"), `unknown restart policy %q; use "no", always, unless-stopped or on-failure`, policy)

@@ -39,7 +39,7 @@ func (p *planner) stoppedTarget(o *Object) string {
 
 // starter names an existing autoscaler that could scale a workload with data up from zero, or returns "".
 func (p *planner) starter(o *Object) string {
-	if field(o, "spec", "replicas") == nil || len(p.deleted.claimsWhenStarted(o)) == 0 && p.hazardOf(o).why == "" {
+	if field(o, "spec", "replicas") == nil || (len(p.deleted.claimsWhenStarted(o)) == 0 && p.hazardOf(o).why == "") {
 		return ""
 	}
 	autoscalers, allowed := p.autoscalersOf(o)

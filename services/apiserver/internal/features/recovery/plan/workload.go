@@ -104,7 +104,8 @@ func (p *planner) makeSafe(o, was *Object) bool {
 	}
 	if len(lost) > 0 || atZero(o) {
 		if starter := p.starter(o); starter != "" {
-			if lost = p.lost(p.deleted.claimsWhenStarted(o)); len(lost) > 0 {
+			lost = p.lost(p.deleted.claimsWhenStarted(o))
+			if len(lost) > 0 {
 				p.skip(o, "Not restored, because %s could start it without the data of %s. Restore the data before you create it.", starter, list(lost))
 				return false
 			}
