@@ -81,6 +81,14 @@ func (c *checked) resolveConflict() {
 
 func hasState(rs *appsv1.ReplicaSet) bool { return rs.Annotations[model.StateAnnotation] != "" }
 
+// isFallback reports whether a set is the stable set of a revision that still has pods, but has not succeeded.
+func (r *rollout) isFallback(rs *appsv1.ReplicaSet) bool {
+	return slices.ContainsFunc(active(r.all()), func(other *appsv1.ReplicaSet) bool {
+		state := model.StateOf(other)
+		return state != nil && state.Phase != model.Succeeded && state.Stable == rs.Name
+	})
+}
+
 // step reports false if it leaves the sizes and the status to the ordinary rollout.
 func (c *checked) step() (handled bool, err error) {
 	defer c.save()

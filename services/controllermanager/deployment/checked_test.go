@@ -238,3 +238,20 @@ func TestNextTemplateWaitsForTheWithdrawalOfAnEarlierCanary(t *testing.T) {
 		{image("unready"), 1, "v2=4(4) v3=1(1) unready=0(0) Starting 1%"},
 	})
 }
+
+func TestPauseKeepsAnEmptyStableSet(t *testing.T) {
+	c := newCluster(t, 3, intstr.FromInt32(0), intstr.FromInt32(1), rollout.StrategyAnnotation, "rolling", rollout.ObserveAnnotation, "4s")
+	c.play([]stage{{image("v2"), 3, "v1=1(1) v2=2(2) Observing"}})
+	c.image("v1")
+	c.reconcile(c.observe())
+	c.scale(1)
+	c.pause(true)
+	c.wait(1)
+	c.image("unready")
+	c.wait(1)
+	c.pause(false)
+	c.wait(600)
+	if stable := c.set("v1"); stable == nil || *stable.Spec.Replicas != 1 {
+		t.Errorf("got %s, want a rollback to v1", c)
+	}
+}

@@ -107,7 +107,7 @@ func (r *rollout) step() error {
 		r.keepRevision()
 		r.scale()
 		if r.d.Spec.Paused {
-			r.plan.Delete = beyondHistoryLimit(r.d, r.old)
+			r.plan.Delete = slices.DeleteFunc(beyondHistoryLimit(r.d, r.old), r.isFallback)
 		}
 		r.status(r.calculate())
 		return nil
