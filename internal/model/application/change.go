@@ -47,12 +47,15 @@ func (c Change) String() string {
 	return c.Subject + ": " + strings.Join(parts, "; ")
 }
 
-// ShortImage abbreviates the digest of an image reference.
-func ShortImage(reference string) string {
+// ShortImage abbreviates the digests in a list of image references.
+func ShortImage(references string) string {
 	const shown = 12
-	name, digest, hasDigest := strings.Cut(reference, "@sha256:")
-	if !hasDigest {
-		return reference
+	var short []string
+	for reference := range strings.SplitSeq(references, ", ") {
+		if name, digest, hasDigest := strings.Cut(reference, "@sha256:"); hasDigest {
+			reference = name + "@" + digest[:min(len(digest), shown)]
+		}
+		short = append(short, reference)
 	}
-	return name + "@" + digest[:min(len(digest), shown)]
+	return strings.Join(short, ", ")
 }

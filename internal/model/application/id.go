@@ -4,17 +4,17 @@
 package application
 
 import (
-	"strconv"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/composemeta"
+	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/internal/model/inventorymeta"
 )
 
 const (
-	// Label is on the ConfigMap of a record and on the Secrets of its revisions. Its value is the Kind.
+	// Label is on the ConfigMap of a record and on the Secret of its revisions. Its value is the Kind.
 	Label = "muster.io/application-record"
 	// RecordedKey is a key of the application's index. A client that keeps no record removes the key when it deploys.
 	RecordedKey = "recorded"
@@ -38,11 +38,8 @@ type ID struct {
 	Name      string
 }
 
-// RecordName returns the name of the record's ConfigMap.
+// RecordName returns the name of the record's ConfigMap, and of the Secret with the contents of its revisions.
 func (id ID) RecordName() string { return namePrefix + string(id.Kind) + "." + id.Name }
-
-// ContentName returns the name of the Secret with a revision's objects and input.
-func (id ID) ContentName(revision int) string { return id.RecordName() + ".r" + strconv.Itoa(revision) }
 
 // IndexName returns the name of the ConfigMap that clients of every version write: a project's settings, or an inventory.
 func (id ID) IndexName() string {
@@ -67,6 +64,14 @@ func IDOf(o metav1.Object) (ID, bool) {
 		return ID{Namespace: namespace, Kind: Manifests, Name: name}, true
 	}
 	return ID{Namespace: o.GetNamespace(), Kind: Compose, Name: o.GetLabels()[composemeta.ProjectLabel]}, composemeta.Managed(o)
+}
+
+// IDOfTarget returns the application of a target. namespace is that of the target's source.
+func IDOfTarget(namespace string, t gitstatus.Target) ID {
+	if t.Project != "" {
+		return ID{Namespace: t.Namespace, Kind: Compose, Name: t.Project}
+	}
+	return ID{Namespace: namespace, Kind: Manifests, Name: t.Inventory}
 }
 
 // IsRecord reports whether a ConfigMap or a Secret is a part of a record.

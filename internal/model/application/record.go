@@ -83,7 +83,7 @@ const (
 	Failed    Outcome = "Failed"
 )
 
-// Revision is one version of an application. Its objects and its input are in the Secret ID.ContentName.
+// Revision is one version of an application. Its objects and its input are in the record's Secret.
 type Revision struct {
 	Number int       `json:"number"`
 	Time   time.Time `json:"time"`
@@ -95,7 +95,7 @@ type Revision struct {
 	Restores int `json:"restores,omitempty"`
 	// Changes compares the revision with its predecessor.
 	Changes []Change `json:"changes,omitempty"`
-	// Images are the images of all containers.
+	// Images are the images of all containers and volumes.
 	Images []string `json:"images,omitempty"`
 	// Done has the steps that a retry must not repeat. Only the newest revision has them.
 	Done    []string `json:"done,omitempty"`
@@ -153,9 +153,9 @@ func (r *Record) Previous() *Revision {
 	return nil
 }
 
-// Append adds a revision with the next number, and returns the numbers of the revisions that it has dropped. The last
-// revision that has succeeded stays, however many fail after it.
-func (r *Record) Append(next Revision) (dropped []int) {
+// Append adds a revision with the next number, and drops the oldest. The last revision that has succeeded stays, however
+// many fail after it.
+func (r *Record) Append(next Revision) {
 	next.Number = r.Number() + 1
 	lastGood := 0
 	for i, revision := range r.Revisions {
@@ -167,10 +167,8 @@ func (r *Record) Append(next Revision) (dropped []int) {
 	r.Revisions = append(r.Revisions, next)
 	for len(r.Revisions) > MaxRevisions {
 		i := slices.IndexFunc(r.Revisions, func(revision Revision) bool { return revision.Number != lastGood })
-		dropped = append(dropped, r.Revisions[i].Number)
 		r.Revisions = slices.Delete(r.Revisions, i, i+1)
 	}
-	return dropped
 }
 
 // Of reads the record in a ConfigMap.

@@ -1,0 +1,204 @@
+package revision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	authenticationv1 "k8s.io/api/authentication/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/musterhq/muster/internal/model/application"
+	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/text/printable"
+	"github.com/musterhq/muster/sdk"
+)
+
+var (
+	// ErrConflict means that another client has deployed a revision since the caller read the application.
+	ErrConflict = errors.New("the application has changed")
+	// ErrOwned means that the application belongs to another Git source.
+	ErrOwned = errors.New("the application belongs to another source")
+	// ErrOverruled means that a user has replaced the content of a Git source, which must not deploy that content again.
+	ErrOverruled = errors.New("a user has replaced this commit")
+)
+
+// Request says who deploys, and why.
+type Request struct {
+	// Client is the client that deploys. It defaults to the CLI.
+	Client application.Owner
+	// Base, unless it is 0, is the revision that the user has seen.
+	Base int
+	// Restores is the revision that a rollback deploys again, or 0. A rollback starts no task.
+	Restores int
+
+	// The remaining fields are for Git sources.
+
+	// Commit is the commit's ID, and Digest is the keyed digest of the target's content.
+	Commit, Digest string
+	// Force applies everything again. Repair applies the objects again if they have drifted, and starts no task.
+	Force, Repair bool
+	// RetryFailed restarts the tasks and pods that have failed. Otherwise a retry only observes the steps that are done.
+	RetryFailed bool
+	// ImageUpdate is true if only the images of followed tags change.
+	ImageUpdate bool
+}
+
+func (r Request) isFromGit() bool { return r.Client.Client == application.Git }
+
+// Check returns the errors of Claim that do not depend on the content, so that a deployment can fail before it does any work.
+func (s *Store) Check(ctx context.Context, r Request) error {
+	record := &s.record
+	newest := record.Newest()
+	switch {
+	case newest == nil:
+		return nil
+	case r.Base != 0 && r.Base != newest.Number:
+		return conflict(newest)
+	case !r.isFromGit():
+		return nil
+	}
+	isRenamed := r.Commit == newest.Commit && r.Client.Path == record.Owner.Path
+	isSameSource := r.Client.Namespace == record.Owner.Namespace && r.Client.Source == record.Owner.Source
+	if !isSameSource && !isRenamed && s.hasSource(ctx) {
+		owner := record.Owner
+		return fmt.Errorf("%w: source %s in namespace %s deploys %s: choose another name, or run `muster git remove %[2]s -n %[3]s`",
+			ErrOwned, printable.Escape(owner.Source), printable.Escape(owner.Namespace), s.ID.Name)
+	}
+	isReplaced := r.Digest == record.Content && newest.Number > record.ContentRevision
+	if isReplaced && !r.Force && (newest.Restores != 0 || !r.ImageUpdate) {
+		return fmt.Errorf("%w with %s, which stays until a commit changes the target, or until `muster git sync --force`", ErrOverruled, describe(newest))
+	}
+	return nil
+}
+
+// hasSource reports whether a Git source owns the application, and may still deploy it.
+func (s *Store) hasSource(ctx context.Context) bool {
+	owner := s.record.Owner
+	if owner.Client != application.Git || !gitstatus.Reaches(owner.Namespace, s.ID.Namespace) {
+		return false
+	}
+	status, err := sdk.Get[*corev1.ConfigMap](ctx, s.API, owner.Namespace, gitstatus.StatusName(owner.Source))
+	if err != nil {
+		return !apierrors.IsNotFound(err)
+	}
+	for _, target := range gitstatus.Of(status).Targets {
+		if target.State != gitstatus.Vanished && application.IDOfTarget(owner.Namespace, target) == s.ID {
+			return true
+		}
+	}
+	return false
+}
+
+func conflict(newest *application.Revision) error {
+	return fmt.Errorf("%w: %s was deployed meanwhile: check it with `muster history`, and deploy again", ErrConflict, describe(newest))
+}
+
+func describe(r *application.Revision) string {
+	text := fmt.Sprintf("revision %d (%s", r.Number, r.Origin())
+	if r.Author != "" {
+		text += ", by " + r.Author
+	}
+	return printable.Escape(text + ")")
+}
+
+// Claim makes a content the newest revision, unless it is that already. It fails with ErrConflict if another content
+// was claimed since the record was read. The claim is nil if the cluster or the user cannot keep records.
+func (s *Store) Claim(ctx context.Context, r Request, content Content) (*Claim, error) {
+	supported, err := s.isSupported(ctx)
+	if err != nil || !supported {
+		return nil, err
+	}
+	if r.Client.Client == "" {
+		r.Client.Client = application.CLI
+	}
+	base := s.record.Number()
+	claim := &Claim{store: s, Request: r}
+	err = s.retry(ctx, func() error { return claim.write(ctx, base, content) })
+	if apierrors.IsForbidden(err) && s.stored == nil {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return claim, nil
+}
+
+func (c *Claim) write(ctx context.Context, base int, content Content) error {
+	s := c.store
+	if err := s.Check(ctx, c.Request); err != nil {
+		return err
+	}
+	encoded := content.encode()
+	next := clone(s.record)
+	newest := next.Newest()
+	isSame := s.isNewest(encoded) && (newest.Client == application.Git) == c.isFromGit() && c.Restores == 0
+	var contents map[string][]byte
+	switch {
+	case isSame && (c.Force || c.Digest != next.Content):
+		newest.Done = nil
+	case isSame:
+	case newest != nil && newest.Number != base:
+		return conflict(newest)
+	default:
+		next.Append(s.newRevision(ctx, c.Request, content))
+		contents = s.contentsFor(next, encoded)
+	}
+	c.setOwner(ctx, &next)
+	c.Number = next.Number()
+	c.done = nil
+	if c.isFromGit() {
+		c.done = slices.Clone(next.Newest().Done)
+	}
+	return s.writeChanged(ctx, next, contents)
+}
+
+// setOwner leaves an application with its Git source, which deploys the next commit whatever a user does.
+func (c *Claim) setOwner(ctx context.Context, next *application.Record) {
+	switch {
+	case c.isFromGit():
+		next.Owner = c.Client
+		next.Content = c.Digest
+		next.ContentRevision = next.Number()
+	case c.Restores == 0 && !c.store.hasSource(ctx):
+		next.Owner = c.Client
+		next.Content = ""
+		next.ContentRevision = 0
+	}
+}
+
+// writeChanged writes nothing for an unchanged record. It omits the contents if a role or a quota forbids the Secret.
+func (s *Store) writeChanged(ctx context.Context, next application.Record, contents map[string][]byte) error {
+	if s.stored != nil && maps.Equal(next.Data(), s.stored.Data) {
+		return nil
+	}
+	err := s.write(ctx, next, contents)
+	if apierrors.IsForbidden(err) && contents != nil {
+		return s.write(ctx, next, nil)
+	}
+	return err
+}
+
+func (s *Store) newRevision(ctx context.Context, r Request, content Content) application.Revision {
+	revision := application.Revision{
+		Time:     time.Now().UTC().Truncate(time.Second),
+		Client:   r.Client.Client,
+		Commit:   r.Commit,
+		Restores: r.Restores,
+		Images:   images(content),
+	}
+	previous, err := s.content(s.record.Number())
+	if err == nil || s.record.Newest() == nil {
+		revision.Changes = Changes(previous, content)
+	}
+	if r.isFromGit() {
+		revision.Author = "source " + r.Client.Source
+	} else if self, err := sdk.Create(ctx, s.API, &authenticationv1.SelfSubjectReview{}); err == nil {
+		revision.Author = self.Status.UserInfo.Username
+	}
+	return revision
+}
