@@ -53,5 +53,5 @@ func (d *deployment) create(ctx context.Context, u *unit.Unit) error {
 		return err
 	}
 	d.control.ReportAll(u.Services, "created")
-	return nil
+	return d.noteLaunch(ctx, u.Workload)
 }

@@ -105,6 +105,9 @@ func (c *Client) collectImages(ctx context.Context, s watched.Snapshot, immediat
 		for _, o := range s {
 			text.WriteString(prune.References(o))
 		}
+		if !immediately {
+			text.WriteString(c.revisionImages(s))
+		}
 		return text.String() + planned
 	})
 	isUsed := func(reference string) bool { return strings.Contains(references(), reference) }

@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/autoscaled"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 )
 
 // deployment is one run of `up`. It owns the order of the steps, and calls the other packages for each step.
@@ -31,6 +32,13 @@ type deployment struct {
 	handovers *handover.Planner
 	standbys  *standby.Planner
 	announcer *announce.Announcer
+
+	// store is the application's record, claim the revision that is deployed, and declared has that revision's objects.
+	store    *revision.Store
+	claim    *revision.Claim
+	declared map[watched.Key]bool
+	// rollback is set if the plan is an earlier revision.
+	rollback *revision.Request
 
 	// targets are the selected services.
 	targets []string

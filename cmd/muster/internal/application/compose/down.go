@@ -93,6 +93,9 @@ func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confi
 	if err := confirm(c.downPlan(before, r)); err != nil {
 		return err
 	}
+	if err := c.forgetRemoved(ctx, before, r); err != nil {
+		return err
+	}
 	for _, u := range r.shared {
 		if err := c.control().StopServices(ctx, v, u, r.names, c.Grace); err != nil {
 			return err
@@ -106,6 +109,9 @@ func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confi
 	isEmpty := len(c.Deployed(v.Now())) == 0 && len(c.Claims(before)) == len(r.claims)
 	if stored := c.disposableRecord(before); stored != nil && isEmpty {
 		objects = append(objects, stored)
+	}
+	if store, _ := c.revisions(before); isEmpty { // A damaged record goes too.
+		objects = append(objects, store.Objects()...)
 	}
 	if err := prune.Delete(ctx, c.API, objects); err != nil {
 		return err

@@ -12,6 +12,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
+	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/sdk"
 )
@@ -35,6 +37,9 @@ type Input struct {
 	Content []byte
 	// Outdated is true if another kind of client has deployed the project since.
 	Outdated bool
+	// Revision is the application's newest revision, or 0. Drift has what differs from it.
+	Revision int
+	Drift    []application.Difference
 	// unset has the variables that had no value, and began is the start of that deployment.
 	unset []string
 	began time.Time
@@ -105,17 +110,36 @@ func (c *Client) inputSecret(ctx context.Context) (*corev1.Secret, error) {
 
 // Input returns the zero value if the project has no stored input.
 func (c *Client) Input(ctx context.Context) (Input, error) {
+	store, err := revision.Open(ctx, c.API, c.ID()) // A deployment after this read causes a conflict, and no lost update.
+	if err != nil {
+		return Input{}, err
+	}
 	secret, err := c.inputSecret(ctx)
-	return inputOf(secret), err
+	if err != nil {
+		return Input{}, err
+	}
+	input := inputOf(secret)
+	record := store.Record()
+	input.Revision = record.Number()
+	if content, err := store.Content(input.Revision); err == nil && content.Input != nil { // The Secret follows the claim.
+		input.Content = content.Input
+	}
+	input.Drift, err = revision.Drift(ctx, c.API, c.ID())
+	return input, err
 }
 
-// ForgetInput deletes the stored input, if any.
+// ForgetInput deletes the stored input, and the revisions that have copies of it.
 func (c *Client) ForgetInput(ctx context.Context) error {
+	store, _ := revision.Open(ctx, c.API, c.ID()) // A damaged record goes too, and the next call reports other errors.
+	objects := store.Objects()
 	secret, err := c.inputSecret(ctx)
-	if secret == nil {
+	if err != nil {
 		return err
 	}
-	return prune.Delete(ctx, c.API, []sdk.Object{secret})
+	if secret != nil {
+		objects = append(objects, secret)
+	}
+	return prune.Delete(ctx, c.API, objects)
 }
 
 // ResolveName replaces the name in a project's labels, such as my-app, with the project's own name, such as my_app.

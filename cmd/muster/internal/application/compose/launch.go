@@ -25,7 +25,8 @@ import (
 
 // startUnits starts the selected services, and returns the labels of those that it has brought up to date.
 func (d *deployment) startUnits(ctx context.Context) (updated []string, err error) {
-	err = d.control.StartWithin(ctx, d.View, d.Units, lifecycle.GoalOf(d.Wait), d.WaitTimeout, d.launch)
+	d.Units = slices.DeleteFunc(d.Units, d.isSettled)
+	err = d.control.StartWithin(ctx, d.View, d.Units, lifecycle.GoalOf(d.Wait), d.WaitTimeout, d.launchOnce)
 	for _, u := range d.Units {
 		if u.Launched() && !u.Kept && verdict.Of(d.View.Now(), u.Workload, u.Services[0], verdict.Started).Done {
 			updated = append(updated, workload.ServiceLabel(u.Workload))
@@ -138,8 +139,9 @@ func (d *deployment) launch(ctx context.Context, u *unit.Unit) error {
 	u.Replaced = u.Replaced || len(u.Predecessors) > 0 || (live != nil && templateChanged(live, u.Workload))
 	isNew := live == nil || u.Replaced
 	u.StartedPods = isNew || stopped.Is(live)
-	// An update can return to a template that has completed before.
-	if isNew && !completion.Finished(u.Workload, workload.Template(u.Workload)) {
+	// An update can return to a template that has completed before. A rollback does not run it again.
+	hasCompleted := completion.Finished(u.Workload, workload.Template(u.Workload))
+	if (isNew && !hasCompleted) || (hasCompleted && d.rollback != nil) {
 		return nil
 	}
 	return d.control.RetryPods(ctx, d.View, u, cmp.Or(live, u.Workload), d.targets)

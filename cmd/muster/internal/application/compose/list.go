@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/sdk"
 )
@@ -42,8 +43,16 @@ func (c *Client) Projects(ctx context.Context, all bool) ([]ListedProject, error
 		if err != nil {
 			return nil, err
 		}
-		if len(containers) > 0 {
-			projects = append(projects, ListedProject{Name: one.Project, Status: countStates(containers), Namespace: one.Namespace})
+		drift, err := revision.Drift(ctx, c.API, one.ID())
+		if err != nil {
+			c.Report.Warnf("project %s was not checked for drift: %v", one.Project, err)
+		}
+		states := countStates(containers)
+		if len(drift) > 0 {
+			states = append(states, fmt.Sprintf("drifted(%d)", len(drift)))
+		}
+		if len(states) > 0 {
+			projects = append(projects, ListedProject{Name: one.Project, Status: strings.Join(states, ", "), Namespace: one.Namespace})
 		}
 	}
 	slices.SortStableFunc(projects, func(a, b ListedProject) int { return strings.Compare(a.Name, b.Name) })
@@ -68,7 +77,7 @@ func (c *Client) listRecords(ctx context.Context) ([]*corev1.ConfigMap, error) {
 	return page.Items, nil
 }
 
-func countStates(containers []Container) string {
+func countStates(containers []Container) []string {
 	counts := map[string]int{}
 	for _, c := range containers {
 		counts[c.State]++
@@ -77,5 +86,5 @@ func countStates(containers []Container) string {
 	for _, state := range slices.Sorted(maps.Keys(counts)) {
 		parts = append(parts, fmt.Sprintf("%s(%d)", state, counts[state]))
 	}
-	return strings.Join(parts, ", ")
+	return parts
 }

@@ -246,7 +246,7 @@ func (d *deployment) findOrphans() {
 			d.keptOrphans = append(d.keptOrphans, u)
 		case d.isUnscheduled(u):
 			d.orphans = append(d.orphans, u)
-		case !planned && declared && successor < 0 && d.holdsOrphans():
+		case !planned && declared && successor < 0 && d.holdsOrphans() && d.rollback == nil:
 			d.Report.Warnf("service %s is skipped or its profile is not enabled, but keeps running: remove it with `%s %[1]s`", u.Name(), d.DownCommand())
 		case planned, declared && successor < 0:
 		case declared:

@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/images"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/internal/model/application"
 )
 
 const (
@@ -38,6 +39,8 @@ type record struct {
 	images.Record
 	// AdvisedRecreate is true once `up` has said that services keep their templates of v0.4.0.
 	AdvisedRecreate bool `json:"advisedRecreate,omitempty"`
+	// recorded is true if the last deployment was a revision.
+	recorded bool
 }
 
 func (c *Client) record(s watched.Snapshot) (record, error) {
@@ -46,6 +49,7 @@ func (c *Client) record(s watched.Snapshot) (record, error) {
 	if !ok || !c.Owns(stored) {
 		return r, nil
 	}
+	r.recorded = application.IsCurrent(stored)
 	if err := json.Unmarshal([]byte(stored.Data[recordField]), &r); err != nil {
 		return r, fmt.Errorf("read %s: %w: delete the ConfigMap, and repeat your --domain and --node flags", c.RecordKey(), err)
 	}
@@ -65,11 +69,11 @@ func (c *Client) checkName(s watched.Snapshot) error {
 
 func (c *Client) recordManifest(r record) *unstructured.Unstructured {
 	r.Project = c.Project
-	u := &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "v1",
-		"kind":       "ConfigMap",
-		"data":       map[string]any{recordField: txn.JSON(r)},
-	}}
+	data := map[string]any{recordField: txn.JSON(r)}
+	if r.recorded {
+		data[application.RecordedKey] = "true"
+	}
+	u := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "data": data}}
 	u.SetNamespace(c.Namespace)
 	u.SetName(c.RecordKey().Name)
 	u.SetLabels(c.Labels())

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -16,6 +17,8 @@ import (
 type Source struct {
 	// Unset has the variables that the project uses without a value.
 	Unset []string
+	// Request identifies the source and its commit.
+	Request revision.Request
 }
 
 // recordSource adapts the record to the client that deploys.

@@ -66,6 +66,8 @@ type UpOptions struct {
 	// At most one of Source and Paste is set.
 	Source *Source
 	Paste  *Paste
+	// BaseRevision, unless it is 0, is the revision whose input the user has edited for a Paste.
+	BaseRevision int
 
 	omitEndpoints bool
 }
@@ -112,6 +114,9 @@ func (d *deployment) result() Result {
 }
 
 func (d *deployment) run(ctx context.Context) error {
+	if err := d.checkRevision(ctx); err != nil {
+		return txn.Unchanged(err)
+	}
 	if err := d.prepare(ctx); err != nil {
 		return txn.Unchanged(err)
 	}
@@ -142,11 +147,19 @@ func (d *deployment) run(ctx context.Context) error {
 	}
 	d.holdOrphans(ctx) // The images have changed the plan.
 	d.warnOfAbandonedVolumes()
+	if err := d.claimRevision(ctx); err != nil {
+		return txn.Unchanged(err)
+	}
+	return d.finishRevision(ctx, d.apply(ctx))
+}
+
+// apply performs the steps of a claimed revision, and observes the services.
+func (d *deployment) apply(ctx context.Context) error {
 	if err := d.renewVolumes(ctx); err != nil {
 		return err
 	}
 	handovers := d.handovers.Find()
-	if err := d.applyObjects(ctx); err != nil {
+	if err := d.applyObjectsOnce(ctx); err != nil {
 		return err
 	}
 	d.updateInput(ctx)
@@ -183,8 +196,8 @@ func (d *deployment) printWarnings(printed []string) {
 	}
 }
 
-// objectSteps returns the writes that precede the workloads.
-func (d *deployment) objectSteps() ([]txn.Step, error) {
+// forgetImages removes the images of the services that have left the file from the record.
+func (d *deployment) forgetImages() {
 	names := map[string]bool{}
 	for _, s := range d.file.AllServices() {
 		names[builder.ImageName(d.file.Project, s)] = true
@@ -194,6 +207,13 @@ func (d *deployment) objectSteps() ([]txn.Step, error) {
 	d.remembered.Volumes = slices.DeleteFunc(d.remembered.Volumes, func(v translate.ImageVolumes) bool {
 		return !d.file.Declares(v.Service)
 	})
+}
+
+// objectSteps returns the writes that precede the workloads.
+func (d *deployment) objectSteps() ([]txn.Step, error) {
+	if d.rollback == nil {
+		d.forgetImages()
+	}
 	record, err := txn.NewManifest(d.client.recordManifest(d.remembered))
 	if err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package txn
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 )
 
@@ -17,7 +16,15 @@ func Ignore(err error, expected func(error) bool) error {
 // Unchanged is the error for problems that were found before the first write. It is nil if there are none.
 func Unchanged(problems ...error) error {
 	if err := errors.Join(problems...); err != nil {
-		return fmt.Errorf("nothing was changed:\n  %s", strings.ReplaceAll(err.Error(), "\n", "\n  "))
+		return unchangedError{err}
 	}
 	return nil
 }
+
+type unchangedError struct{ error }
+
+func (e unchangedError) Error() string {
+	return "nothing was changed:\n  " + strings.ReplaceAll(e.error.Error(), "\n", "\n  ")
+}
+
+func (e unchangedError) Unwrap() error { return e.error }

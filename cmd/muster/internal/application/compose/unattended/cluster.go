@@ -10,6 +10,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	"github.com/musterhq/muster/sdk"
 )
@@ -24,6 +25,8 @@ type Cluster struct {
 	Namespace string
 	// Force has Deploy make all followed tags due.
 	Force bool
+	// Request identifies the source and its commit in the application's record.
+	Request revision.Request
 	// Progress may be nil.
 	Progress io.Writer
 }

@@ -85,6 +85,7 @@ func (p *Project) UpdateImages(ctx context.Context, c Cluster) (Result, error) {
 func (p *Project) rollOut(ctx context.Context, c Cluster, t *tags, options compose.UpOptions) (Result, error) {
 	for {
 		options.Pins = t.Pins()
+		options.Source.Request = c.Request
 		if err := t.Save(ctx); err != nil {
 			return p.result(c, compose.Result{}, nil), err
 		}

@@ -1,0 +1,193 @@
+package compose
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
+	"github.com/musterhq/muster/internal/model/application"
+)
+
+// ID returns the project as an application.
+func (c *Client) ID() application.ID {
+	return application.ID{Namespace: c.Namespace, Kind: application.Compose, Name: translate.Name(c.Project)}
+}
+
+// revisions returns the application's record in a snapshot.
+func (c *Client) revisions(s watched.Snapshot) (*revision.Store, error) {
+	name := c.ID().RecordName()
+	stored, _ := s[watched.Key{Kind: "ConfigMap", Name: name}].(*corev1.ConfigMap)
+	contents, _ := s[watched.Key{Kind: "Secret", Name: name}].(*corev1.Secret)
+	return revision.FromObjects(c.API, c.ID(), stored, contents)
+}
+
+// recordIn returns the application's record, which is empty if it cannot be read.
+func (c *Client) recordIn(s watched.Snapshot) application.Record {
+	store, _ := c.revisions(s) // Only a deployment needs a readable record.
+	return store.Record()
+}
+
+func keyOf(o application.Object) watched.Key { return watched.Key{Kind: o.Kind, Name: o.Name} }
+
+// request says who deploys.
+func (d *deployment) request() revision.Request {
+	var r revision.Request
+	switch {
+	case d.rollback != nil:
+		r = *d.rollback
+	case d.Source != nil:
+		r = d.Source.Request
+	case d.Paste != nil:
+		r.Client.Client = application.Dashboard
+		r.Base = d.BaseRevision
+	}
+	return r
+}
+
+// checkRevision rejects a stale form, and a Git source that may not deploy.
+func (d *deployment) checkRevision(ctx context.Context) (err error) {
+	d.store, err = d.client.revisions(d.Before)
+	if err != nil {
+		return err
+	}
+	return d.store.Check(ctx, d.request())
+}
+
+// claimRevision makes the plan the newest revision. It precedes the first change of the project.
+func (d *deployment) claimRevision(ctx context.Context) error {
+	objects, err := d.revisionObjects()
+	if err != nil {
+		return err
+	}
+	content := revision.Content{Domains: d.remembered.Domains, Skip: d.Skip}
+	if d.Paste != nil {
+		content.Input = d.Paste.Input
+		content.Unset = d.Paste.Unset
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(objects), compareKeys) {
+		content.Objects = append(content.Objects, objects[key])
+	}
+	return d.claimContent(ctx, content)
+}
+
+func (d *deployment) claimContent(ctx context.Context, content revision.Content) (err error) {
+	d.declared = map[watched.Key]bool{}
+	for _, raw := range content.Objects {
+		var o metav1.PartialObjectMetadata
+		_ = json.Unmarshal(raw, &o) // The object has been decoded before.
+		d.declared[watched.Key{Kind: o.Kind, Name: o.Name}] = true
+	}
+	d.claim, err = d.store.Claim(ctx, d.request(), content)
+	d.remembered.recorded = d.claim != nil
+	return err
+}
+
+func compareKeys(a, b watched.Key) int { return strings.Compare(a.String(), b.String()) }
+
+// revisionObjects returns the project's objects after the deployment: those of the plan for the services that it updates,
+// and those of the previous revision for the others. They lack what depends on the moment, such as autoscaled replicas.
+func (d *deployment) revisionObjects() (map[watched.Key]json.RawMessage, error) {
+	updated := map[string]bool{}
+	objects := map[watched.Key]json.RawMessage{}
+	add := func(o *unstructured.Unstructured) {
+		objects[watched.Key{Kind: o.GetKind(), Name: o.GetName()}] = json.RawMessage(txn.JSON(o))
+	}
+	for _, u := range d.Units {
+		key := watched.KeyOf(u.Workload)
+		if d.NoRecreate && d.Before[key] != nil {
+			continue
+		}
+		updated[workload.ServiceLabel(u.Workload)] = true
+		i := slices.IndexFunc(d.Plan.Services, func(s translate.Service) bool {
+			return s.Workload.GetKind() == key.Kind && s.Workload.GetName() == key.Name
+		})
+		planned := txn.Manifest{Fields: d.Plan.Services[i].Workload.DeepCopy()}
+		planned.Annotate(unit.ServicesAnnotation, txn.JSON(u.Services))
+		add(planned.Fields)
+	}
+	for _, m := range d.Objects {
+		if label := workload.ServiceLabel(m.Typed); label == "" || updated[label] {
+			add(m.Fields)
+		}
+	}
+	return objects, d.addUntouched(objects, updated)
+}
+
+// addUntouched adds the previous revision's objects of the services that keep running as they are.
+func (d *deployment) addUntouched(objects map[watched.Key]json.RawMessage, updated map[string]bool) error {
+	untouched := map[string]bool{}
+	for _, u := range d.Deployed(d.Before) {
+		label := workload.ServiceLabel(u.Workload)
+		if !updated[label] && d.file.Declares(u.Name()) && !d.isUnscheduled(u) {
+			untouched[label] = true
+		}
+	}
+	if len(untouched) == 0 {
+		return nil
+	}
+	record := d.store.Record()
+	previous, _ := d.store.Content(record.Number()) // Without it, the revision covers only the updated services.
+	for _, raw := range previous.Objects {
+		m, err := manifestOf(raw)
+		if err != nil {
+			return err
+		}
+		isVolume := m.Key().Kind == update.ClaimKind && d.Before[m.Key()] != nil
+		if objects[m.Key()] == nil && (isVolume || untouched[workload.ServiceLabel(m.Typed)]) {
+			objects[m.Key()] = raw
+		}
+	}
+	return nil
+}
+
+func manifestOf(raw json.RawMessage) (txn.Manifest, error) {
+	o := &unstructured.Unstructured{}
+	if err := o.UnmarshalJSON(raw); err != nil { // The error could quote a password.
+		return txn.Manifest{}, errors.New("a stored revision has a damaged object")
+	}
+	return txn.NewManifest(o)
+}
+
+// finishRevision stores the outcome of the deployment, and returns its error.
+func (d *deployment) finishRevision(ctx context.Context, failure error) error {
+	return d.claim.Finish(ctx, failure, func(o application.Object) bool { return d.declared[keyOf(o)] })
+}
+
+// forgetRemoved keeps what `down` or `rm` is about to delete from being drift.
+func (c *Client) forgetRemoved(ctx context.Context, s watched.Snapshot, r removal) error {
+	store, err := c.revisions(s)
+	if err != nil { // A damaged record must not prevent a removal.
+		return nil
+	}
+	remaining := maps.Clone(s)
+	for _, u := range r.units {
+		delete(remaining, watched.KeyOf(u.Workload))
+	}
+	for _, o := range slices.Concat(c.disposable(remaining, nil), r.claims) {
+		delete(remaining, watched.KeyOf(o))
+	}
+	return store.Forget(ctx, func(o application.Object) bool { return remaining[keyOf(o)] == nil })
+}
+
+// revisionImages returns the images that the revisions need, as text.
+func (c *Client) revisionImages(s watched.Snapshot) string {
+	var images []string
+	for _, r := range c.recordIn(s).Revisions {
+		images = append(images, r.Images...)
+	}
+	return strings.Join(images, " ")
+}
