@@ -5,7 +5,7 @@ package level
 // The range of levels. A member that reports no level has the first.
 const (
 	First = 1
-	Max   = 5
+	Max   = 6
 )
 
 // The features of level 2.
@@ -65,6 +65,12 @@ const (
 	TokenIssuers = 5
 )
 
+// The features of level 6.
+const (
+	// Applications have records, which an older server would undo and restore like a user's objects.
+	Applications = 6
+)
+
 // Feature is an entry of the manual's table.
 type Feature struct {
 	Level uint32
@@ -74,7 +80,7 @@ type Feature struct {
 
 // Releases returns the first release that supports each level.
 func Releases() map[uint32]string {
-	return map[uint32]string{1: "v0.1.0", 2: "v0.2.0", 3: "v0.3.0", 4: "v0.4.0", 5: "v0.5.0"}
+	return map[uint32]string{1: "v0.1.0", 2: "v0.2.0", 3: "v0.3.0", 4: "v0.4.0", 5: "v0.5.0", 6: "v0.6.0"}
 }
 
 // Features returns what users notice of each level. Each kind's own API fields are in registry.Kind.ValidateLevel.
@@ -111,5 +117,6 @@ func Features() []Feature {
 		{DockerBehaviour, "the record of [finished work](docker-annotations.md#finished-work)"},
 		{DockerBehaviour, "Docker's [restarts, devices, published ports and network names](docker-annotations.md)"},
 		{IngressHeaders, "[headers and redirects](ingress-annotations.md#headers-and-redirects) of Ingresses"},
+		{Applications, "[Revisions of applications](applications.md)"},
 	}
 }
