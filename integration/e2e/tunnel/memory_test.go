@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/integration/bench/process"
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/level"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -37,7 +38,7 @@ func startDirect(ctx context.Context, client kubernetes.Interface, token string,
 	}
 	// The fleet shares one certificate, but every tunnelled node joins.
 	for i := range nodes - 1 {
-		request := join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: "spare-" + strconv.Itoa(i), Level: 5}
+		request := join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: "spare-" + strconv.Itoa(i), Level: level.Max}
 		if _, err := join.Join(ctx, request); err != nil {
 			return func() {}, err
 		}

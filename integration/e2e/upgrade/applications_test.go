@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/integration/framework/machines"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -59,7 +60,7 @@ func TestUpgradeWithApplications(t *testing.T) {
 	changeVersion("muster upgrade rollback", harness.LatestRelease().Commit)
 	changeVersion("muster upgrade "+version, version)
 
-	c.run(first, "muster upgrade confirm", "feature level 5")
+	c.run(first, "muster upgrade confirm", fmt.Sprint("feature level ", level.Max))
 	c.run(first, composeUp+containers, before)
 	c.run(first, "kubectl delete -n broken configmap rules && kubectl create -n broken secret generic password")
 	c.run(first, "muster rollout promote deployment/shop && "+rollout)

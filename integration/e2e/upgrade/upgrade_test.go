@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
+	"github.com/musterhq/muster/internal/model/level"
 )
 
 // pods prints what would change if a pod or a container started again.
@@ -51,7 +52,7 @@ kubectl rollout status deployment hello`)
 	if after := c.run(first, pods); after != before {
 		t.Errorf("the containers were %s, and are %s", before, after)
 	}
-	c.run(c.servers[1], "muster upgrade confirm", "feature level 5")
+	c.run(c.servers[1], "muster upgrade confirm", fmt.Sprint("feature level ", level.Max))
 	c.run(c.servers[1], "! muster upgrade rollback", "cannot roll back: the feature level was raised")
 
 	// After a day the version in use becomes the upgrader.

@@ -71,6 +71,7 @@ func internalKeys() []Key {
 		written(Label, "muster.io/git-source", nil, "The Git source that the object is a part of"),
 		written(Annotation, "muster.io/inventory", nil, "The inventory of `muster apply --prune` that tracks the object"),
 		written(Label, "muster.io/inventory-format", []string{"ConfigMap"}, "The ConfigMap is an inventory in this format"),
+		written(Label, "muster.io/application-record", []string{"ConfigMap", "Secret"}, "The object is a part of the record of a `compose` or `manifests` application"),
 	}
 }
 
@@ -89,6 +90,7 @@ func otherNames() []Key {
 		value("muster.io/headers", "Secret", "The `type` of an Ingress's request headers"),
 		value("muster.io/routes", "Secret", "The `type` of the ingress proxies' configuration"),
 		value("muster.io/restart-on-change", "Secret", "The `type` of a workload's record of its configuration"),
+		value("muster.io/application-revisions", "Secret", "The `type` of the contents of an application's revisions"),
 		value("muster.io/object", "Event.audit.k8s.io", "The audit annotation that names the object whose history was read"),
 		written(Finalizer, "muster.io/local-data", volume, "The node has not yet deleted or retained the data"),
 		written(Condition, "muster.io/Rollout", deployment,

@@ -3,6 +3,7 @@ package cli_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -35,7 +36,7 @@ func startBackedUp(t *testing.T, to storage.Config) (ca *pki.CA) {
 			return backup.Identity{CACertificate: ca.CertificatePEM(), CAKey: ca.KeyPEM(), ServiceAccountKey: account, GossipKey: make([]byte, 32)}, nil
 		}}
 	})
-	says(t, 0, "level 5", "members", "raise-level")
+	says(t, 0, fmt.Sprint("level ", apiserver.FeatureLevel), "members", "raise-level")
 	return ca
 }
 

@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -12,7 +13,7 @@ import (
 
 func TestRotateEncryptionKey(t *testing.T) {
 	startServer(t, func(c *apiserver.Config) { c.InMemory = false })
-	says(t, 0, "level 5", "members", "raise-level")
+	says(t, 0, fmt.Sprint("level ", apiserver.FeatureLevel), "members", "raise-level")
 	encrypted, keys := regexp.MustCompile(`s1 +encrypted +(\w+)`), map[string]bool{}
 	for range 2 {
 		says(t, 0, "s1: all data is encrypted with the new key", "encryption", "rotate")

@@ -103,9 +103,12 @@ func (s *versionRules) outdatedNodes(current uint32) {
 	if current >= level.DiskFailover && len(s.nodesBelow(level.DiskFailover)) > 0 {
 		effects = append(effects, "Below feature level 4, a node does not report a failed disk, so no standby replaces its volumes.")
 	}
-	if current >= level.DockerBehaviour {
+	if current >= level.DockerBehaviour && len(s.nodesBelow(level.DockerBehaviour)) > 0 {
 		effects = append(effects, "Below feature level 5, a node may start a pod while its predecessor still writes to the same volume.",
 			"Its ingress proxy returns 503 for hostnames with regex redirects, and its pods do not resolve other Compose projects' names.")
+	}
+	if current >= level.Applications {
+		effects = append(effects, "Below feature level 6, a Git runner on the node records no revisions.")
 	}
 	if s.namespace != "" && len(dependents) == 0 {
 		return

@@ -27,6 +27,7 @@ func TestOutdatedMembers(t *testing.T) {
 		return agentNode("new", "v1.37.0+muster.v4", annotations, nodefeatures.Declared()...)
 	}
 	level2, level3 := agentNode("n2", "v1.37.0+muster.v2", ""), agentNode("n3", "v1.37.0+muster.v3", "", nodefeatures.VolumeData)
+	level5 := agentNode("n5", "v1.37.0+muster.v5", "", nodefeatures.Level5)
 	tunnel, external := current(`muster.io/tunnel: "true"`), current(`muster.io/external-ip: 192.0.2.1`)
 	for name, c := range map[string]struct {
 		level, server uint32
@@ -38,6 +39,9 @@ func TestOutdatedMembers(t *testing.T) {
 		"skipped node":      {4, 4, list{level3}, list{"DEGRADED NodeOutdated nodes/n3 [] | Node n3 runs an older version … failed disk"}},
 		"node of v0.4.0": {5, 5, list{agentNode("n4", "v1.37.0+muster.v4", "", "MusterLevel4")},
 			list{"DEGRADED NodeOutdated nodes/n4 [] | Node n4 runs an older version … Below feature level 5"}},
+		"node of v0.5.0": {6, 6, list{level5},
+			list{"DEGRADED NodeOutdated nodes/n5 [] | Node n5 runs an older version of Muster | Below feature level 6"}},
+		"v0.5.0, not yet confirmed": {5, 6, list{level5}, nil},
 		"canary and sleep": {3, 4, list{level2, level3, canary, sleepy},
 			list{"DEGRADED NodeOutdated nodes/n2 [Deployment/web StatefulSet/db] … previews and canary weights"}},
 		"several nodes": {4, 4, list{level2, level3},
