@@ -110,6 +110,9 @@ func (r *Recorder) change(e state.Event, k kind) {
 		}
 	}
 	out.Class = classOf(out, last.controlled() || isGitRoutine(out, last.meta))
+	if isApplicationRecord(out, last.meta) {
+		out.Class = historyv1.Class_CLASS_CONTROLLERS
+	}
 	// Such pods are most of the writes in a cluster, and their controller's template describes them.
 	routinePod := out.Resource == pods && last.controlled() && out.Class == historyv1.Class_CLASS_CONTROLLERS
 	switch {
@@ -138,7 +141,7 @@ func (r *Recorder) action(e state.Event, k kind) historyv1.Action {
 		return historyv1.Action_ACTION_DELETE
 	case !bytes.Equal(r.before.meta, r.after.meta):
 		return historyv1.Action_ACTION_UPDATE
-	case reportsGitStatus(&r.record, r.after.meta):
+	case reportsGitStatus(&r.record, r.after.meta), isApplicationRecord(&r.record, r.after.meta):
 		return historyv1.Action_ACTION_UNSPECIFIED
 	case k.custom: // Any change outside the status subresource increments metadata.generation.
 		return historyv1.Action_ACTION_UNSPECIFIED

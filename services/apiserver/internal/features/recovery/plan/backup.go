@@ -77,6 +77,7 @@ func NewRestore(r Restore, cluster Cluster) (Plan, error) {
 	if r.Copy {
 		p.omitSources()
 	}
+	p.omitRecords()
 	p.restoreAll()
 	p.warnOfGit()
 	if p.err != nil {

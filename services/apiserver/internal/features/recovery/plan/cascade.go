@@ -76,7 +76,7 @@ func (p *planner) collectContents(container Delta, pattern Key) {
 		p.missing(key, "The history does not contain the end of this deletion, so some of the contents may not be restored.")
 	}
 	for _, o := range p.deletions(period) {
-		if contains(container.Before, KeyOf(o)) {
+		if contains(container.Before, KeyOf(o)) && !isRecord(o) {
 			p.deleted.add(o)
 		}
 	}

@@ -14,10 +14,10 @@ import (
 const helmNameAnnotation = "meta.helm.sh/release-name"
 
 // Combine returns the net effect of the changes of one command, which are ordered oldest first. An object has one
-// Delta, or a deletion and then a creation if the command replaced it.
+// Delta, or a deletion and then a creation if the command replaced it. The records of applications have none.
 func Combine(changes []Change) Change {
 	if len(changes) == 1 {
-		return changes[0]
+		return withoutRecords(changes[0])
 	}
 	out := changes[0]
 	out.Objects = nil
@@ -38,7 +38,7 @@ func Combine(changes []Change) Change {
 		}
 	}
 	out.Objects = slices.DeleteFunc(out.Objects, func(d Delta) bool { return d.object() == nil })
-	return out
+	return withoutRecords(out)
 }
 
 // then adds a later write of the same object. The result is empty if the object was created and deleted.

@@ -162,8 +162,8 @@ func contains(o *Object, key Key) bool {
 // byRank orders objects for creation. Objects follow what they refer to. A LimitRange follows the pods and PVCs
 // that may predate it, and precedes the workloads whose new pods need its defaults. Quotas and admission
 // rules come last, so that they cannot reject what existed alongside them. Custom resources count as workloads, or an
-// operator could create an empty PVC between the transactions of a partial undo. The runner of a Git source follows
-// what it would create.
+// operator could create an empty PVC between the transactions of a partial undo. The record of an application follows
+// the objects that it lists, and the runner of a Git source follows what it would create.
 func byRank(a, b *Object) int {
 	rank := func(o *Object) int {
 		switch kind := KeyOf(o).Kind; {
@@ -175,12 +175,14 @@ func byRank(a, b *Object) int {
 			return 3
 		case kind == "LimitRange":
 			return 4
-		case field(o, "spec", "scaleTargetRef") != nil, isRunner(o):
+		case isRecord(o):
 			return 6
+		case field(o, "spec", "scaleTargetRef") != nil, isRunner(o):
+			return 7
 		case podSpecPath(kind) != nil, custom(o):
 			return 5
 		case kind == "ResourceQuota", o.GroupVersionKind().Group == "admissionregistration.k8s.io":
-			return 7
+			return 8
 		}
 		return 1
 	}

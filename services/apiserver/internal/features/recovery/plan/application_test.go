@@ -1,0 +1,50 @@
+package plan_test
+
+import (
+	"testing"
+
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/plan"
+)
+
+const recordName = "muster-application.compose.blog"
+
+func applicationRecord() (configMap, secret *plan.Object) {
+	const labels = "labels: {muster.io/application-record: compose}"
+	configMap = object("ConfigMap/"+recordName, "metadata: {uid: record, "+labels+"}")
+	secret = object("Secret/"+recordName, "metadata: {uid: contents, "+labels+"}")
+	return configMap, secret
+}
+
+func TestUndoLeavesTheRecord(t *testing.T) {
+	record, contents := applicationRecord()
+	other := object("ConfigMap/a")
+	undo := func(w world, changes ...[]plan.Delta) string {
+		var command []plan.Change
+		for _, deltas := range changes {
+			command = append(command, plan.Change{Objects: deltas})
+		}
+		return w.format(plan.New(plan.Request{Change: plan.Combine(command)}, w))
+	}
+	deployed := world{live: objects{object("Namespace/shop"), record, contents, other}}
+	check(t, undo(deployed, []plan.Delta{{After: record}, {After: contents}}, []plan.Delta{{After: other}}), "delete configmap/a")
+	removed := world{live: objects{object("Namespace/shop")}}
+	check(t, undo(removed, []plan.Delta{{Before: record}, {Before: contents}, {Before: other}}), "create configmap/a")
+	namespace := world{history: deletedNamespace(record, contents, other)}
+	check(t, namespace.describe(t, plan.Request{}), "create namespace/shop", "create configmap/a")
+}
+
+func TestRestoreOfARecord(t *testing.T) {
+	const createIndex, createWeb = "create configmap/compose-blog", "create deployment/web"
+	record, contents := applicationRecord()
+	index := object("ConfigMap/compose-blog")
+	namespace := object("Namespace/shop")
+	whole := backups(saved("b", 9, record, contents, index, object("Deployment/web")))
+	copied := whole
+	copied.Copy = true
+	runRestores(t, map[string]restoreScenario{
+		"it follows its objects": {Restore: whole, want: lines(createIndex, createWeb, "create configmap/"+recordName, "create secret/"+recordName)},
+		"copy":                   {Restore: copied, want: lines(createIndex, createWeb)},
+		"the project exists":     {Restore: whole, live: objects{namespace, index}, want: lines(createWeb)},
+		"a newer record exists":  {Restore: whole, live: objects{namespace, record}, want: lines(createIndex, createWeb)},
+	})
+}
