@@ -22,8 +22,8 @@ func Fingerprint(template *corev1.PodTemplateSpec) string {
 type Observed struct {
 	// Missing is true only if the object is known not to exist.
 	Missing bool
-	// Template is the pod template of a workload, or nil.
-	Template *corev1.PodTemplateSpec
+	// Fingerprint is that of a workload's pod template, or empty.
+	Fingerprint string
 }
 
 // Difference is an object that is not as the application has deployed it.
@@ -58,7 +58,7 @@ func (r *Record) Drift(index *corev1.ConfigMap, observe func(Object) Observed) (
 		switch {
 		case now.Missing:
 			drift = append(drift, Difference{Object: o, Missing: true})
-		case now.Template != nil && o.Fingerprint != "" && Fingerprint(now.Template) != o.Fingerprint:
+		case now.Fingerprint != "" && o.Fingerprint != "" && now.Fingerprint != o.Fingerprint:
 			drift = append(drift, Difference{Object: o})
 		}
 	}

@@ -18,8 +18,8 @@ const (
 	Label = "muster.io/application-record"
 	// RecordedKey is a key of the application's index. A client that keeps no record removes the key when it deploys.
 	RecordedKey = "recorded"
-
-	namePrefix = "muster-application."
+	// RecordPrefix begins the name of every record.
+	RecordPrefix = "muster-application."
 )
 
 // Kind says which executor deploys an application.
@@ -39,7 +39,7 @@ type ID struct {
 }
 
 // RecordName returns the name of the record's ConfigMap, and of the Secret with the contents of its revisions.
-func (id ID) RecordName() string { return namePrefix + string(id.Kind) + "." + id.Name }
+func (id ID) RecordName() string { return RecordPrefix + string(id.Kind) + "." + id.Name }
 
 // IndexName returns the name of the ConfigMap that clients of every version write: a project's settings, or an inventory.
 func (id ID) IndexName() string {
@@ -51,7 +51,7 @@ func (id ID) IndexName() string {
 
 // IDOfRecord returns the application whose record is in a ConfigMap, or false.
 func IDOfRecord(namespace, configMap string) (ID, bool) {
-	rest, isRecord := strings.CutPrefix(configMap, namePrefix)
+	rest, isRecord := strings.CutPrefix(configMap, RecordPrefix)
 	kind, name, _ := strings.Cut(rest, ".")
 	id := ID{Namespace: namespace, Kind: Kind(kind), Name: name}
 	return id, isRecord && name != "" && (id.Kind == Compose || id.Kind == Manifests)
@@ -76,5 +76,5 @@ func IDOfTarget(namespace string, t gitstatus.Target) ID {
 
 // IsRecord reports whether a ConfigMap or a Secret is a part of a record.
 func IsRecord(o metav1.Object) bool {
-	return o.GetLabels()[Label] != "" && strings.HasPrefix(o.GetName(), namePrefix)
+	return o.GetLabels()[Label] != "" && strings.HasPrefix(o.GetName(), RecordPrefix)
 }

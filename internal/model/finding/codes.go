@@ -103,6 +103,9 @@ const (
 	VolumePending         Code = "VolumePending"
 )
 
+// Drift is the cause of an application whose objects differ from its record.
+const Drift Code = "Drift"
+
 // The causes of failing Git sources.
 const (
 	GitDeployFailed Code = "GitDeployFailed"

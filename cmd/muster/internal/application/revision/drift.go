@@ -71,5 +71,8 @@ func observe(ctx context.Context, api *sdk.Client, served []sdk.Kind, o applicat
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
 		return application.Observed{Missing: apierrors.IsNotFound(err)}, nil
 	}
-	return application.Observed{Template: live.Template()}, err
+	if err != nil || o.Fingerprint == "" {
+		return application.Observed{}, err
+	}
+	return application.Observed{Fingerprint: ObjectOf(live).Fingerprint}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/application"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
@@ -130,7 +131,8 @@ func (f *Finder) search(s *scan, controlPlane *viewv1.GetControlPlaneResponse) [
 func runRules(s *scan, controlPlane *viewv1.GetControlPlaneResponse) {
 	node := &nodeRules{scan: s, troubled: map[string]*problem{}}
 	volume := &volumeRules{scan: s, nodes: node}
-	service := &serviceRules{scan: s, backends: map[ref]*problem{}, ports: map[servicePort]*problem{}}
+	drift := &driftRules{scan: s, incomplete: map[application.ID]*problem{}}
+	service := &serviceRules{scan: s, drift: drift, backends: map[ref]*problem{}, ports: map[servicePort]*problem{}}
 	policy := &policyRules{scan: s, denials: map[ref]string{}}
 	uptime := newUptimeRules(&podRules{s, node})
 
@@ -139,10 +141,12 @@ func runRules(s *scan, controlPlane *viewv1.GetControlPlaneResponse) {
 	(&podRules{s, node}).run()
 	(&workloadRules{s}).run()
 	uptime.run()
+	drift.run()
 	service.run()
 	policy.run()
 	(&routeRules{scan: s, nodes: node, services: service, policies: policy, uptime: uptime, causes: map[routeBackend]*problem{}}).run()
 	service.apiServices()
+	drift.merge()
 	volume.deletedVolumes()
 	(&terminationRules{s}).run()
 	s.markRisks(volume.risks)

@@ -42,6 +42,7 @@ type cluster struct {
 	reader bool
 
 	others   []*viewv1.Problem
+	drift    []diagnosis.Drift
 	measured diagnosis.Measurements
 	silent   []string
 	uptime   uptime.Summary

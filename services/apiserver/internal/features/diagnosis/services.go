@@ -15,6 +15,7 @@ import (
 // serviceRules finds the Services that do not work. The rules for routes look up their backends here.
 type serviceRules struct {
 	*scan
+	drift *driftRules
 	// backends has the reason why a Service has no ready endpoint, which may not have been reported yet.
 	backends map[ref]*problem
 	// ports has the results of targetPort.
@@ -72,6 +73,9 @@ func (s *serviceRules) endpoints(service *corev1.Service) {
 			selected = true
 			cause = cmp.Or(cause, m.problem)
 		}
+	}
+	if !selected && cause == nil {
+		cause = s.drift.missingBackend(service)
 	}
 	if cause != nil {
 		s.backends[r] = cause

@@ -32,6 +32,9 @@ type Source interface {
 	Admin() bool
 	// Others returns the problems that other features have found. It does not check permissions.
 	Others() []*viewv1.Problem
+	// Drift yields the applications whose objects in a namespace, or in all, differ from their records. It covers only the
+	// records and objects that the caller may list.
+	Drift(namespace string) iter.Seq[Drift]
 	// Uptime returns the recent outages and restarts that this server has seen. It does not check permissions.
 	Uptime() uptime.Summary
 	Evidence

@@ -20,12 +20,14 @@ type application struct {
 	// source is set for a Git source, and for a Compose project that a source deploys.
 	source  *source
 	release *item
+	// drift is zero unless an application of the project has drifted.
+	drift project.Condition
 }
 
 // applicationCall returns a stream that reads applications.
 func applicationCall(c call) call {
 	c.resources = append(workloadResources(), "services", ingresses, httpRoutes, "configmaps", "secrets")
-	c.consults = []string{"pods", gitRecords, helmRecords}
+	c.consults = []string{"pods", deployedRecords, gitRecords, helmRecords}
 	return c
 }
 
@@ -95,6 +97,11 @@ func (f *projectFinder) applications(namespace string) (all []*application) {
 			all = append(all, &application{Key: loose, created: it.created, workloads: []*item{it}})
 		}
 	}
+	for record, d := range f.snap.drift(reach(namespace)) {
+		if keys := slices.DeleteFunc(f.of(record.namespace, record.marks), isElsewhere); len(keys) > 0 {
+			get(keys[len(keys)-1]).addDrift(record, d)
+		}
+	}
 	for _, key := range f.recordedIn(namespace) {
 		get(key)
 	}
@@ -151,6 +158,9 @@ func (a *application) condition(snap *snapshot) condition {
 		deployment = a.source.Condition()
 	case a.release != nil:
 		deployment = project.ReleaseCondition(project.ReleaseStatus(a.release.labels))
+	}
+	if a.drift.Health > deployment.Health {
+		deployment = a.drift
 	}
 	c := a.tally.Condition(deployment)
 	return condition{c.Health, c.Status}

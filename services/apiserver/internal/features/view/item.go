@@ -49,11 +49,12 @@ type item struct {
 	marks *project.Marks
 
 	// These are computed on first use.
-	decoded    atomic.Pointer[registry.Object]
-	recent     atomic.Pointer[weak.Pointer[registry.Object]]
-	parsed     atomic.Pointer[any]
-	selectable atomic.Pointer[fields.Set]
-	digests    [2]atomic.Pointer[digest] // by layout.slot
+	decoded     atomic.Pointer[registry.Object]
+	recent      atomic.Pointer[weak.Pointer[registry.Object]]
+	parsed      atomic.Pointer[any]
+	selectable  atomic.Pointer[fields.Set]
+	fingerprint atomic.Pointer[string]
+	digests     [2]atomic.Pointer[digest] // by layout.slot
 }
 
 func newItem(kind *registry.Kind, e *state.Entry) *item {

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -138,7 +139,7 @@ func (f *projectFinder) ofReference(ref *viewv1.Reference) []project.Key {
 	}
 	it := f.snap.find(ref.Resource, ref.Namespace, ref.Name)
 	if ref.Resource == "configmaps" {
-		it = findItem(f.snap.records(gitRecords, ref.Namespace), ref.Name)
+		it = cmp.Or(findItem(f.snap.records(gitRecords, ref.Namespace), ref.Name), findItem(f.snap.records(deployedRecords, ref.Namespace), ref.Name))
 	}
 	switch {
 	case it == nil:

@@ -57,7 +57,7 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 	poll()
 	return s.watch(ctx, call{
 		method: viewv1.ViewService_WatchProblems_FullMethodName, namespace: namespace, resources: diagnosis.Resources(),
-		interval: time.Second, idle: problemsTick, consults: []string{gitRecords, helmRecords},
+		interval: time.Second, idle: problemsTick, consults: []string{deployedRecords, gitRecords, helmRecords},
 	}, func(snap *snapshot) error {
 		if err := snap.require(namespace, slices.Concat([]string{"pods"}, diagnosis.Resources())...); err != nil {
 			return err

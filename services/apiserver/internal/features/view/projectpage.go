@@ -66,10 +66,15 @@ func (f *projectFinder) describe(key project.Key) *viewv1.WatchProjectResponse {
 			a.add(f.snap, it)
 		}
 	}
+	for record, d := range f.snap.drift(reach(key.Namespace)) {
+		if f.belongs(record, key) {
+			a.addDrift(record, d)
+		}
+	}
 	c := a.condition(f.snap)
 	isSource := key.Kind == project.Git && a.source != nil
 	response := &viewv1.WatchProjectResponse{
-		Exists:        len(a.workloads) > 0 || isSource || a.release != nil,
+		Exists:        len(a.workloads) > 0 || isSource || a.release != nil || a.drift != project.Condition{},
 		Health:        c.health,
 		Status:        c.status,
 		Services:      describeServices(f.snap, a.workloads),

@@ -16,11 +16,17 @@ const (
 	helmRecords = "secrets/helm"
 )
 
+// deployedRecords is the cache of the records and indexes that drift.go compares with the cluster.
+const deployedRecords = "configmaps/deployed"
+
 // records returns a namespace's gitRecords or helmRecords, if the caller may list them.
 func (s *snapshot) records(name, namespace string) []*item {
 	resource, list := "configmaps", listSources
 	if name == helmRecords {
 		resource, list = "secrets", listReleases
+	}
+	if name == deployedRecords {
+		list = listDeployed
 	}
 	if s.name != "" { // The permission for one name does not extend to the records.
 		request := s.request(resource, namespace)

@@ -6,6 +6,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/composemeta"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
@@ -70,6 +71,9 @@ func MarksOf(obj metav1.Object) *Marks {
 		m.Stopped = composemeta.Stopped(obj)
 		m.OneOff = composemeta.OneOff(obj)
 	}
+	if application.IsRecord(obj) {
+		m = marksOfRecord(obj)
+	}
 	if obj.GetAnnotations()[releaseNamespace] == obj.GetNamespace() {
 		m.Release = obj.GetAnnotations()[releaseName]
 	}
@@ -77,6 +81,16 @@ func MarksOf(obj metav1.Object) *Marks {
 		return nil
 	}
 	return new(m)
+}
+
+// marksOfRecord returns the marks of the objects that an application's record lists.
+func marksOfRecord(obj metav1.Object) Marks {
+	id, _ := application.IDOfRecord(obj.GetNamespace(), obj.GetName())
+	if id.Kind == application.Compose {
+		target := gitstatus.Target{Kind: gitstatus.Compose, Namespace: id.Namespace, Project: id.Name}
+		return Marks{Compose: id.Name, Owner: target.Owner("")}
+	}
+	return Marks{Owner: gitstatus.Target{Inventory: id.Name}.Owner(id.Namespace)}
 }
 
 // Marker selects the objects that have the project's name. A source's targets have additional markers.

@@ -1,0 +1,182 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/application"
+	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/gitstatus"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+)
+
+// Drift is an application whose objects differ from its record.
+type Drift struct {
+	application.ID
+	Owner application.Owner
+	// Revision is the number of the newest revision.
+	Revision int
+	// Differences is not empty.
+	Differences []Difference
+}
+
+// Difference is an object that is missing or was changed.
+type Difference struct {
+	application.Difference
+	Resource string
+}
+
+// Health is failing if a workload is missing, and otherwise degraded.
+func (d Drift) Health() viewv1.Health {
+	if slices.ContainsFunc(d.Differences, Difference.isMissingWorkload) {
+		return failing
+	}
+	return degraded
+}
+
+func (d Difference) isMissingWorkload() bool { return d.Missing && d.Fingerprint != "" }
+
+func (d Difference) ref() ref { return ref{kind{d.Kind, d.Resource}, d.Namespace, d.Name} }
+
+// driftRules reports one problem for each application that has drifted.
+type driftRules struct {
+	*scan
+	drifted []drifted
+	// incomplete has the problems of the applications that lack a workload.
+	incomplete map[application.ID]*problem
+}
+
+type drifted struct {
+	Drift
+	problem *problem
+}
+
+// run precedes the rules for Services. It blames no object, because a changed workload may fail for any reason.
+func (s *driftRules) run() {
+	for d := range s.source.Drift(s.namespace) {
+		p := s.report(s.problemOf(d))
+		s.drifted = append(s.drifted, drifted{d, p})
+		if p.health == failing {
+			s.incomplete[d.ID] = p
+		}
+	}
+}
+
+// problemOf returns a problem without victims, because a workload that was deleted counts as recovered.
+func (s *driftRules) problemOf(d Drift) *problem {
+	p := &problem{
+		cause:   finding.Drift,
+		health:  d.Health(),
+		subject: ref{configMaps, d.Namespace, d.RecordName()},
+		risk:    true,
+		title:   d.title() + " differs from what was deployed",
+	}
+	if p.health == failing {
+		p.title = d.title() + " is missing a workload"
+	}
+	var missing, changed []string
+	for _, difference := range d.Differences {
+		p.affected = with(p.affected, difference.ref())
+		if difference.Missing {
+			missing = append(missing, difference.String())
+		} else {
+			changed = append(changed, difference.String())
+		}
+	}
+	p.explanation = fmt.Sprintf("Compared with revision %d, %s", d.Revision, quote(enumerate(slices.Concat(missing, changed))))
+	p.next, p.command = s.repair(d)
+	return p
+}
+
+// title names the application. The inventory of a Git source's target has a generated name.
+func (d Drift) title() string {
+	switch {
+	case d.Kind == application.Compose:
+		return "Project " + d.Name
+	case d.Owner.Client != application.Git:
+		return "Application " + d.Name
+	case cmp.Or(d.Owner.Path, ".") == ".":
+		return "Git source " + d.Owner.Source
+	}
+	return "Target " + d.Owner.Path + " of Git source " + d.Owner.Source
+}
+
+// repair puts the data first, because a deployment would replace a missing PVC with an empty one.
+func (s *driftRules) repair(d Drift) (next string, c command) {
+	next, c = s.redeploy(d)
+	for _, difference := range d.Differences {
+		if claim := difference.ref(); difference.Missing && claim.kind == claims {
+			const first = "First undo the deletion of the PVC, or restore it from a backup, because a deployment creates an empty volume. "
+			return first + next, claims.in(claim.namespace).needs("create", claim.command("muster undo"))
+		}
+	}
+	return next, c
+}
+
+func (s *driftRules) redeploy(d Drift) (next string, c command) {
+	owner := d.Owner
+	settings := ref{configMaps, owner.Namespace, gitstatus.Name(owner.Source)}
+	switch {
+	case s.hasSource(d):
+		return "To deploy the commit again, run `muster git sync`. To keep the change, commit it to the repository.",
+			settings.needs("patch", commandLine("muster git sync %s -n %s", owner.Source, owner.Namespace))
+	case d.Kind == application.Manifests:
+		return "Run `muster apply --prune` again. To keep the change, make it in the manifests first.", command{}
+	case owner.Client == application.Dashboard:
+		return "Choose Update on the project's page in the dashboard. To keep the change, make it in the Compose file there.", command{}
+	}
+	return "Run `muster compose up` in the project's directory. To keep the change, make it in the Compose file first. " +
+		"To remove the project, run `muster compose down`.", command{}
+}
+
+// hasSource reports whether a Git source owns an application. A record still names a source that was removed.
+func (s *driftRules) hasSource(d Drift) bool {
+	owner := d.Owner
+	if owner.Client != application.Git || !gitstatus.Reaches(owner.Namespace, d.Namespace) {
+		return false
+	}
+	runner := ref{deployments, owner.Namespace, gitstatus.Name(owner.Source)}
+	return lookUp(s.scan, runner) != nil || !s.source.MayList(deployments.resource, owner.Namespace)
+}
+
+// missingBackend returns the problem of a Service's application if that lacks a workload, or nil.
+func (s *driftRules) missingBackend(service *corev1.Service) *problem {
+	id, isDeployed := application.IDOf(service)
+	if !isDeployed {
+		return nil
+	}
+	return s.incomplete[id]
+}
+
+// merge withdraws a drift whose missing objects all have their own problems, which name the pods and routes that fail.
+// Those problems get the drift's remedy.
+func (s *driftRules) merge() {
+	for _, d := range s.drifted {
+		var specific []*problem
+		for _, difference := range d.Differences {
+			specific = append(specific, s.problemOfMissing(difference))
+		}
+		if slices.Contains(specific, nil) {
+			continue
+		}
+		delete(s.found, d.problem.id)
+		for _, p := range specific {
+			p.note("drift", d.title()+" has deployed it.")
+			p.next = d.problem.next
+			p.command = d.problem.command
+		}
+	}
+}
+
+func (s *driftRules) problemOfMissing(d Difference) *problem {
+	causes := map[kind]finding.Code{
+		claims:     finding.MissingPVC,
+		configMaps: finding.MissingConfigMap,
+		secrets:    finding.MissingSecret,
+		services:   finding.MissingService,
+	}
+	return s.found[identify(causes[d.ref().kind], d.Namespace, d.Name)]
+}
