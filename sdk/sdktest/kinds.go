@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/musterhq/muster/internal/model/level"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -56,7 +57,7 @@ func (u *unserved) check(typ string) error {
 
 // Kinds lists the v1 kinds in client-go's scheme.
 func (s *service) Kinds(context.Context, *apiv1.KindsRequest) (*apiv1.KindsResponse, error) {
-	out := &apiv1.KindsResponse{}
+	out := &apiv1.KindsResponse{FeatureLevel: level.Max}
 	served := map[schema.GroupKind]bool{}
 	for _, typ := range slices.Sorted(maps.Keys(knownTypes())) {
 		obj, _ := blank(typ)

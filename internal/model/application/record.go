@@ -19,6 +19,7 @@ const (
 
 	recordKey = "record.json"
 	format    = 1
+	maxBytes  = 1000 << 10
 )
 
 // Record is what Muster knows about an application. A viewer can read it, so it has no secret value, and no digest of one.
@@ -129,6 +130,9 @@ func (r *Record) Number() int {
 	return 0
 }
 
+// IsOverruled reports whether a user has deployed a revision after the last revision of the Git source that owns the application.
+func (r *Record) IsOverruled() bool { return r.Owner.Client == Git && r.Number() > r.ContentRevision }
+
 // Revision returns the revision with a number, or nil.
 func (r *Record) Revision(number int) *Revision {
 	i := slices.IndexFunc(r.Revisions, func(revision Revision) bool { return revision.Number == number })
@@ -168,6 +172,18 @@ func (r *Record) Append(next Revision) {
 	for len(r.Revisions) > MaxRevisions {
 		i := slices.IndexFunc(r.Revisions, func(revision Revision) bool { return revision.Number != lastGood })
 		r.Revisions = slices.Delete(r.Revisions, i, i+1)
+	}
+}
+
+// Shrink makes the record fit in a ConfigMap. It drops the details of the oldest revisions first, and then the last objects.
+func (r *Record) Shrink() {
+	isTooLarge := func() bool { return len(r.Data()[recordKey]) > maxBytes }
+	for i := 0; i < len(r.Revisions) && isTooLarge(); i++ {
+		r.Revisions[i].Changes = nil
+		r.Revisions[i].Images = nil
+	}
+	for len(r.Objects) > 0 && isTooLarge() {
+		r.Objects = r.Objects[:len(r.Objects)/2]
 	}
 }
 

@@ -10,6 +10,8 @@ const (
 	SourceFailed     Summary = "Failed"
 	SourceSyncing    Summary = "Syncing"
 	SourceDeployed   Summary = "Deployed"
+	// SourceDrifted replaces SourceDeployed for a reader that finds the cluster to differ from a target.
+	SourceDrifted Summary = "Drifted"
 )
 
 // Circumstances are the facts about a source that its runner does not report.

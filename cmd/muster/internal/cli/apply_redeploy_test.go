@@ -80,7 +80,7 @@ func TestApplyPruneReplacesJobs(t *testing.T) {
 	patchTracked[*batchv1.Job](x, "migrate", "status",
 		`{"status":{"startTime":"2026-01-01T00:00:00Z","conditions":[{"type":"FailureTarget","status":"True"},{"type":"Failed","status":"True"}]}}`)
 	expect("v3", false)
-	x.RetryJobs = true
+	x.Request.RetryFailed = true
 	expect("v3", true)
 	expect("v3", false)
 }

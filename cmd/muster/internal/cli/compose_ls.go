@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/internal/text/columns"
@@ -86,6 +87,7 @@ func newComposeLs() *cobra.Command {
 			}
 			defer api.Close()
 			client := &compose.Client{Scope: scope.Scope{API: api, Namespace: f.namespace}, Access: access}
+			client.Report = report.To(report.Terminal{Out: c.ErrOrStderr(), Err: c.ErrOrStderr()})
 			projects, err := client.Projects(c.Context(), all)
 			if err != nil {
 				return err

@@ -12,6 +12,8 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/apply/redeploy"
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
+	"github.com/musterhq/muster/cmd/muster/internal/application/readiness"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
@@ -53,11 +55,14 @@ type Config struct {
 	Preflight bool
 	// CheckRollouts enables checked rollouts where a rollback is safe.
 	CheckRollouts bool
-	// RetryJobs runs a failed Job again, even if its manifest is unchanged.
-	RetryJobs bool
+	// Request says who deploys the revision. Its RetryFailed runs a failed Job again, even if its manifest is unchanged.
+	Request revision.Request
 
 	aggregatedAPIs aggregated
 	adapter        *redeploy.Adapter // nil without an Inventory
+	recorder       *recorder         // nil without an Inventory
+	restored       *revision.Content // nil except in a rollback
+	untouched      inventory.Set     // the objects that a rollback neither applies nor prunes
 	inventoryOps   []sdk.Operation   // the end of an atomic transaction
 	restartTimeout func()            // nil without a Timeout
 }
@@ -73,7 +78,7 @@ func Run(ctx context.Context, cfg Config, manifests []manifest.Manifest) error {
 		ctx, cfg.restartTimeout, stop = withRestartableTimeout(ctx, cfg.Timeout)
 		defer stop()
 	}
-	declared := inventory.Declare(manifests, cfg.Namespace)
+	given := manifests
 	manifests, err := nameHooks(manifests)
 	if err != nil {
 		return err
@@ -86,7 +91,7 @@ func Run(ctx context.Context, cfg Config, manifests []manifest.Manifest) error {
 	cfg.warn(skipped)
 	cfg.aggregatedAPIs = cfg.aggregatedIn(ctx, manifests, expectationsOf(manifests).with(served))
 	if cfg.Inventory != nil {
-		return cfg.applyTracked(ctx, manifests, declared, served)
+		return cfg.applyTracked(ctx, given, manifests, served)
 	}
 	return cfg.applyAll(ctx, manifests, served)
 }
@@ -100,14 +105,14 @@ func (cfg Config) applyAll(ctx context.Context, manifests []manifest.Manifest, s
 	case cfg.Wait:
 		return cfg.applyWaves(ctx, manifests, served)
 	}
-	_, err := cfg.applySequentially(ctx, manifests, manifests, served)
-	return err
+	applied, err := cfg.applySequentially(ctx, manifests, manifests, served)
+	return errors.Join(err, cfg.noteApplied(ctx, "", manifests, applied))
 }
 
 // applyAtomically applies all objects or none, and waits for them if cfg.Wait is set.
 func (cfg Config) applyAtomically(ctx context.Context, p plan) error {
 	if !cfg.Wait {
-		_, err := cfg.commitAtomically(ctx, p)
+		_, err := cfg.commitAndRecord(ctx, p)
 		return err
 	}
 	runs := cfg.hookRuns(p)
@@ -116,7 +121,7 @@ func (cfg Config) applyAtomically(ctx context.Context, p plan) error {
 	if err := cfg.deleteHooks(ctx, finished, deletionBefore); err != nil {
 		return err
 	}
-	written, err := cfg.commitAtomically(ctx, p)
+	written, err := cfg.commitAndRecord(ctx, p)
 	if err == nil {
 		err = cfg.wait(ctx, written)
 	}
@@ -124,6 +129,18 @@ func (cfg Config) applyAtomically(ctx context.Context, p plan) error {
 		return cfg.afterFailure(ctx, runs, err)
 	}
 	return cfg.deleteHooks(ctx, runs, deletionSucceeded)
+}
+
+// commitAndRecord claims the revision after the transaction, which may create the record's namespace, or change nothing.
+func (cfg Config) commitAndRecord(ctx context.Context, p plan) ([]readiness.Object, error) {
+	applied, err := cfg.commitAtomically(ctx, p)
+	if err != nil || cfg.recorder == nil || cfg.DryRun {
+		return applied, err
+	}
+	if err := cfg.claimRevision(ctx); err != nil {
+		return nil, fmt.Errorf("the objects were applied, but are no revision: %w", err)
+	}
+	return applied, errors.Join(cfg.Inventory.SetRecorded(ctx, cfg.claim() != nil), cfg.noteApplied(ctx, "", p.manifests, applied))
 }
 
 // discoveryTimeout limits the first request, so that an unreachable cluster fails quickly.

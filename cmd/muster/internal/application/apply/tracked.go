@@ -19,10 +19,21 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// applyTracked applies manifests, and records the declared objects in cfg.Inventory.
-func (cfg Config) applyTracked(ctx context.Context, manifests []manifest.Manifest, declared inventory.Set, served []sdk.Kind) error {
+// applyTracked applies manifests as a revision, and records their objects in cfg.Inventory. given has the manifests before
+// their hooks were named or skipped.
+func (cfg Config) applyTracked(ctx context.Context, given, manifests []manifest.Manifest, served []sdk.Kind) (err error) {
+	declared := inventory.Declare(given, cfg.Namespace).Union(cfg.untouched)
 	if declared.Has(cfg.Inventory.ConfigMap()) {
 		return fmt.Errorf("%s is the inventory: remove it from the manifests", cfg.Inventory.ConfigMap())
+	}
+	content := cfg.contentOf(given, served)
+	if cfg.restored != nil {
+		content = *cfg.restored
+		manifests = slices.DeleteFunc(manifests, isTask)
+	}
+	cfg.recorder, err = cfg.newRecorder(ctx, content)
+	if err != nil {
+		return fmt.Errorf("nothing was applied: %w", err)
 	}
 	cfg.adapter = &redeploy.Adapter{
 		Inventory: *cfg.Inventory,
@@ -32,7 +43,7 @@ func (cfg Config) applyTracked(ctx context.Context, manifests []manifest.Manifes
 		Served:    served,
 		Manager:   cfg.Manager,
 		Options:   cfg.Options,
-		RetryJobs: cfg.RetryJobs,
+		RetryJobs: cfg.Request.RetryFailed,
 	}
 	if err := cfg.prepare(ctx, manifests); err != nil {
 		return fmt.Errorf("nothing was applied: %w", err)
@@ -51,7 +62,8 @@ func (cfg Config) applyTracked(ctx context.Context, manifests []manifest.Manifes
 	if err != nil {
 		return fmt.Errorf("nothing was applied: %w%s", err, serviceHint(obsolete))
 	}
-	if err := cfg.recordAndApply(ctx, manifests, declared, predecessors); err != nil {
+	err = cfg.recordAndApply(ctx, manifests, declared, predecessors)
+	if err := cfg.finishRevision(ctx, declared, err); err != nil {
 		return fmt.Errorf("%w%s", err, serviceHint(obsolete))
 	}
 	return nil
@@ -106,8 +118,8 @@ func (cfg Config) preflight(ctx context.Context, manifests []manifest.Manifest, 
 	return cfg.dryRun(ctx, cfg.plan(manifests, served, func(kind schema.GroupVersionKind) bool { return expected.expects(kind, served) }))
 }
 
-// beginInventory applies the inventory's namespace if the manifests have it, and then writes the inventory. It returns
-// the other manifests.
+// beginInventory applies the inventory's namespace if the manifests have it, and then claims the revision and writes the
+// inventory. It returns the other manifests.
 func (cfg Config) beginInventory(ctx context.Context, manifests []manifest.Manifest, declared inventory.Set, served []sdk.Kind) ([]manifest.Manifest, error) {
 	var namespace, others []manifest.Manifest
 	for _, m := range manifests {
@@ -120,10 +132,14 @@ func (cfg Config) beginInventory(ctx context.Context, manifests []manifest.Manif
 	if _, err := cfg.applySequentially(ctx, namespace, manifests, served); err != nil {
 		return nil, err
 	}
-	if err := cfg.Inventory.Begin(ctx, declared); err != nil {
+	err := cfg.claimRevision(ctx)
+	if err == nil {
+		err = cfg.Inventory.Begin(ctx, declared)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w%s", err, hint(err))
 	}
-	return others, nil
+	return others, cfg.Inventory.SetRecorded(ctx, cfg.claim() != nil)
 }
 
 // adapt changes the operations of a plan's manifest to suit its existing object.

@@ -106,11 +106,8 @@ func (cfg Config) applyWaves(ctx context.Context, manifests []manifest.Manifest,
 	var runs []hookRun // the hooks of the current phase
 	for i, part := range parts {
 		later -= len(part.manifests)
-		some := cfg.hookRuns(cfg.plan(part.manifests, served, nil))
-		runs = append(runs, some...)
-		if err = cfg.deleteHooks(ctx, some, deletionBefore); err == nil {
-			err = cfg.applyAndWait(ctx, part.manifests, manifests, served)
-		}
+		runs = append(runs, cfg.hookRuns(cfg.plan(part.manifests, served, nil))...)
+		err = cfg.applyAndWait(ctx, part, manifests, served)
 		switch {
 		case err != nil:
 			err = cfg.afterFailure(ctx, runs, err)
@@ -131,13 +128,25 @@ func (cfg Config) applyWaves(ctx context.Context, manifests []manifest.Manifest,
 	return nil
 }
 
-// applyAndWait applies one wave and waits until it is ready.
-func (cfg Config) applyAndWait(ctx context.Context, part, all []manifest.Manifest, served []sdk.Kind) error {
-	written, err := cfg.applySequentially(ctx, part, all, served)
+// applyAndWait applies what remains of one wave, and waits until the wave is ready.
+func (cfg Config) applyAndWait(ctx context.Context, p part, all []manifest.Manifest, served []sdk.Kind) error {
+	todo, observed, err := cfg.remaining(ctx, p, served)
 	if err != nil {
 		return err
 	}
-	return cfg.wait(ctx, written)
+	if err := cfg.deleteHooks(ctx, cfg.hookRuns(cfg.plan(todo, served, nil)), deletionBefore); err != nil {
+		return err
+	}
+	written, err := cfg.applySequentially(ctx, todo, all, served)
+	if err != nil {
+		return errors.Join(err, cfg.noteApplied(ctx, "", todo, written))
+	}
+	if err := cfg.noteApplied(ctx, p.step(), todo, written); err != nil {
+		return err
+	}
+	awaited := append(written, observed...)
+	err = cfg.wait(ctx, awaited)
+	return errors.Join(err, cfg.noteFinished(ctx, p.manifests, awaited, err))
 }
 
 // wait waits until objects are ready.

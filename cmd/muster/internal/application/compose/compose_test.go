@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -144,8 +145,9 @@ func TestPruning(t *testing.T) {
 		}
 		secrets := func(want int) {
 			t.Helper()
-			if got := names[*corev1.Secret](c); len(got) != want {
-				c.Errorf("Secrets: %q, want %d", got, want)
+			got := slices.DeleteFunc(list[*corev1.Secret](c.Context(), c), func(s *corev1.Secret) bool { return application.IsRecord(s) })
+			if len(got) != want {
+				c.Errorf("got %d Secrets, want %d: %q", len(got), want, names[*corev1.Secret](c))
 			}
 		}
 		c.must(c.up(file("one", "  old: {image: runs, environment: {B: b}}"), options{}))

@@ -30,7 +30,7 @@ func (d *deployment) applyObjectsOnce(ctx context.Context) error {
 	for _, m := range d.Objects {
 		applied = append(applied, revision.ObjectOf(prune.Of(m.Typed)))
 	}
-	return d.claim.Done(ctx, objectsStep, applied...)
+	return d.claim.Done(ctx, []string{objectsStep}, applied...)
 }
 
 func isTask(w sdk.Object) bool { return watched.KeyOf(w).Kind == "Job" }
@@ -84,9 +84,9 @@ func (d *deployment) repeats(s watched.Snapshot, u *unit.Unit, live sdk.Object) 
 
 // noteLaunch records a stored workload. A task is no drift when it is deleted.
 func (d *deployment) noteLaunch(ctx context.Context, stored sdk.Object) error {
-	step := watched.KeyOf(stored).String()
+	steps := []string{watched.KeyOf(stored).String()}
 	if isTask(stored) {
-		return d.claim.Done(ctx, step)
+		return d.claim.Done(ctx, steps)
 	}
-	return d.claim.Done(ctx, step, revision.ObjectOf(prune.Of(stored)))
+	return d.claim.Done(ctx, steps, revision.ObjectOf(prune.Of(stored)))
 }

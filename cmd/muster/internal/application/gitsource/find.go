@@ -124,6 +124,7 @@ func (c *Client) Describe(ctx context.Context, name string) (*Source, error) {
 		return nil, err
 	}
 	s.DeployKey = c.deployKey(ctx, s.ID)
+	c.observe(ctx, s)
 	return s, nil
 }
 
@@ -145,6 +146,7 @@ func (c *Client) List(ctx context.Context) ([]*Source, error) {
 		if err != nil {
 			return nil, err
 		}
+		c.observe(ctx, s)
 		sources = append(sources, s)
 	}
 	return sources, nil

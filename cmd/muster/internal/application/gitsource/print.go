@@ -23,7 +23,7 @@ func PrintList(out io.Writer, sources []*Source) {
 	printLine(out, "NAME\tNAMESPACE\tSTATE\tCOMMIT\tTARGETS\tHELD\tREPOSITORY")
 	for _, s := range sources {
 		printLine(out, "%s\t%s\t%s\t%s\t%d/%d\t%d\t%s", s.Name, s.Namespace, s.State, shortCommit(s.Status.Commit.ID),
-			s.count(isDeployed), len(s.Status.Targets), s.heldCount(), s.Settings.URL)
+			s.count(isDeployed)-len(s.Drift), len(s.Status.Targets), s.heldCount(), s.Settings.URL)
 	}
 }
 
@@ -36,7 +36,7 @@ func (s *Source) Print(out io.Writer) {
 	for _, path := range s.targetPaths() {
 		t := s.Status.Targets[path]
 		age := duration.HumanDuration(max(time.Since(t.Since), 0))
-		printLine(out, "%s\t%s%s\t%s\t%s\t%s", path, cmp.Or(t.Kind, "-"), describeProject(t), t.State, shortCommit(t.Commit), age)
+		printLine(out, "%s\t%s%s\t%s\t%s\t%s", path, cmp.Or(t.Kind, "-"), describeProject(t), s.stateOf(path), shortCommit(t.Commit), age)
 	}
 	details := s.details()
 	if len(details) > 0 {
@@ -87,6 +87,9 @@ func (s *Source) details() (lines []string) {
 		t := s.Status.Targets[path]
 		if t.HasFailed() {
 			lines = append(lines, "Error: "+describeTargetFailure(path, t))
+		}
+		for _, difference := range s.Drift[path] {
+			lines = append(lines, "Drift: "+title(path)+": "+difference)
 		}
 		if isBusy(t) && t.Progress != "" {
 			lines = append(lines, title(path)+": "+t.Progress)

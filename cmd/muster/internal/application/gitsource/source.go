@@ -40,6 +40,8 @@ type Source struct {
 	Status   gitstatus.Status  `json:"status"`
 	// RunnerProblem says why the runner does not run. Status may then be outdated.
 	RunnerProblem string `json:"runnerProblem,omitempty"`
+	// Drift says how the cluster differs from the deployed targets, by their paths. Only Describe and List set it.
+	Drift map[string][]string `json:"drift,omitempty"`
 	// DeployKey is the public SSH key. Only Describe sets it, if the user may read the Secret.
 	DeployKey string `json:"deployKey,omitempty"`
 

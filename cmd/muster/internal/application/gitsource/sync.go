@@ -84,7 +84,7 @@ func (c *Client) reportResult(ctx context.Context, before, s *Source) error {
 			failures = append(failures, describeTargetFailure(path, target))
 		case hasVanished(target):
 			continue
-		case isDeployed(old) && old.Digest == target.Digest && !wasForced:
+		case isDeployed(old) && old.Digest == target.Digest && old.Since.Equal(target.Since) && !wasForced:
 			skipped++
 			continue
 		default:
@@ -105,8 +105,7 @@ func (c *Client) reportResult(ctx context.Context, before, s *Source) error {
 	c.result().Deployed = true
 	c.report("Commit %s is deployed.", s.describeCommit())
 	if skipped > 0 {
-		c.reportWithHint("Skipped "+quantity(skipped, "unchanged target")+" without checking the cluster.",
-			"`%s --force` applies all targets again.", s.command("sync"))
+		c.reportWithHint("Skipped "+quantity(skipped, "unchanged target")+".", "`%s --force` applies all targets again.", s.command("sync"))
 	}
 	return nil
 }

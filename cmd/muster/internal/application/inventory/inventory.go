@@ -10,13 +10,14 @@ import (
 	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/sdk"
 )
 
 const (
-	namePrefix    = "muster-inventory-"
 	maxNameLength = 200
 	// maxAttempts limits the retries after concurrent changes.
 	maxAttempts = 10
@@ -44,7 +45,26 @@ func (inv Inventory) ID() string { return inv.Namespace + "/" + inv.Name }
 
 // ConfigMap identifies the ConfigMap that stores the inventory.
 func (inv Inventory) ConfigMap() Ref {
-	return Ref{Kind: "ConfigMap", Namespace: inv.Namespace, Name: namePrefix + inv.Name}
+	return Ref{Kind: "ConfigMap", Namespace: inv.Namespace, Name: inv.Application().IndexName()}
+}
+
+// Application returns the inventory's objects as an application.
+func (inv Inventory) Application() application.ID {
+	return application.ID{Namespace: inv.Namespace, Kind: application.Manifests, Name: inv.Name}
+}
+
+// Objects returns the objects that the inventory lists.
+func (inv Inventory) Objects(ctx context.Context) (Set, error) {
+	r, err := inv.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return sets.KeySet(r.objects), nil
+}
+
+// SetRecorded notes whether the latest apply is a revision in the application's record.
+func (inv Inventory) SetRecorded(ctx context.Context, recorded bool) error {
+	return inv.update(ctx, func(r *record) { r.recorded = recorded })
 }
 
 // Begin records objects before they are applied, so that an interrupted apply leaves no untracked object.

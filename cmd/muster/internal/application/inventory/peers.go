@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -28,7 +27,8 @@ func (p *plan) listedByPeers(ctx context.Context) (Set, error) {
 		return nil, fmt.Errorf("list the other inventories: %w", err)
 	}
 	for _, stored := range page.Items {
-		if !slices.Contains(names, strings.TrimPrefix(stored.Name, namePrefix)) {
+		isStored := func(name string) bool { return Inventory{Name: name}.ConfigMap().Name == stored.Name }
+		if !slices.ContainsFunc(names, isStored) {
 			continue
 		}
 		r, err := decode(stored)

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/internal/model/inventorymeta"
 	"github.com/musterhq/muster/sdk"
 )
@@ -124,6 +125,12 @@ func (p *plan) commit(ctx context.Context, tx *sdk.Transaction) error {
 	write, err := p.record.writeOps()
 	if err != nil {
 		return err
+	}
+	if len(p.record.objects) == 0 {
+		store, _ := revision.Open(ctx, p.Client, p.Application()) // A damaged record goes too.
+		for _, o := range store.Objects() {
+			tx.Add(prune.DeleteOp(o, sdk.DeleteOptions{}))
+		}
 	}
 	_, err = tx.Add(write...).Commit(ctx, p.Client)
 	switch {

@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/inventorymeta"
 	"github.com/musterhq/muster/sdk"
 )
@@ -47,6 +48,8 @@ type record struct {
 	// digest identifies the objects of the latest apply, and complete is true once they have been applied.
 	digest   string
 	complete bool
+	// recorded is true if the latest apply is a revision.
+	recorded bool
 }
 
 func (inv Inventory) read(ctx context.Context) (*record, error) {
@@ -69,6 +72,7 @@ func (inv Inventory) read(ctx context.Context) (*record, error) {
 func decode(stored *corev1.ConfigMap) (*record, error) {
 	at := Ref{Kind: "ConfigMap", Namespace: stored.Namespace, Name: stored.Name}
 	r := &record{stored: stored, objects: map[Ref]state{}, digest: stored.Data["digest"], complete: stored.Data["complete"] == "true"}
+	r.recorded = application.IsCurrent(stored)
 	for line := range strings.Lines(strings.TrimSpace(stored.Data["objects"])) {
 		var e entry
 		if err := json.Unmarshal([]byte(line), &e); err != nil || e.Namespace == "" || e.Name == "" {
@@ -106,6 +110,9 @@ func (r *record) writeOps() ([]sdk.Operation, error) {
 	}
 	next := r.stored.DeepCopy()
 	next.Data = map[string]string{"objects": objects, "digest": r.digest, "complete": strconv.FormatBool(r.complete)}
+	if r.recorded {
+		next.Data[application.RecordedKey] = "true"
+	}
 	exists := next.ResourceVersion != ""
 	switch {
 	case objects == "" && exists:

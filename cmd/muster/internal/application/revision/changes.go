@@ -151,6 +151,9 @@ func Changes(from, to Content) (changes []application.Change) {
 			changes = append(changes, application.Change{Subject: name, Verb: application.Removed})
 		}
 	}
+	if from.Omitted != to.Omitted {
+		changes = append(changes, application.Change{Subject: "objects that revisions do not keep", Verb: application.Changed})
+	}
 	return limited(changes)
 }
 

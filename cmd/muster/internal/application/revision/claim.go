@@ -62,31 +62,34 @@ func (s *Store) Check(ctx context.Context, r Request) error {
 	case !r.isFromGit():
 		return nil
 	}
-	isRenamed := r.Commit == newest.Commit && r.Client.Path == record.Owner.Path
-	isSameSource := r.Client.Namespace == record.Owner.Namespace && r.Client.Source == record.Owner.Source
-	if !isSameSource && !isRenamed && s.hasSource(ctx) {
-		owner := record.Owner
+	if owner := record.Owner; s.hasOtherSource(ctx, r) {
 		return fmt.Errorf("%w: source %s in namespace %s deploys %s: choose another name, or run `muster git remove %[2]s -n %[3]s`",
 			ErrOwned, printable.Escape(owner.Source), printable.Escape(owner.Namespace), s.ID.Name)
 	}
-	isReplaced := r.Digest == record.Content && newest.Number > record.ContentRevision
+	isReplaced := r.Digest == record.Content && record.IsOverruled()
 	if isReplaced && !r.Force && (newest.Restores != 0 || !r.ImageUpdate) {
 		return fmt.Errorf("%w with %s, which stays until a commit changes the target, or until `muster git sync --force`", ErrOverruled, describe(newest))
 	}
 	return nil
 }
 
-// hasSource reports whether a Git source owns the application, and may still deploy it.
-func (s *Store) hasSource(ctx context.Context) bool {
+// hasOtherSource reports whether a Git source other than the client owns the application, and may still deploy it. A source
+// with the same commit and directory is the same source under a new name.
+func (s *Store) hasOtherSource(ctx context.Context, r Request) bool {
 	owner := s.record.Owner
-	if owner.Client != application.Git || !gitstatus.Reaches(owner.Namespace, s.ID.Namespace) {
+	isClient := r.Client.Namespace == owner.Namespace && r.Client.Source == owner.Source
+	if owner.Client != application.Git || isClient || !gitstatus.Reaches(owner.Namespace, s.ID.Namespace) {
 		return false
 	}
-	status, err := sdk.Get[*corev1.ConfigMap](ctx, s.API, owner.Namespace, gitstatus.StatusName(owner.Source))
+	stored, err := sdk.Get[*corev1.ConfigMap](ctx, s.API, owner.Namespace, gitstatus.StatusName(owner.Source))
 	if err != nil {
 		return !apierrors.IsNotFound(err)
 	}
-	for _, target := range gitstatus.Of(status).Targets {
+	status := gitstatus.Of(stored)
+	if r.isFromGit() && r.Commit == status.Commit.ID && r.Client.Path == owner.Path {
+		return false
+	}
+	for _, target := range status.Targets {
 		if target.State != gitstatus.Vanished && application.IDOfTarget(owner.Namespace, target) == s.ID {
 			return true
 		}
@@ -164,7 +167,7 @@ func (c *Claim) setOwner(ctx context.Context, next *application.Record) {
 		next.Owner = c.Client
 		next.Content = c.Digest
 		next.ContentRevision = next.Number()
-	case c.Restores == 0 && !c.store.hasSource(ctx):
+	case c.Restores == 0 && !c.store.hasOtherSource(ctx, c.Request):
 		next.Owner = c.Client
 		next.Content = ""
 		next.ContentRevision = 0
@@ -173,6 +176,7 @@ func (c *Claim) setOwner(ctx context.Context, next *application.Record) {
 
 // writeChanged writes nothing for an unchanged record. It omits the contents if a role or a quota forbids the Secret.
 func (s *Store) writeChanged(ctx context.Context, next application.Record, contents map[string][]byte) error {
+	next.Shrink()
 	if s.stored != nil && maps.Equal(next.Data(), s.stored.Data) {
 		return nil
 	}

@@ -30,9 +30,10 @@ const (
 type Content struct {
 	// Objects are manifests in JSON.
 	Objects []json.RawMessage `json:"objects"`
-	// Namespace and Manager are the default namespace and the field manager of manifests.
-	Namespace string `json:"namespace,omitempty"`
-	Manager   string `json:"manager,omitempty"`
+	// Namespace, Manager and CheckRollouts are the options of an apply of manifests.
+	Namespace     string `json:"namespace,omitempty"`
+	Manager       string `json:"manager,omitempty"`
+	CheckRollouts bool   `json:"checkRollouts,omitempty"`
 	// Domains and Skip are the flags of a Compose project.
 	Domains []string `json:"domains,omitempty"`
 	Skip    []string `json:"skip,omitempty"`

@@ -17,22 +17,40 @@ import (
 // concurrentReads limits the requests of one check for drift.
 const concurrentReads = 8
 
-// Drift returns the objects of an application that are missing or were changed. It skips what the user may not read.
-func Drift(ctx context.Context, api *sdk.Client, id application.ID) ([]application.Difference, error) {
+// State is an application as the cluster has it.
+type State struct {
+	// Record has no revisions if the application has no record.
+	Record application.Record
+	// IsCurrent is false if a client that keeps no record has deployed after the newest revision.
+	IsCurrent bool
+	// Drift has the objects that are missing or were changed.
+	Drift []application.Difference
+}
+
+// Observe compares an application's record with the cluster. It skips what the user may not read.
+func Observe(ctx context.Context, api *sdk.Client, id application.ID) (state State, err error) {
 	stored, err := optional[*corev1.ConfigMap](ctx, api, id.Namespace, id.RecordName())
 	if err != nil || stored == nil {
-		return nil, err
+		return state, err
 	}
-	record, err := application.Of(stored)
+	state.Record, err = application.Of(stored)
 	if err != nil {
-		return nil, err
+		return state, err
 	}
 	index, err := optional[*corev1.ConfigMap](ctx, api, id.Namespace, id.IndexName())
-	if err != nil || !application.IsCurrent(index) {
-		return nil, err
+	state.IsCurrent = application.IsCurrent(index)
+	if err != nil || !state.IsCurrent {
+		return state, err
 	}
-	observed, err := observeAll(ctx, api, record.Objects)
-	return record.Drift(index, func(o application.Object) application.Observed { return observed[o] }), err
+	observed, err := observeAll(ctx, api, state.Record.Objects)
+	state.Drift = state.Record.Drift(index, func(o application.Object) application.Observed { return observed[o] })
+	return state, err
+}
+
+// Drift returns the drift that Observe finds.
+func Drift(ctx context.Context, api *sdk.Client, id application.ID) ([]application.Difference, error) {
+	state, err := Observe(ctx, api, id)
+	return state.Drift, err
 }
 
 func observeAll(ctx context.Context, api *sdk.Client, objects []application.Object) (map[application.Object]application.Observed, error) {

@@ -16,7 +16,7 @@ import (
 const (
 	// maxObjects limits the objects whose drift a record can show. Workloads come first.
 	maxObjects = 2000
-	// finishTimeout limits the last write of an interrupted deployment.
+	// finishTimeout limits each last write of an interrupted deployment.
 	finishTimeout = 3 * time.Second
 )
 
@@ -39,8 +39,8 @@ type Claim struct {
 // IsDone reports whether an earlier attempt of a Git source has done a step. A user's command repeats all steps.
 func (c *Claim) IsDone(step string) bool { return c != nil && slices.Contains(c.done, step) }
 
-// Done notes that a step has applied objects. It fails with ErrReplaced after another client's claim.
-func (c *Claim) Done(ctx context.Context, step string, applied ...application.Object) error {
+// Done notes that steps have applied objects. It fails with ErrReplaced after another client's claim.
+func (c *Claim) Done(ctx context.Context, steps []string, applied ...application.Object) error {
 	if c == nil {
 		return nil
 	}
@@ -52,9 +52,11 @@ func (c *Claim) Done(ctx context.Context, step string, applied ...application.Ob
 	}
 	return c.update(ctx, func(next *application.Record) {
 		newest := next.Newest()
-		newest.Outcome = ""
-		if !slices.Contains(newest.Done, step) {
-			newest.Done = append(newest.Done, step)
+		for _, step := range steps {
+			if !slices.Contains(newest.Done, step) {
+				newest.Done = append(newest.Done, step)
+				newest.Outcome = ""
+			}
 		}
 	})
 }
@@ -71,11 +73,6 @@ func (c *Claim) Finish(ctx context.Context, failure error, isDeclared func(appli
 	case failure != nil:
 		outcome = application.Failed
 	}
-	if ctx.Err() != nil {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
-		defer cancel()
-	}
 	err := c.update(ctx, func(next *application.Record) {
 		next.Objects = slices.DeleteFunc(next.Objects, func(o application.Object) bool { return !isDeclared(o) })
 		if newest := next.Newest(); outcome != "" {
@@ -89,6 +86,11 @@ func (c *Claim) Finish(ctx context.Context, failure error, isDeclared func(appli
 }
 
 func (c *Claim) update(ctx context.Context, change func(*application.Record)) error {
+	if ctx.Err() != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
+		defer cancel()
+	}
 	s := c.store
 	err := s.retry(ctx, func() error {
 		if s.record.Number() != c.Number {

@@ -39,6 +39,15 @@ func (a *Adapter) replacesJob(ctx context.Context, m manifest.Manifest) (bool, e
 	return true, nil
 }
 
+// HasFailed reports whether a Job or a pod has failed.
+func HasFailed(o prune.Object) bool {
+	if pod, ok := o.Object.(*corev1.Pod); ok {
+		return pod.Status.Phase == corev1.PodFailed
+	}
+	job, ok := o.Object.(*batchv1.Job)
+	return ok && hasFailed(job)
+}
+
 func hasFailed(job *batchv1.Job) bool {
 	return slices.ContainsFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool {
 		return c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue

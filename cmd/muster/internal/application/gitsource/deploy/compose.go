@@ -13,7 +13,14 @@ import (
 )
 
 func (j *job) cluster() unattended.Cluster {
-	return unattended.Cluster{API: j.api, State: j.snapshot.Client, Config: j.snapshot.Config, Namespace: j.Target.Namespace, Progress: j}
+	return unattended.Cluster{
+		API:       j.api,
+		State:     j.snapshot.Client,
+		Config:    j.snapshot.Config,
+		Namespace: j.Target.Namespace,
+		Request:   j.request(),
+		Progress:  j,
+	}
 }
 
 func (j *job) runCompose(ctx context.Context) error {

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/redact"
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
+	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/sdk"
@@ -49,10 +52,16 @@ func (s *snapshot) Run(ctx context.Context, planned plan.Job, progress func(stri
 	if err == nil {
 		return j.result
 	}
-	j.result.Failure = newFailure(j.filter, j.cause, err)
-	if j.Action == plan.Deploy && j.cause == gitstatus.CauseRolledBack {
+	switch {
+	case errors.Is(err, revision.ErrOverruled):
+		j.cause = gitstatus.CauseRolledBack
+		j.advice = ""
+	case errors.Is(err, revision.ErrOwned):
+		j.cause = gitstatus.CauseConflict
+	case j.Action == plan.Deploy && j.cause == gitstatus.CauseRolledBack:
 		j.advice = rollbackAdvice
 	}
+	j.result.Failure = newFailure(j.filter, j.cause, err)
 	if j.advice != "" {
 		j.result.Failure.Message += "\n" + j.advice
 	}
@@ -66,12 +75,40 @@ func (j *job) run(ctx context.Context) (err error) {
 	}
 	defer j.api.Close()
 	switch {
+	case j.Action == plan.Inspect:
+		j.inspect(ctx)
+		return nil
 	case j.Target.Project != "":
 		return j.runCompose(ctx)
 	case j.Action == plan.Deploy:
 		return j.applyManifests(ctx)
 	}
 	return j.pruneManifests(ctx)
+}
+
+// request identifies the job in the application's record.
+func (j *job) request() revision.Request {
+	s := j.snapshot
+	return revision.Request{
+		Client:      application.Owner{Client: application.Git, Namespace: s.Namespace, Source: s.Name, Path: j.Path},
+		Commit:      j.Target.Commit,
+		Digest:      j.Target.Digest,
+		Force:       j.Target.Forced,
+		Repair:      j.Repair,
+		RetryFailed: j.Fresh,
+		ImageUpdate: j.Action == plan.UpdateImages,
+	}
+}
+
+// inspect leaves any error to the deployment, which reports it.
+func (j *job) inspect(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, jobTimeout)
+	defer cancel()
+	state, err := revision.Observe(ctx, j.api, application.IDOfTarget(j.snapshot.Namespace, j.Target))
+	for _, difference := range state.Drift {
+		j.report("%s", difference)
+	}
+	j.result.Drifted = err != nil || len(state.Drift) > 0 || state.Record.IsOverruled()
 }
 
 func (j *job) dial() (*sdk.Client, error) {

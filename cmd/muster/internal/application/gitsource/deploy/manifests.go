@@ -59,7 +59,7 @@ func (j *job) applyManifests(ctx context.Context) error {
 		Siblings:      s.ownInventories,
 		Preflight:     true,
 		CheckRollouts: true,
-		RetryJobs:     j.Fresh,
+		Request:       j.request(),
 	}, manifests)
 	j.warn(warnings...)
 	if err != nil {

@@ -19,6 +19,8 @@ const (
 	Prune Action = "prune"
 	// UpdateImages follows the image tags of a deployed Compose target, and includes Prune.
 	UpdateImages Action = "update images"
+	// Inspect compares a deployed target with the cluster, for a user's request.
+	Inspect Action = "inspect"
 	// Survey finds what is left of a vanished target, and deletes only confirmed objects.
 	Survey Action = "survey"
 )
@@ -30,6 +32,8 @@ type Job struct {
 	Target gitstatus.Target
 	// Fresh is false for a retry before which nothing has changed, so a failed Job need not run again.
 	Fresh bool
+	// Repair is true if a user's request lets Deploy apply again what an earlier attempt has applied.
+	Repair bool
 	// Confirmed are the held objects that may be deleted, and Keep those that are no longer tracked.
 	Confirmed, Keep []types.UID
 }
@@ -43,6 +47,8 @@ type Result struct {
 	Remaining bool
 	// NoRetry is true if a failed deployment must not be repeated just because time has passed.
 	NoRetry bool
+	// Drifted is true if Inspect has found that the cluster differs from the target.
+	Drifted bool
 	// Next is when UpdateImages is due again.
 	Next time.Time
 }

@@ -64,6 +64,8 @@ func (t *target) action() Action {
 		return ""
 	case t.State != gitstatus.Deployed:
 		return Deploy
+	case t.repair:
+		return Inspect
 	case t.followsImages:
 		return UpdateImages
 	case t.Unpruned:
@@ -175,5 +177,7 @@ func (s *Source) start(path string, now time.Time) Job {
 		t.setState(gitstatus.Deploying, now)
 	}
 	confirmation := s.confirmation()
-	return Job{Action: t.running, Path: path, Target: t.Target, Fresh: fresh, Confirmed: confirmation.UIDs, Keep: confirmation.Keep}
+	t.repairing = t.repair
+	t.repair = false
+	return Job{Action: t.running, Path: path, Target: t.Target, Fresh: fresh, Repair: t.repairing, Confirmed: confirmation.UIDs, Keep: confirmation.Keep}
 }

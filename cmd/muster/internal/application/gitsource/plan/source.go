@@ -28,6 +28,8 @@ type Source struct {
 type target struct {
 	gitstatus.Target
 	followsImages bool
+	// repair is true from a user's request until the next job starts. repairing is true for that job.
+	repair, repairing bool
 	// running is empty without a job. A stopping job's result is void.
 	running  Action
 	stopping bool
@@ -135,6 +137,7 @@ func (s *Source) accept(id int64, now time.Time) {
 	decided := slices.Concat(confirmation.UIDs, confirmation.Keep)
 	for _, t := range s.targets {
 		t.reschedule(now)
+		t.repair = t.repair || confirmation.ID != id
 		if slices.ContainsFunc(t.Held, func(h gitstatus.Held) bool { return slices.Contains(decided, h.UID) }) {
 			t.stop(now)
 		}

@@ -86,6 +86,11 @@ func (s *Source) Done(path string, result Result, now time.Time) {
 	t.running = ""
 	if t.stopping {
 		t.stopping = false
+		t.repair = t.repair || t.repairing
+		return
+	}
+	if action == Inspect {
+		t.inspected(result, now)
 		return
 	}
 	t.Failure = continued(t.Failure, result.Failure, now)
@@ -117,6 +122,17 @@ func (s *Source) Done(path string, result Result, now time.Time) {
 	}
 	if action == UpdateImages && !result.Next.IsZero() {
 		t.due = now.Add(max(result.Next.Sub(now), time.Second))
+	}
+	if t.repair { // The request came during the job.
+		t.due = time.Time{}
+	}
+}
+
+// inspected has a target that differs from the cluster deployed again.
+func (t *target) inspected(result Result, now time.Time) {
+	if result.Drifted || result.Failure != nil {
+		t.setState(gitstatus.Pending, now)
+		t.repair = true
 	}
 }
 
