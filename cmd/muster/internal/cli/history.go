@@ -22,6 +22,8 @@ type historyScope struct {
 	access    accessFlags
 	namespace string
 	all       bool
+	// hasApplications is true if the command accepts the kind application.
+	hasApplications bool
 }
 
 func (f *historyScope) add(c *cobra.Command) {
@@ -34,6 +36,8 @@ type historyTarget struct {
 	id        uint64
 	object    history.Object
 	namespace string
+	// isApplication is true if the object is an application, or all applications if it has no name.
+	isApplication bool
 }
 
 // run connects, parses the argument, which is ID, KIND or KIND/NAME, and calls do. It searches all namespaces
@@ -61,6 +65,10 @@ func (f *historyScope) run(c *cobra.Command, args []string, do func(history.Clie
 		return do(client, target)
 	}
 	objects, err := client.Resolve(c.Context(), args[0])
+	name, isQualified, isApplication := parseApplication(args[0])
+	if f.hasApplications && isApplication && (isQualified || errors.Is(err, history.ErrUnknownKind)) {
+		return do(client, historyTarget{object: history.Object{Name: name}, namespace: target.namespace, isApplication: true})
+	}
 	if err != nil {
 		return err
 	}
@@ -106,6 +114,7 @@ type historyFlags struct {
 
 func newHistory() *cobra.Command {
 	var f historyFlags
+	f.hasApplications = true
 	c := &cobra.Command{
 		Use:   "history [ID | KIND | KIND/NAME]",
 		Short: "Show who changed which objects, and when",
@@ -115,6 +124,10 @@ Without an argument or with a kind, the command prints a table with a summary of
 change. With an object or the ID of a change, it prints diffs. The object does not
 have to exist any more.
 
+The kind application selects Compose projects, targets of Git sources, and manifests
+that muster apply --prune tracks. With a name, the command lists the application's
+revisions, with their changes in services, images and variable names.
+
 Changes by controllers are hidden unless you use --controllers. Changes of status and
 the values of Secrets are never recorded.
 
@@ -123,6 +136,8 @@ only objects that you may read.`,
 		Example: `  muster history -n shop --since 12h
   muster history deploy/web -n shop
   muster history 4711
+  muster history applications -A
+  muster history application/shop
 
   # Find out why the containers of a Deployment terminated
   muster history deploy/web -n shop --exits`,
@@ -140,6 +155,9 @@ only objects that you may read.`,
 }
 
 func (f *historyFlags) show(c *cobra.Command, client history.Client, t historyTarget) error {
+	if t.isApplication {
+		return f.showApplications(c, client, t)
+	}
 	query := &historyv1.ListChangesRequest{Namespace: t.namespace, Id: t.id, Resource: t.object.Resource, Name: t.object.Name,
 		User: f.user, IncludeControllers: f.controllers || f.exits || t.id > 0, Since: timestampOf(&f.since), Until: timestampOf(&f.until)}
 	if f.exits {
@@ -163,7 +181,11 @@ func (f *historyFlags) show(c *cobra.Command, client history.Client, t historyTa
 		case !f.exits && (t.id > 0 || t.object.Name != ""):
 			return changes.PrintDiffs(out)
 		}
-		return changes.PrintTable(out, t.namespace == "")
+		err := changes.PrintTable(out, t.namespace == "")
+		if err == nil && t.object.Resource == "" && !f.exits {
+			mentionApplications(c, client, t.namespace)
+		}
+		return err
 	})
 }
 

@@ -19,16 +19,22 @@ type undoFlags struct {
 	output           cmdline.OutputFlag
 	only, exclude    []string
 	partial, skipped bool
+	toRevision       int
 }
 
 func newUndo() *cobra.Command {
 	var f undoFlags
+	f.hasApplications = true
 	c := &cobra.Command{
 		Use:   "undo [ID | KIND/NAME]",
 		Short: "Revert a change, a creation or a deletion",
 		Long: `Revert a change from ` + "`muster history`" + `. Specify its ID, or an object to revert that
 object's latest change. Without an argument, the command reverts your own latest change
 in the namespace. The creation of a namespace or a CRD can be reverted only by its ID.
+
+To revert a deployment of a Compose project, of a Git source or of muster apply --prune,
+specify application/NAME. The command then deploys the last earlier revision that has
+succeeded, with its Secrets. It starts no task, and changes no volume's data.
 
 Unless you specify an object, an undo covers all changes of the same run of kubectl or
 muster. Promoting a rollout does not count as a change. To revert a Helm command, use
@@ -48,6 +54,10 @@ whose data is gone is restored with 0 replicas or suspended, or is skipped. Fini
 		Example: `  muster undo 4711
   muster undo deploy/web -n shop
 
+  # Roll back an application
+  muster undo application/shop
+  muster undo application/shop --to-revision 3
+
   # Restore a deleted namespace, or only one object of it
   muster undo namespace/shop
   muster undo namespace/shop --only configmap/settings
@@ -57,6 +67,12 @@ whose data is gone is restored with 0 replicas or suspended, or is skipped. Fini
 		Args: cmdline.MaxArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return f.run(c, args, func(client history.Client, t historyTarget) error {
+				if t.isApplication {
+					return f.rollBack(c, client, t)
+				}
+				if c.Flags().Changed("to-revision") {
+					return cmdline.UsageError(errors.New("--to-revision needs an application, as in application/shop"))
+				}
 				if t.object.Resource != "" && t.object.Name == "" {
 					return cmdline.UsageError(fmt.Errorf("muster undo needs an ID or KIND/NAME, got %q", args[0]))
 				}
@@ -69,6 +85,7 @@ whose data is gone is restored with 0 replicas or suspended, or is skipped. Fini
 	f.output.Add(c)
 	c.Flags().StringSliceVar(&f.only, "only", nil, "undo the change only for these objects and their volumes, each given as `KIND[/NAME]`")
 	c.Flags().StringSliceVar(&f.exclude, "exclude", nil, "do not undo the change for these objects, each given as `KIND[/NAME]`")
+	c.Flags().IntVar(&f.toRevision, "to-revision", 0, "roll the application back to revision `NUMBER`; the default is the last earlier revision that has succeeded")
 	c.Flags().BoolVar(&f.partial, "partial", false, "use several transactions if the undo is too large for one")
 	c.Flags().BoolVar(&f.skipped, "skipped", false, "change nothing, and print the manifests of the objects that the undo skips as unsafe")
 	return c

@@ -83,6 +83,9 @@ var shortNames = map[string]string{
 	"sa": "serviceaccounts", "sc": "storageclasses", "sts": "statefulsets", "svc": "services",
 }
 
+// ErrUnknownKind means that the cluster serves no kind with a name.
+var ErrUnknownKind = errors.New("unknown kind")
+
 // Resolve parses arguments of the form KIND or KIND/NAME.
 func (c Client) Resolve(ctx context.Context, arguments ...string) (objects []Object, err error) {
 	if len(arguments) == 0 {
@@ -117,7 +120,7 @@ func (c Client) Resolve(ctx context.Context, arguments ...string) (objects []Obj
 		case qualified:
 			objects = append(objects, Object{Resource: word, Name: name, Namespaced: true})
 		default:
-			return nil, fmt.Errorf("unknown kind %q: use KIND/NAME, such as deploy/web, or PLURAL.GROUP/NAME for a deleted CRD", word)
+			return nil, fmt.Errorf("%w %q: use KIND/NAME, such as deploy/web, or PLURAL.GROUP/NAME for a deleted CRD", ErrUnknownKind, word)
 		}
 	}
 	return objects, nil

@@ -84,6 +84,11 @@ func IsReversible(w prune.Object) bool {
 	return w.GetAnnotations()[rollout.OnFailureAnnotation] == "rollback" || (!halts(w) && !writesData(w))
 }
 
+// Endangers reports whether the return from one version of a workload to another runs other images on the same data.
+func Endangers(from, to prune.Object) bool {
+	return !IsReversible(to) && !slices.Equal(images(from), images(to))
+}
+
 func halts(w prune.Object) bool { return w.GetAnnotations()[rollout.OnFailureAnnotation] == "halt" }
 
 func images(w prune.Object) (names []string) {

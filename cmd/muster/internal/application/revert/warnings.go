@@ -1,0 +1,54 @@
+package revert
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/rollback"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
+	"github.com/musterhq/muster/internal/model/application"
+)
+
+// warnings says what a rollback does not restore, and what it overwrites.
+func warnings(state revision.State, target application.Revision, from, to revision.Content) (all []string) {
+	before := workloads(from)
+	var tasks []string
+	for _, w := range workloads(to) {
+		i := slices.IndexFunc(before, func(other prune.Object) bool { return other.String() == w.String() })
+		isTask := w.Kind.Kind == "Job"
+		switch {
+		case isTask:
+			tasks = append(tasks, w.GetName()+w.GetGenerateName())
+		case i >= 0 && rollback.Endangers(before[i], w):
+			all = append(all, fmt.Sprintf("%s gets its earlier image, but keeps its present data: if the newer image has migrated the data, restore a backup too", w))
+		}
+	}
+	if len(tasks) > 0 {
+		all = append(all, "a rollback starts no task, so these do not run: "+strings.Join(tasks, ", "))
+	}
+	if target.Outcome != application.Succeeded {
+		all = append(all, fmt.Sprintf("revision %d is not known to have worked", target.Number))
+	}
+	if !state.IsCurrent {
+		all = append(all, "an older client has deployed the application after its newest revision, and the changes above omit what that client did")
+	}
+	for _, difference := range state.Drift {
+		all = append(all, fmt.Sprintf("%s after the newest revision, and the rollback applies it again", difference))
+	}
+	if owner := state.Record.Owner; owner.Client == application.Git {
+		all = append(all, fmt.Sprintf("the rollback lasts until %s deploys a commit that changes the application", owner))
+	}
+	return all
+}
+
+func workloads(content revision.Content) (found []prune.Object) {
+	for _, manifest := range content.Objects {
+		o, err := prune.Decode(manifest)
+		if err == nil && o.Template() != nil {
+			found = append(found, o)
+		}
+	}
+	return found
+}
