@@ -2,6 +2,7 @@ package compose
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
@@ -58,7 +59,11 @@ func (d *deployment) launchOnce(ctx context.Context, u *unit.Unit) error {
 	}
 	key := watched.KeyOf(u.Workload)
 	live := now[key]
-	if live != nil && d.claim.IsDone(key.String()) && !d.repeats(now, u, live) {
+	isDone := d.claim.IsDone(key.String())
+	if isDone && live == nil && !d.claim.Repair {
+		return fmt.Errorf("service %s was deleted after its deployment: to create it again, run `muster git sync`", u.Name())
+	}
+	if isDone && live != nil && !d.repeats(now, u, live) {
 		u.Workload = live
 		u.StartedPods = true
 		return nil
