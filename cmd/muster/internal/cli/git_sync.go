@@ -17,8 +17,9 @@ func newGitSync() *cobra.Command {
 		Long: `Poll a source's repository now, deploy the targets that have changed, and retry those that
 have failed. The command fails unless all targets of the newest commit are deployed.
 
-Unchanged targets are skipped, so manual changes remain. Content that was rolled back is not
-deployed again. --force applies both.`,
+An unchanged target is applied again only if it has drifted: an object is missing, or a
+workload's containers or volumes were changed. Content that was rolled back is not deployed
+again. --force applies every target.`,
 		Example: `  git push && muster git sync shop`,
 		Args:    gitArguments(0),
 		RunE: func(c *cobra.Command, args []string) error {

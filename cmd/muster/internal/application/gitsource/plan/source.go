@@ -136,8 +136,10 @@ func (s *Source) accept(id int64, now time.Time) {
 	confirmation := s.confirmation()
 	decided := slices.Concat(confirmation.UIDs, confirmation.Keep)
 	for _, t := range s.targets {
+		if confirmation.ID != id {
+			t.requestRepair(now)
+		}
 		t.reschedule(now)
-		t.repair = t.repair || confirmation.ID != id
 		if slices.ContainsFunc(t.Held, func(h gitstatus.Held) bool { return slices.Contains(decided, h.UID) }) {
 			t.stop(now)
 		}

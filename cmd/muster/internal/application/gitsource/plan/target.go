@@ -60,6 +60,17 @@ func (t *target) reschedule(now time.Time) {
 	}
 }
 
+// requestRepair interrupts a retry, which may only be observing. A first attempt applies everything anyway.
+func (t *target) requestRepair(now time.Time) {
+	switch {
+	case t.running != Deploy:
+		t.repair = true
+	case t.failures > 0 && !t.repairing:
+		t.repair = true
+		t.stop(now)
+	}
+}
+
 func (t *target) force(now time.Time) {
 	digest := t.Digest
 	if digest == "" {
@@ -123,7 +134,7 @@ func (s *Source) Done(path string, result Result, now time.Time) {
 	if action == UpdateImages && !result.Next.IsZero() {
 		t.due = now.Add(max(result.Next.Sub(now), time.Second))
 	}
-	if t.repair { // The request came during the job.
+	if t.repair && t.State == gitstatus.Deployed { // The request came during the job.
 		t.due = time.Time{}
 	}
 }

@@ -88,6 +88,27 @@ func TestFailureIsRetriedWithBackoff(t *testing.T) {
 	})
 }
 
+func TestOnlyASyncRepairsDrift(t *testing.T) {
+	simulate(t, files{"a": "1", "b": "1"}, func(t *testing.T, w *world) {
+		w.locked(func() { delete(w.live, "a") })
+		time.Sleep(time.Hour)
+		w.expect("a", gitstatus.Deployed, "", 1)
+		w.sync()
+		w.expect("a", gitstatus.Deployed, "1", 2)
+		w.expect("b", gitstatus.Deployed, "1", 1)
+		equal(t, "repair", get(w, &w.lastWasRepair), true)
+	})
+}
+
+func TestARetryIsNoRepair(t *testing.T) {
+	simulate(t, files{"a": "failing"}, func(t *testing.T, w *world) {
+		w.sync()
+		equal(t, "repair for a sync", get(w, &w.lastWasRepair), true)
+		time.Sleep(time.Minute)
+		equal(t, "repair for a retry", get(w, &w.lastWasRepair), false)
+	})
+}
+
 func TestSyncWaitsForDependentTargets(t *testing.T) {
 	simulate(t, files{}, func(t *testing.T, w *world) {
 		w.push(files{"a": "needs b", "b": "needs c", "c": "1"})

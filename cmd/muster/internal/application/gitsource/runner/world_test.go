@@ -43,6 +43,7 @@ type world struct {
 	polls, reads, open int
 	imageChecks        int
 	down, confirmed    bool
+	lastWasRepair      bool
 	readTime           time.Duration
 	readFailure        *gitstatus.Failure
 	serverVersion      string
@@ -252,6 +253,7 @@ func (s *snapshot) Run(ctx context.Context, job plan.Job, progress func(string))
 	switch job.Action {
 	case plan.Deploy:
 		progress("waiting")
+		set(s.world, &s.lastWasRepair, job.Repair)
 		cause := s.deploy(ctx, job.Path)
 		if cause != "" {
 			return plan.Result{Failure: &gitstatus.Failure{Cause: cause}, NoRetry: s.files[job.Path] == "failing job"}
@@ -262,6 +264,10 @@ func (s *snapshot) Run(ctx context.Context, job plan.Job, progress func(string))
 			return plan.Result{Next: time.Now().Add(-time.Minute)}
 		}
 		return plan.Result{Next: time.Now().Add(time.Hour)}
+	case plan.Inspect:
+		var drifted bool
+		s.locked(func() { drifted = s.live[job.Path] == "" })
+		return plan.Result{Drifted: drifted}
 	case plan.Survey:
 		return plan.Result{Remaining: true}
 	case plan.Prune:
