@@ -98,3 +98,30 @@ func TestOutageOfTheServersFailsNoRollout(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartDelaysTheEndOfAStep(t *testing.T) {
+	start := time.Unix(1e9, 0)
+	restart := metav1.NewTime(start.Add(3 * time.Second))
+	pod := &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
+	facts := phases.Facts{
+		New:       phases.Side{Pods: []*corev1.Pod{pod}},
+		Available: func() bool { return true },
+		Measure:   func() []rollout.Result { return nil },
+	}
+	policy := &rollout.Policy{Steps: []rollout.Step{{Duration: 5 * time.Second}}, Checks: rollout.Checks{MaxRestarts: 1}}
+	m := phases.Machine{Output: new(phases.Output), Policy: policy, Name: "v2", Now: start}
+	m.Begin("v1", nil)
+	m.Evaluate(facts)
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
+		RestartCount:         1,
+		State:                corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: restart}},
+		LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3, FinishedAt: restart}},
+	}}
+	for i, want := range []rollout.Phase{rollout.Observing, rollout.Succeeded} {
+		m.Now = restart.Add(time.Duration(4+i) * time.Second)
+		m.Evaluate(facts)
+		if m.State.Phase != want {
+			t.Errorf("%d seconds after the restart: %s", 4+i, m.State)
+		}
+	}
+}

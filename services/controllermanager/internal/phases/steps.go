@@ -123,7 +123,8 @@ func (m *Machine) advance(f Facts, outcome rollout.Outcome) {
 	if s.Phase == rollout.Observing {
 		s.Until = metav1.NewTime(s.Since.Add(step.Duration))
 		end := m.Clock().Deadline(s.Since.Time, step.Duration)
-		if m.Passed(end) && f.Available() && outcome != rollout.Unknown {
+		recovered := verdict.Recovered(f.New.Pods, step.Duration, m.Clock())
+		if m.Passed(end) && m.Passed(recovered) && f.Available() && outcome != rollout.Unknown {
 			m.endStep(s.Step+1, "passed")
 		}
 	}

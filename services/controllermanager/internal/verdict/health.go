@@ -54,6 +54,20 @@ func Health(checks rollout.Checks, newPods, stablePods []*corev1.Pod, clock Cloc
 	return results, h.recheck
 }
 
+// Recovered returns when all containers of the new pods will have run for a step's duration since their last restart, or
+// the zero time. A long step needs only crashWindow, or else a large workload would never finish.
+func Recovered(newPods []*corev1.Pod, duration time.Duration, clock Clock) (at time.Time) {
+	h := &health{Clock: clock}
+	for _, pod := range relevant(newPods) {
+		for _, c := range podstate.Containers(pod) {
+			if c.RestartCount > 0 && c.State.Running != nil && podstate.LastExit(&c) != nil && !podstate.Rebooted(&c) {
+				at = latest(at, h.restarted(pod, &c).Add(min(duration, crashWindow)))
+			}
+		}
+	}
+	return at
+}
+
 type health struct {
 	rollout.Checks
 	Clock
