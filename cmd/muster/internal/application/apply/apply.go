@@ -53,7 +53,7 @@ type Config struct {
 	Siblings func(context.Context) ([]string, error)
 	// Preflight applies nothing if a dry run rejects an object.
 	Preflight bool
-	// CheckRollouts enables checked rollouts where a rollback is safe.
+	// CheckRollouts enables checked rollouts where a rollback is safe, and makes Wait observe the pods of all workloads.
 	CheckRollouts bool
 	// Request says who deploys the revision. Its RetryFailed runs a failed Job again, even if its manifest is unchanged.
 	Request revision.Request

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/rollback"
 	"github.com/musterhq/muster/cmd/muster/internal/application/readiness"
 	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -152,6 +153,10 @@ func (cfg Config) applyAndWait(ctx context.Context, p part, all []manifest.Manif
 // wait waits until objects are ready.
 func (cfg Config) wait(ctx context.Context, written []readiness.Object) error {
 	w := &readiness.Waiter{Client: cfg.Client, Logs: cfg.Logs, Out: cfg.Out, Err: cfg.Err, OnStep: cfg.onStep}
+	w.RepairsStatefulSets = cfg.Inventory != nil
+	if cfg.CheckRollouts {
+		w.Observation = rollback.Observation
+	}
 	return w.Wait(ctx, written)
 }
 

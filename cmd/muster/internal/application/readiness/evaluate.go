@@ -28,6 +28,8 @@ type verdict struct {
 	parentMissing bool
 	// phase is that of a checked rollout that has not succeeded.
 	phase rollout.Phase
+	// cause is set if the verdict needs no diagnosis.
+	cause problem
 }
 
 func pending(why string) verdict { return verdict{state: waiting, why: why} }

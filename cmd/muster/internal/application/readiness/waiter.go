@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/observe"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/builtin"
 	"github.com/musterhq/muster/cmd/muster/internal/client/explain/ingress"
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -59,6 +60,10 @@ type Waiter struct {
 	Out, Err io.Writer
 	// OnStep, if set, is called repeatedly during the steps of a checked rollout, until any object has failed.
 	OnStep func(rollout.Phase)
+	// Observation, unless it is 0, is how long the pods of a workload must run without a restart by default.
+	Observation time.Duration
+	// RepairsStatefulSets deletes a broken pod of an earlier template, which would block the update of its StatefulSet.
+	RepairsStatefulSets bool
 
 	statusKinds map[schema.GroupVersionKind]bool
 }
@@ -81,6 +86,9 @@ type awaited struct {
 	key, text        string // of the current problem
 	jobWatch         *jobWatch
 	phase            rollout.Phase // of a checked rollout
+	observer         observe.Observer
+	podsRead         time.Time
+	repaired         []string // the names of pods
 }
 
 // Wait waits until all objects are ready. It returns an *UnreadyError if some have failed, or are still unready
@@ -176,6 +184,7 @@ func (w *Waiter) check(ctx context.Context, a *awaited) state {
 		return terminal
 	}
 	v := w.refine(ctx, a, u, evaluate(u))
+	v = w.checkPods(ctx, a, u, v)
 	a.phase = v.phase
 	if a.key == "" { // nothing has been reported yet
 		a.text = v.why
@@ -183,7 +192,11 @@ func (w *Waiter) check(ctx context.Context, a *awaited) state {
 	reportIsDue := time.Since(a.since) > reportInterval && time.Since(a.diagnosed) > reportInterval
 	if v.state == terminal || (v.state == waiting && reportIsDue) {
 		a.diagnosed = time.Now()
-		w.report(ctx, a, v, w.diagnose(ctx, u))
+		cause := v.cause
+		if cause.key == "" {
+			cause = w.diagnose(ctx, u)
+		}
+		w.report(ctx, a, v, cause)
 	}
 	return v.state
 }
