@@ -189,7 +189,12 @@ func behaviour(pod *corev1.Pod, age time.Duration) corev1.PodStatus {
 		health("True")
 	case image == "unhealthy":
 		health("False")
-	case image == "succeeds" && late:
+	case image == "flaps": // It exits every 3 seconds, and restarts immediately.
+		c.RestartCount = int32(age / (3 * time.Second))
+		if c.RestartCount > 0 {
+			c.LastTerminationState = exited(2)
+		}
+	case image == "succeeds" && late, strings.HasPrefix(image, "release") && pod.Spec.RestartPolicy == corev1.RestartPolicyNever && late:
 		status.Phase, c.State = corev1.PodSucceeded, exited(0)
 	case image == "fails" && late:
 		status.Phase, c.State = corev1.PodFailed, exited(3)

@@ -28,7 +28,7 @@ func (d *deployment) startUnits(ctx context.Context) (updated []string, err erro
 	d.Units = slices.DeleteFunc(d.Units, d.isSettled)
 	err = d.control.StartWithin(ctx, d.View, d.Units, lifecycle.GoalOf(d.Wait), d.WaitTimeout, d.launchOnce)
 	for _, u := range d.Units {
-		if u.Launched() && !u.Kept && verdict.Of(d.View.Now(), u.Workload, u.Services[0], verdict.Started).Done {
+		if u.Launched() && !u.Kept && !u.Unproven && verdict.Of(d.View.Now(), u.Workload, u.Services[0], verdict.Started).Done {
 			updated = append(updated, workload.ServiceLabel(u.Workload))
 		}
 	}
@@ -99,6 +99,7 @@ func templateChanged(before, after sdk.Object) bool {
 // launch creates or updates a unit's workload, and starts its services.
 func (d *deployment) launch(ctx context.Context, u *unit.Unit) error {
 	d.keepReplicas(u) // An autoscaler may have acted during the wait for the dependencies.
+	d.allowEarlyExits(u)
 	m := d.Manifests[watched.KeyOf(u.Workload)]
 	live := d.View.Now()[m.Key()]
 	recreate := d.recreates(u)

@@ -206,6 +206,7 @@ func (d *deployment) selectUnits() error {
 	}
 	d.targets = selection.from(graphOf(d.Units)) // The plan lacks the skipped services.
 	d.Units = slices.DeleteFunc(d.Units, func(u *unit.Unit) bool { return !u.HasAny(d.targets) })
+	d.omitTasks()
 	unit.Link(d.Units)
 	for _, u := range d.Units {
 		d.addChecks(u)

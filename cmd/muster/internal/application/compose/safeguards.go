@@ -14,8 +14,10 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/autoscaled"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -47,12 +49,15 @@ func (d *deployment) keepReplicas(u *unit.Unit) {
 	}
 }
 
-// addChecks gives a unit's manifest a checked rollout, if the options ask for that and a rollback is safe.
+// addChecks has a unit observed if the options ask for that, and gives its manifest a checked rollout if a rollback is safe.
 func (d *deployment) addChecks(u *unit.Unit) {
 	if d.Observation == 0 {
 		return
 	}
 	u.Checked = true
+	if !isTask(u.Workload) && !workload.IsScheduled(u.Workload) {
+		u.Observation = &safeguard.Observation{Period: d.Observation}
+	}
 	m := d.Manifests[watched.KeyOf(u.Workload)]
 	var services []types.ServiceConfig
 	for _, svc := range u.Services {
@@ -60,6 +65,20 @@ func (d *deployment) addChecks(u *unit.Unit) {
 	}
 	for name, value := range safeguard.Annotations(d.Before, m.Typed, services, d.Observation) {
 		m.Annotate(name, value)
+	}
+}
+
+// allowEarlyExits relaxes the checked rollout of a unit that starts together with a dependency, and may exit until that is ready.
+func (d *deployment) allowEarlyExits(u *unit.Unit) {
+	isStarting := func(n unit.Dependency) bool {
+		return n.Condition == types.ServiceConditionStarted && n.Unit.StartedPods
+	}
+	if !u.Checked || !slices.ContainsFunc(u.Dependencies, isStarting) {
+		return
+	}
+	m := d.Manifests[watched.KeyOf(u.Workload)]
+	if m.Fields.GetAnnotations()[rollout.StrategyAnnotation] != "" {
+		m.Annotate(rollout.MaxRestartsAnnotation, safeguard.EarlyRestarts)
 	}
 }
 

@@ -55,7 +55,7 @@ type UpOptions struct {
 
 	// The remaining options have no flags.
 
-	// Observation, unless it is 0, enables checked rollouts, and is how long they observe new pods by default.
+	// Observation, unless it is 0, enables checked rollouts, and is how long all pods must run by default.
 	Observation time.Duration
 	// KeepAutoscaledReplicas leaves the replicas of a service to its autoscaler.
 	KeepAutoscaledReplicas bool
@@ -63,6 +63,10 @@ type UpOptions struct {
 	HoldOrphans bool
 	// Pins has references with digests for tags, which are then not resolved.
 	Pins map[string]string
+	// OutrunTags are the pinned tags whose tasks do not run, because a task has already run with a newer image.
+	OutrunTags []string
+	// KeepCompletedTasks does not repeat a task that has succeeded and is unchanged.
+	KeepCompletedTasks bool
 	// At most one of Source and Paste is set.
 	Source *Source
 	Paste  *Paste

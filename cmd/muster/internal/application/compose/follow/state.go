@@ -87,10 +87,21 @@ func (s *State) Pins() map[string]string {
 	return pins
 }
 
+// Outrun returns the tags whose tasks must not run, in order.
+func (s *State) Outrun() (names []string) {
+	for name, tag := range s.Tags {
+		if tag.OmitsTasks() {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // Rejected returns the references of the tags' current images that have been rolled back.
 func (s *State) Rejected() (references []string) {
 	for name, tag := range s.Tags {
-		if tag.LatestIsRejected() {
+		if tag.Interval != 0 && tag.LatestIsRejected() {
 			references = append(references, name+"@"+tag.Latest)
 		}
 	}

@@ -29,6 +29,9 @@ type Tag struct {
 	Pinned   string   `json:"pinned,omitempty"`
 	Stable   string   `json:"stable,omitempty"`
 	Rejected []string `json:"rejected,omitempty"`
+	// Outrun is true if a task has started with a rejected digest, and may have migrated data that Stable's tasks would damage.
+	// It is stored, because a user can delete the task.
+	Outrun bool `json:"outrun,omitempty"`
 }
 
 // Due returns the time of the next check.
@@ -65,18 +68,35 @@ func (t *Tag) Advance() {
 
 // Observe draws the verdict on the pinned digest from the services that use the tag.
 func (t *Tag) Observe(users Users) {
-	working := users.workingDigest()
+	working := t.followers(users).workingDigest()
 	isTrial := t.Pinned != t.Stable
 	// Outside a trial, another digest stems from `up` or an undo. The next commit must not revert that.
 	if working != "" && (working == t.Pinned || !isTrial) {
+		t.Outrun = t.Outrun && !isTrial
 		t.adopt(working)
-		return
-	}
-	if isTrial && t.Stable != "" && users.canLeave(t.Pinned) {
+	} else if isTrial && t.Stable != "" && users.canLeave(t.Pinned) {
 		t.Rejected = append(t.Rejected, t.Pinned)
 		t.Rejected = t.Rejected[max(0, len(t.Rejected)-maxRejected):]
 		t.Pinned = t.Stable
 	}
+	if slices.ContainsFunc(users, t.isRejectedTask) {
+		t.Outrun = true
+	} else if slices.ContainsFunc(users, func(u User) bool { return u.Task && u.Works }) {
+		t.Outrun = false
+	}
+}
+
+// OmitsTasks reports whether the tag's tasks must not run with the pinned digest.
+func (t *Tag) OmitsTasks() bool { return t.Outrun && t.Pinned == t.Stable }
+
+func (t *Tag) isRejectedTask(u User) bool { return u.Task && slices.Contains(t.Rejected, u.Digest) }
+
+// followers returns the users that must have the pinned digest. A task keeps a rejected digest until the next trial.
+func (t *Tag) followers(users Users) Users {
+	if t.Pinned != t.Stable {
+		return users
+	}
+	return slices.DeleteFunc(slices.Clone(users), t.isRejectedTask)
 }
 
 func (t *Tag) adopt(digest string) {
@@ -93,7 +113,7 @@ func (t *Tag) NeedsUpdate(users Users) bool {
 		if u.RolledBack && u.Digest == t.Stable { // The commit is at fault, and would discredit a new image.
 			return false
 		}
-		if slices.Contains(t.Rejected, u.Digest) {
+		if !u.Task && slices.Contains(t.Rejected, u.Digest) {
 			return true
 		}
 		isIncomplete = isIncomplete || (t.Pinned != t.Stable && u.Digest != t.Pinned)

@@ -1,13 +1,16 @@
 package follow
 
 import (
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/observe"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/rollback"
 	"github.com/musterhq/muster/sdk"
@@ -23,6 +26,8 @@ type User struct {
 	Crashed bool
 	// Reversible is true if an earlier image may run on the service's data.
 	Reversible bool
+	// Task is true if the service runs once, as a Job.
+	Task bool
 }
 
 // Users are the services of one tag.
@@ -40,15 +45,21 @@ func UserOf(s watched.Snapshot, w sdk.Object, service workload.Service) (tag str
 		_, u.Digest, _ = strings.Cut(workload.Status(progress.Current[0], service.Container).ImageID, "@")
 	}
 	goal := verdict.Working
-	if watched.KeyOf(w).Kind == "Job" {
+	var doubts []observe.Doubt
+	u.Task = watched.KeyOf(w).Kind == "Job"
+	if u.Task {
 		goal = verdict.Completed
+	} else if !workload.IsScheduled(w) {
+		observation := safeguard.Observation{Period: rollback.Observation}
+		doubts = observation.Doubts(s, w, service, time.Now())
 	}
 	state := verdict.Of(s, w, service, goal)
 	u.Service = service.Name
-	u.Works = state.Done
+	u.Works = state.Done && len(doubts) == 0
 	u.RolledBack = safeguard.HasFailed(s, w)
 	u.Failed = u.RolledBack || progress.Failure != ""
-	u.Crashed = state.Fault != nil && state.Fault.Pod != ""
+	hasRestarted := slices.ContainsFunc(doubts, func(d observe.Doubt) bool { return d.Exit != nil })
+	u.Crashed = hasRestarted || (state.Fault != nil && state.Fault.Pod != "")
 	u.Reversible = rollback.IsReversible(prune.Of(w))
 	return tag, u
 }

@@ -91,6 +91,7 @@ func (c *Controller) Start(ctx context.Context, v *watched.View, units []*unit.U
 			}
 			close(u.Done)
 			err = c.AwaitAll(running, v, u, g, u.StartedPods)
+			u.Unproven = u.Observation != nil && err != nil
 			if u.Checked && running.Err() == nil { // A service that stays broken must not block the others' updates.
 				failures[i] = err
 				return nil
@@ -173,6 +174,9 @@ func (c *Controller) Await(ctx context.Context, v *watched.View, u *unit.Unit, s
 		}
 		if event != "" {
 			state = verdict.Failing(verdict.EventTimeout, "cannot start: %s", event)
+		}
+		if u.Observation != nil && g == verdict.Working {
+			state = u.Observation.Verdict(s, u.Workload, svc, state, time.Now())
 		}
 		if u.Checked {
 			state = safeguard.Verdict(s, u.Workload, state)

@@ -1,4 +1,4 @@
-// Package safeguard gives the services of an unattended deployment checked rollouts, and reads their results.
+// Package safeguard gives the services of an unattended deployment checked rollouts, reads their results, and observes all pods.
 package safeguard
 
 import (
@@ -21,6 +21,8 @@ const (
 	// CommitObservation is the default of update_config.monitor. ImageObservation is longer, because no user waits for it.
 	CommitObservation = rollback.Observation
 	ImageObservation  = 30 * time.Second
+	// EarlyRestarts is how often Docker's backoff restarts a container in the 25 seconds that a dependency may take to start.
+	EarlyRestarts = "8"
 	// Docker's defaults for a health check's interval and timeout, and for its retries.
 	checkPeriod  = types.Duration(30 * time.Second)
 	checkRetries = 3

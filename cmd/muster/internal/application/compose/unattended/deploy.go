@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/compose-spec/compose-go/v2/types"
 	apitypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
@@ -45,9 +46,30 @@ func (p *Project) Deploy(ctx context.Context, c Cluster) (Result, error) {
 	if err != nil {
 		return result, err
 	}
-	maps.DeleteFunc(t.Tags, func(name string, _ *follow.Tag) bool { return p.tags[name].Interval == 0 })
+	maps.DeleteFunc(t.Tags, func(name string, tag *follow.Tag) bool {
+		return p.tags[name].Interval == 0 && !(tag.OmitsTasks() && p.hasImage(name)) // The project keeps the older digest.
+	})
 	result.Rejected = t.Rejected()
 	return result, t.Save(ctx)
+}
+
+func (p *Project) hasImage(name string) bool {
+	for _, service := range p.file.Services {
+		if service.Image == name {
+			return true
+		}
+	}
+	return false
+}
+
+// isAwaitedTask reports whether another service waits for a service to complete.
+func (p *Project) isAwaitedTask(name string) bool {
+	for _, service := range p.file.Services {
+		if service.DependsOn[name].Condition == types.ServiceConditionCompletedSuccessfully {
+			return true
+		}
+	}
+	return false
 }
 
 // UpdateImages deploys the services whose tags have moved, according to CheckImages. It succeeds if a new image fails and
@@ -61,6 +83,7 @@ func (p *Project) UpdateImages(ctx context.Context, c Cluster) (Result, error) {
 	options := p.options()
 	options.Observation = safeguard.ImageObservation
 	options.NoDeps = true
+	options.KeepCompletedTasks = true
 	options.RemoveOrphans = false
 	for name, tag := range t.Tags {
 		if p.tags[name].Interval == 0 || !tag.NeedsUpdate(t.users[name]) {
@@ -69,7 +92,8 @@ func (p *Project) UpdateImages(ctx context.Context, c Cluster) (Result, error) {
 		tag.Advance()
 		for _, service := range p.file.Services {
 			isRunning := slices.ContainsFunc(t.users[name], func(u follow.User) bool { return u.Service == service.Name })
-			if isRunning && service.Image == name && !slices.Contains(options.Skip, service.Name) {
+			isMissed := tag.Outrun && p.isAwaitedTask(service.Name) // No commit has recreated it after a deletion.
+			if (isRunning || isMissed) && service.Image == name && !slices.Contains(options.Skip, service.Name) {
 				options.Services = append(options.Services, service.Name)
 			}
 		}
@@ -86,6 +110,7 @@ func (p *Project) rollOut(ctx context.Context, c Cluster, t *tags, options compo
 	for {
 		options.Pins = t.Pins()
 		options.Source.Request = c.Request
+		options.OutrunTags = t.Outrun()
 		if err := t.Save(ctx); err != nil {
 			return p.result(c, compose.Result{}, nil), err
 		}
@@ -100,6 +125,7 @@ func (p *Project) rollOut(ctx context.Context, c Cluster, t *tags, options compo
 			result.Rejected = t.Rejected()
 			return result, errors.Join(upErr, t.Save(ctx))
 		}
+		options.KeepCompletedTasks = true
 		_, _ = fmt.Fprintf(out.Log(), "Returning to the previous image: %v\n", upErr)
 	}
 }

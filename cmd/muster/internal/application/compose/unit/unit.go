@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/internal/model/metakey"
@@ -35,6 +36,9 @@ type Unit struct {
 	Followed bool
 	// Checked is true if the command leaves failed containers to a checked rollout, and updates other units despite them.
 	Checked bool
+	// Observation is nil unless the unit works only after a period without a restart. Unproven is true if it has not.
+	Observation *safeguard.Observation
+	Unproven    bool
 }
 
 // Dependency is a service of another unit that a unit waits for.
