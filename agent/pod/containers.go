@@ -74,6 +74,10 @@ func (r *containers) start(ctx context.Context, pod *corev1.Pod, s plan.Start, f
 		return 0, err
 	}
 	if imagevolume.Inspects(c) {
+		if err := r.configs.CheckHostDevices(pod, c); err != nil {
+			r.cannotCreate(pod, c, "CreateContainerConfigError", err)
+			return configRetry, nil
+		}
 		r.configs.Inspect(c.Name, img)
 		r.inspected[c.Name] = img.RepoDigest
 		r.waits[c.Name] = waiting{Reason: imagevolume.ReasonInspected, Message: "The image is on the node. This container does not start."}

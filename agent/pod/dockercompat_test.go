@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/imagevolume"
 )
 
 func withOptions(p *corev1.Pod, options string) *corev1.Pod {
@@ -183,6 +184,19 @@ func TestContainerWaitsForAHostDevice(t *testing.T) {
 		if got := r.runtime.Config("uid-a", "main"); got.Privileged || !slices.Equal(got.Devices, want) {
 			t.Errorf("the configuration is %+v", got)
 		}
+	})
+}
+
+func TestInspectionReportsAMissingHostDevice(t *testing.T) {
+	inBubble(t, busybox, func(t *testing.T, r *rig) {
+		stick := filepath.Join(r.dir, "stick")
+		r.apply(withOptions(simple("a", imagevolume.InspectCommand), `{"devices":[{"hostPath":"`+stick+`"}]}`))
+		r.expectMain("Pending CreateContainerConfigError 0")
+		if err := os.Symlink(os.DevNull, stick); err != nil {
+			t.Fatal(err)
+		}
+		r.after(5 * time.Second)
+		r.expectMain("Pending " + imagevolume.ReasonInspected + " 0")
 	})
 }
 

@@ -7,10 +7,17 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/finding"
 )
+
+// CheckHostDevices returns an error if the node lacks a device in the options of an unprivileged container.
+func (b *Builder) CheckHostDevices(pod *corev1.Pod, c *corev1.Container) error {
+	return b.addHostDevices(dockercompat.OptionsOf(pod.Annotations, c.Name), &runtime.ContainerConfig{})
+}
 
 // addHostDevices adds the devices in a container's options. It needs cfg.Privileged.
 func (b *Builder) addHostDevices(options dockercompat.Options, cfg *runtime.ContainerConfig) error {
