@@ -59,6 +59,9 @@ func (cfg Config) applyTracked(ctx context.Context, given, manifests []manifest.
 	if err == nil && (cfg.Preflight || len(predecessors) > 0) {
 		err = cfg.preflight(ctx, manifests, served)
 	}
+	if err == nil {
+		err = cfg.checkReplacements(ctx, manifests, predecessors, obsolete)
+	}
 	if err != nil {
 		return fmt.Errorf("nothing was applied: %w%s", err, serviceHint(obsolete))
 	}
