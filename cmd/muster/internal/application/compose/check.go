@@ -177,6 +177,15 @@ type result struct {
 	index int
 }
 
+func (r result) stored() (sdk.Object, error) {
+	fields, err := txn.StoredFields(r.done, r.index)
+	if err != nil {
+		return nil, err
+	}
+	m, err := txn.NewManifest(fields)
+	return m.Typed, err
+}
+
 // dryRun has the server check all writes together, and the pods that they would cause. Only pods are subject to Pod
 // Security, limit ranges and most quotas.
 func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
@@ -186,7 +195,10 @@ func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
 	}
 	var pods, exempt []txn.Step
 	for _, u := range d.Units {
-		steps = append(steps, d.Manifests[watched.KeyOf(u.Workload)].Step())
+		m := d.Manifests[watched.KeyOf(u.Workload)]
+		apply := m.Step()
+		apply.Ops = d.applyOps(m, d.Before[m.Key()])
+		steps = append(steps, apply)
 		s := d.samplePods(u)
 		if s.MayExceedQuota {
 			exempt = append(exempt, s)
@@ -225,7 +237,8 @@ func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []txn
 				d.Report.Warnf("%s", warning)
 			}
 			for op, i := range stepOf {
-				if remaining[i].Applied.Fields != nil {
+				endsStep := op == len(stepOf)-1 || stepOf[op+1] != i
+				if endsStep && remaining[i].Applied.Fields != nil {
 					results = append(results, result{Manifest: remaining[i].Applied, done: done, index: op})
 				}
 			}

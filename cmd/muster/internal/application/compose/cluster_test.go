@@ -108,7 +108,7 @@ func (c *cluster) reconcile(ctx context.Context) {
 		wanted[owner.GetUID()] = true
 		if !slices.ContainsFunc(pods, func(p *corev1.Pod) bool { return metav1.IsControlledBy(p, owner) }) {
 			pod := &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
-			if image := pod.Spec.Containers[0].Image; image == "runs" || image == "healthy" {
+			if image := pod.Spec.Containers[0].Image; image == "runs" || image == "healthy" || image == "serves" {
 				pod.Spec.NodeName = "n1"
 			}
 			pod.Namespace, pod.GenerateName, pod.OwnerReferences = namespace, owner.GetName()+"-", ownedBy(owner, kind)
@@ -200,6 +200,8 @@ func behaviour(pod *corev1.Pod, age time.Duration) corev1.PodStatus {
 		status.Phase, c.State = corev1.PodFailed, exited(3)
 	case image == "crashes" && age > 300*time.Millisecond, image == "recovers" && age < 10*time.Second:
 		c.State, c.LastTerminationState = waiting("CrashLoopBackOff"), exited(2)
+	case image == "serves":
+		status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: "True"}}
 	case image == "forbidden":
 		return corev1.PodStatus{Phase: corev1.PodFailed, Reason: "SysctlForbidden", Message: "forbidden sysctl"}
 	case image == "sleeps":

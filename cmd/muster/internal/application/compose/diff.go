@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -14,12 +15,14 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/drift"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
+	"github.com/musterhq/muster/sdk"
 )
 
 const (
@@ -37,48 +40,78 @@ func (d *deployment) printDiff(results []result) error {
 	if d.NewNamespace {
 		out.Add("create", "namespace/%s", d.Namespace)
 	}
+	changes, err := d.serviceChanges(results)
+	if err != nil {
+		return err
+	}
 	mask := d.masker()
 	for _, r := range results {
-		if err := d.describeResult(&out, r, mask); err != nil {
+		if isHashed(r.Typed) && !d.restoresSecret(r) { // Its service's change names the variables and files.
+			continue
+		}
+		if err := d.describeResult(&out, r, d.summaryOf(r.Manifest, changes), mask); err != nil {
 			return err
 		}
 	}
+	d.images.DescribePulls(&out)
 	d.describeActions(&out)
 	return d.Report.Show(out)
 }
 
-func (d *deployment) describeResult(out *report.Changes, r result, mask *strings.Replacer) error {
+// describeResult adds an object's change, under the summary of its service if it has one.
+func (d *deployment) describeResult(out *report.Changes, r result, summary string, hide *strings.Replacer) error {
 	k := r.Key()
-	show := func(verb, subject string, before, after objectdiff.Object) {
-		if diff := objectdiff.Unified(visible(before, k, mask), visible(after, k, mask)); diff != "" {
-			*out = append(*out, &projectv1.Change{Verb: verb, Subject: subject, Diff: diff})
+	mask := hide.Replace
+	if summary != "" { // It says why the names of the Secrets change.
+		stable := d.stableNames()
+		mask = func(text string) string { return hide.Replace(stable.Replace(text)) }
+	}
+	diff := func(before, after objectdiff.Object) string {
+		return objectdiff.Unified(visible(before, k, mask), visible(after, k, mask))
+	}
+	show := func(verb string, before, after objectdiff.Object) {
+		if text := diff(before, after); text != "" || summary != "" {
+			*out = append(*out, &projectv1.Change{Verb: verb, Subject: cmp.Or(summary, k.String()), Diff: text})
 		}
 	}
 	live := d.Before[k]
 	if live == nil {
-		show("create", k.String(), nil, r.Fields.Object)
+		show("create", nil, r.Fields.Object)
 		return nil
 	}
 	stored, err := txn.StoredFields(r.done, r.index)
 	if err != nil {
 		return err
 	}
-	before, err := runtime.DefaultUnstructuredConverter.ToUnstructured(live)
+	before, err := runtime.DefaultUnstructuredConverter.ToUnstructured(d.withoutShadows(r.Manifest, live))
 	if err != nil {
 		return err
 	}
 	switch {
 	case d.objectToReplace(r.Manifest) == nil:
-		show("update", k.String(), before, stored.Object)
-		editors := strings.Join(drift.Managers(stored), ", ")
-		show("keep", fmt.Sprintf("changes to %s that are not in the Compose file (by %s)", k, editors), drift.Without(stored), stored.Object)
+		show("update", before, stored.Object)
+		if kept := diff(drift.Without(stored), stored.Object); kept != "" {
+			subject := fmt.Sprintf("changes to %s that are not in the Compose file (by %s)", k, strings.Join(drift.Managers(stored), ", "))
+			*out = append(*out, &projectv1.Change{Verb: "keep", Subject: subject, Diff: kept})
+		}
 	case k.Kind == "Job" && !jobChanged(live, r.Typed):
 		out.Add("run", "%s again", k)
 	default:
 		asLive := strings.NewReplacer(stored.GetName(), live.GetName(), string(stored.GetUID()), string(live.GetUID()))
-		show("replace", k.String(), before, masked(stored.Object, asLive.Replace).(objectdiff.Object))
+		show("replace", before, masked(stored.Object, asLive.Replace).(objectdiff.Object))
 	}
 	return nil
+}
+
+// withoutShadows keeps the values of the variables that `up` resets out of a diff.
+func (d *deployment) withoutShadows(m txn.Manifest, live sdk.Object) sdk.Object {
+	shadows := d.shadowsOf(m, live)
+	if len(shadows) == 0 {
+		return live
+	}
+	reset := live.DeepCopyObject().(sdk.Object)
+	shadows.Remove(&workload.Template(reset).Spec)
+	return reset
 }
 
 // wouldStart reports whether `up` would start a deployed service that is stopped or has exited. A Job is replaced instead.
@@ -119,18 +152,21 @@ func (d *deployment) describeActions(out *report.Changes) {
 		out.Add("delete", "%s", watched.KeyOf(u.Workload))
 	}
 	for _, o := range d.outdated(remaining, updated) {
-		out.Add("delete", "%s", watched.KeyOf(o))
+		if !isHashed(o) {
+			out.Add("delete", "%s", watched.KeyOf(o))
+		}
 	}
 }
 
 // visible returns a copy of an object without its type and without secret values.
-func visible(o objectdiff.Object, k watched.Key, mask *strings.Replacer) objectdiff.Object {
+func visible(o objectdiff.Object, k watched.Key, mask func(string) string) objectdiff.Object {
 	if o == nil {
 		return nil
 	}
-	o = masked(o, mask.Replace).(objectdiff.Object)
+	o = masked(o, mask).(objectdiff.Object)
 	delete(o, "apiVersion")
 	delete(o, "kind")
+	unstructured.RemoveNestedField(o, "metadata", "annotations", translate.AnnotationHash)
 	if k.Kind == "Secret" {
 		unstructured.RemoveNestedField(o, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
 		for _, field := range []string{"data", "stringData"} {

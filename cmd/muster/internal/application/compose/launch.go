@@ -80,16 +80,8 @@ func (d *deployment) changes(ctx context.Context, u *unit.Unit, live sdk.Object)
 	if m.Key().Kind == "Job" {
 		return jobChanged(live, m.Typed), nil
 	}
-	done, err := new(sdk.Transaction).Add(m.Apply()).DryRun(ctx, d.API)
-	if err != nil {
-		return false, errors.New(sdk.Reason(err))
-	}
-	fields, err := txn.StoredFields(done, 0)
-	if err != nil {
-		return false, err
-	}
-	next, err := txn.NewManifest(fields)
-	return err == nil && templateChanged(live, next.Typed), err
+	next, err := d.dryRunWorkload(ctx, m, live)
+	return err == nil && templateChanged(live, next), err
 }
 
 func templateChanged(before, after sdk.Object) bool {
@@ -127,7 +119,7 @@ func (d *deployment) launch(ctx context.Context, u *unit.Unit) error {
 	if err != nil {
 		return err
 	}
-	ops := []sdk.Operation{m.Apply()}
+	ops := d.applyOps(m, live)
 	if live != nil && live.GetAnnotations()[stopped.Key] != "" {
 		ops = append(ops, txn.PatchOp(live, stopped.StartPatch(live, stopped.Replicas(m.Typed))))
 	}

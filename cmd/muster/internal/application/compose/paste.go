@@ -2,18 +2,15 @@ package compose
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/internal/model/gitstatus"
@@ -77,11 +74,6 @@ func (d *deployment) warnOfPaste() {
 		return
 	}
 	stored := d.client.inputIn(d.Before)
-	if stored.Content == nil || stored.Outdated {
-		for _, u := range d.Units {
-			d.warnOfChangedVariables(u)
-		}
-	}
 	switch {
 	case d.remembered.FromGit:
 		d.Report.Warnf("a Git source has deployed this project: unless you suspend or remove the source, its next commit replaces this deployment")
@@ -90,53 +82,6 @@ func (d *deployment) warnOfPaste() {
 	case len(d.Deployed(d.Before)) == 0 && stored.Content != nil && !bytes.Equal(stored.Content, d.Paste.Input):
 		d.Report.Warnf("this replaces the stored file and variables of the deleted project %s: its old volumes may need the old passwords", d.Project)
 	}
-}
-
-// warnOfChangedVariables also finds a missing variable that has a default.
-func (d *deployment) warnOfChangedVariables(u *unit.Unit) {
-	live := d.Before[watched.KeyOf(u.Workload)]
-	if live == nil {
-		return
-	}
-	next := d.variablesOf(u.Workload)
-	changed := d.variablesOf(live)
-	maps.DeleteFunc(changed, func(name, value string) bool { return next[name] == value })
-	if len(changed) > 0 {
-		d.Report.Warnf("service %s: this changes or removes the variables %s", u.Name(), strings.Join(slices.Sorted(maps.Keys(changed)), ", "))
-	}
-}
-
-// variablesOf returns the variables of a deployed or planned workload. A name has the values of all containers.
-func (d *deployment) variablesOf(w sdk.Object) map[string]string {
-	variables := map[string]string{}
-	for _, c := range workload.Template(w).Spec.Containers {
-		for _, source := range c.EnvFrom {
-			if source.SecretRef == nil {
-				continue
-			}
-			for name, value := range d.secretData(source.SecretRef.Name) {
-				variables[name] += string(value)
-			}
-		}
-		for _, v := range c.Env {
-			variables[v.Name] += v.Value
-			if v.ValueFrom != nil && v.ValueFrom.SecretKeyRef != nil {
-				ref := v.ValueFrom.SecretKeyRef
-				variables[v.Name] += string(d.secretData(ref.Name)[ref.Key])
-			}
-		}
-	}
-	return variables
-}
-
-// secretData returns a deployed or planned Secret's content, which its name identifies.
-func (d *deployment) secretData(name string) map[string][]byte {
-	key := watched.Key{Kind: "Secret", Name: name}
-	secret, exists := cmp.Or(d.Before[key], d.Manifests[key].Typed).(*corev1.Secret)
-	if !exists {
-		return nil
-	}
-	return secret.Data
 }
 
 // checkPaste rejects an update that has only a part of the project's directory.

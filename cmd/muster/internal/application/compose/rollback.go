@@ -58,8 +58,11 @@ func (d *deployment) checkRollback(ctx context.Context, content revision.Content
 		return err
 	}
 	d.holdOrphans(ctx)
-	_, dryRunErr := d.dryRun(ctx)
-	return errors.Join(d.checkOwners(), d.checkVolumesExist(), d.checkHeldOrphans(), d.checkPorts(ctx), dryRunErr)
+	results, dryRunErr := d.dryRun(ctx)
+	if err := errors.Join(d.checkOwners(), d.checkVolumesExist(), d.checkHeldOrphans(), d.checkPorts(ctx), dryRunErr); err != nil {
+		return err
+	}
+	return d.checkReplacements(ctx, results)
 }
 
 // checkVolumesExist keeps a rollback from starting a service that would wait for its data.

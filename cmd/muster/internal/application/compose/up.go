@@ -124,6 +124,9 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.prepare(ctx); err != nil {
 		return txn.Unchanged(err)
 	}
+	if err := d.previewImages(ctx); err != nil {
+		return txn.Unchanged(err)
+	}
 	d.printWarnings(nil)
 	d.holdOrphans(ctx)
 	d.warnOfOrphans()
@@ -150,6 +153,9 @@ func (d *deployment) run(ctx context.Context) error {
 		return txn.Unchanged(err)
 	}
 	d.holdOrphans(ctx) // The images have changed the plan.
+	if err := d.checkReplacements(ctx, results); err != nil {
+		return txn.Unchanged(err)
+	}
 	d.warnOfAbandonedVolumes()
 	if err := d.claimRevision(ctx); err != nil {
 		return txn.Unchanged(err)

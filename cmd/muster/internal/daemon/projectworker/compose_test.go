@@ -77,8 +77,8 @@ func TestTheDashboardAndTheCLIDeployTheSameObjects(t *testing.T) {
 	}
 	other := shop()
 	other.EnvFile = "PASSWORD=other"
-	if text := u.ok(u.deploy(other, true)).text; !strings.Contains(text, "the variables PASSWORD, POSTGRES_PASSWORD") {
-		t.Errorf("no warning names the changed variables: %s", text)
+	if text := u.ok(u.deploy(other, true)).text; !strings.Contains(text, "variables PASSWORD, POSTGRES_PASSWORD") {
+		t.Errorf("the review does not name the changed variables: %s", text)
 	}
 	if !must(u.input(compose)).Outdated {
 		t.Error("the input is not outdated after the CLI's deployment")

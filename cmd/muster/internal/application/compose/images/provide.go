@@ -49,6 +49,8 @@ type Provider struct {
 	targets []image.Target
 	// built has the images that are known to be in the builder, by name.
 	built map[string]*builder.Image
+	// unresolved has the services whose tags a dry run could not resolve.
+	unresolved []types.ServiceConfig
 }
 
 // Provide builds or resolves the images of the selected services, and remembers their digests.
@@ -69,9 +71,7 @@ func (p *Provider) provide(ctx context.Context, svc workload.Service) error {
 		config.Build = nil
 	}
 	isBuilt := p.Local != nil && p.IsBuilt(config)
-	wantsPull := (p.Pull || config.PullPolicy == types.PullPolicyAlways) && p.Pins[config.Image] == ""
-	mustBuild := p.Build && isBuilt
-	pulls := wantsPull && config.Image != "" && !mustBuild
+	pulls := p.pulls(config)
 	if !pulls && config.Build == nil {
 		return nil
 	}
@@ -123,11 +123,15 @@ func (p *Provider) pull(ctx context.Context, config types.ServiceConfig) error {
 	if err != nil {
 		return err
 	}
+	p.pin(tag, digest)
+	return nil
+}
+
+func (p *Provider) pin(tag, digest string) {
 	_, wasPinned := p.Record.Images[tag]
 	if wasPinned || !p.runsOnly(tag, digest) {
 		p.Record.Images[tag] = Pinned{Reference: tag + "@" + digest}
 	}
-	return nil
 }
 
 func (p *Provider) currentDigest(ctx context.Context, config types.ServiceConfig) (string, error) {
