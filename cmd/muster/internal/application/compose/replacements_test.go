@@ -31,6 +31,16 @@ func TestUpKeepsAServiceWhoseReplacementHasNoNode(t *testing.T) {
 	})
 }
 
+func TestRollbackKeepsAServiceWhoseReplacementHasNoNode(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.must(c.up(fmt.Sprintf(placed, "db", "runs", "stop-first", "hdd"), options{}))
+		c.must(c.up(fmt.Sprintf(placed, "db", "serves", "stop-first", "ssd"), options{}))
+		c.takeEvents()
+		c.fails(c.rollBack(1), "nothing was changed", noReplacement)
+		c.expect("")
+	})
+}
+
 func TestUpChecksOnlyWorkingServicesThatStopFirst(t *testing.T) {
 	for image, order := range map[string]string{"serves": "start-first", "runs": "stop-first"} {
 		simulate(t, func(c *cluster) {
