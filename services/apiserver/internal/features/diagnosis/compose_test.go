@@ -1,6 +1,7 @@
 package diagnosis_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -94,4 +95,41 @@ func TestAContainerThatWasStoppedInASharedPod(t *testing.T) {
 	expect(t, find(source))
 	source.measured = traffic("backend", [2]int{9, 9}, [2]int{9, 9})
 	expect(t, find(source), "FAILING RouteErrors")
+}
+
+// composeService returns the Deployment of a service with the container app, and the Deployment of its dependent.
+func composeService(annotation, condition string) list {
+	const meta = `meta: {labels: {app.kubernetes.io/part-of: blog}, annotations: {%s muster-compose/services: '[%s]'}},
+		status: {replicas: 1, updatedReplicas: 1, readyReplicas: 1, availableReplicas: 1}`
+	dependent := `{"name": "web", "dependsOn": [{"Service": "my_db", "Condition": "` + condition + `"}]}`
+	return list{
+		"apps/v1 Deployment shop/db " + fmt.Sprintf(meta, annotation, `{"name": "my_db", "container": "app"}`),
+		"apps/v1 Deployment shop/web " + fmt.Sprintf(meta, "", dependent),
+	}
+}
+
+func composePod(meta, spec, status string) string {
+	const labels = "labels: {app.kubernetes.io/managed-by: muster-compose, app.kubernetes.io/part-of: blog, "
+	return strings.Replace(pod("db-1", meta, onNode+spec, status), "labels: {", labels, 1)
+}
+
+func TestAServerThatExitsWithCode0(t *testing.T) {
+	const kept = `annotations: {muster.io/keep-completed: "true"},`
+	const exit = ", containerStatuses: [{name: app, state: {terminated: {startedAt: @2m, finishedAt: @1m}}}]"
+	exited := composePod(kept, "containers: [{name: app, restartPolicy: OnFailure}],", "phase: Succeeded"+exit)
+	shared := composePod(kept, "containers: [{name: vpn}, {name: app, restartPolicy: OnFailure}],", ready+exit)
+	again := strings.NewReplacer("@305s", "@30s", "@5m", "@10s").Replace(restarted("@10s", "exitCode: 0"))
+	recycled := composePod(dockerRestarts, "containers: [{name: app}],", again)
+	server := composeService("", "service_healthy")
+	updating := strings.Replace(server[0], "{replicas: 1", "{replicas: 2", 1)
+	stopped := list{"FAILING Stopped deployments.apps/db … my_db has stopped … | muster compose -p blog -n shop start my_db"}
+	rules{
+		"stays stopped":     {list{server[0], server[1], exited}, stopped},
+		"in a shared pod":   {list{server[0], server[1], shared}, stopped},
+		"is being replaced": {list{updating, server[1], exited}, nil},
+		"was stopped":       {append(composeService(`muster-compose/stopped: "{}",`, "service_healthy"), exited), nil},
+		"is a task":         {append(composeService("", "service_started"), exited), nil},
+		"keeps exiting":     {list{server[0], server[1], recycled}, list{"FAILING CrashLoop … db keeps exiting"}},
+		"is a worker":       {list{server[0], recycled}, nil},
+	}.run(t)
 }

@@ -43,7 +43,7 @@ func (s *podRules) containerSymptom(pod *corev1.Pod, scheduled time.Time) (past 
 			case exit == nil || retries || podstate.StoppedOnRequest(c):
 			case podstate.FailureOfContainer(pod, c).Final:
 				return symptom{name: crashing, since: exit.FinishedAt.Time, container: c, explain: (*podRules).finalExit, over: podstate.Ready(pod)}
-			case health.CrashLoops(pod, c, s.now), s.failsProbeAgain(pod, c, exit):
+			case health.CrashLoops(pod, c, s.roleOf, s.now), s.failsProbeAgain(pod, c, exit):
 				return symptom{name: crashing, since: crashingSince(pod, c, exit), container: c, explain: (*podRules).crash,
 					recovering: s.mayHaveRecovered(c, exit)}
 			case podstate.CauseOfExit(exit) == podstate.OutOfMemory && !s.past(exit.FinishedAt.Time, recently):

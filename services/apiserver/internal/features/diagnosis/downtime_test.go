@@ -123,18 +123,14 @@ func TestStoppedServices(t *testing.T) {
 	published := strings.Replace(internal, "spec: {", "spec: {type: NodePort, ", 1)
 	const reported = "FAILING Stopped deployments.apps/web "
 	rules{
-		"published":       {list{stopped("", "@1m"), published}, list{reported + "[Service/web] | web has stopped … | kubectl delete pod"}},
+		"published":       {list{stopped("", "@1m"), published}, list{reported + "[Service/web] | web has stopped … | kubectl edit"}},
 		"routed":          {list{stopped("", "@1m"), internal, ingress("web", 80)}, list{reported + "[Ingress/site"}},
 		"host port":       {list{stopped("containers: [{name: app, ports: [{hostPort: 80}]}],", "@1m")}, list{reported}},
 		"a finished task": {list{stopped("", "@1m"), internal}, nil},
 		"an ACME client":  {list{stopped(`containers: [{name: app, image: "certbot/certbot:v5"}],`, "@1m"), published}, nil},
 		"just now":        {list{stopped("", "@5s"), published}, nil},
-		"another runs":    {list{stopped("", "@1m"), published, pod("web-2", "", onNode, ready)}, nil},
+		"another runs":    {list{stopped("", "@1m"), published, pod("web-2", "", onNode, ready)}, list{"DEGRADED Stopped"}},
 	}.run(t)
-	found := new(diagnosis.Finder).Find(parse(t, stopped("", "@1m"), published), nil, now).GetProblems()
-	if len(found) != 1 || !strings.Contains(found[0].GetNextStep(), "muster compose stop") {
-		t.Errorf("no advice for a task: %v", found)
-	}
 }
 
 func TestDowntimeDoesNotTakeTheIDOfASharedCause(t *testing.T) {

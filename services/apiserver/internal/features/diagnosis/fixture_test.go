@@ -20,6 +20,7 @@ import (
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/musterhq/muster/internal/model/composerole"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
@@ -202,6 +203,7 @@ func (c *cluster) add(resource string, obj metav1.Object) {
 		s.Node, s.Created = pod.Spec.NodeName, pod.CreationTimestamp.Unix()
 		hidden, _ := imagevolume.Hiding(pod)
 		s.HidesVolume = hidden != ""
+		s.MayHaveCompleted = composerole.MayHaveCompleted(pod)
 		for _, status := range pod.Status.ContainerStatuses {
 			if exit := status.LastTerminationState.Terminated; exit != nil {
 				s.Restarted = max(s.Restarted, exit.FinishedAt.Unix())

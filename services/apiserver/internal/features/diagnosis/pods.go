@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/composemeta"
+	"github.com/musterhq/muster/internal/model/composerole"
 	"github.com/musterhq/muster/internal/model/finding"
 )
 
@@ -21,6 +22,10 @@ type space struct {
 	pods index
 	// completed has the pods that have succeeded, except those of Jobs.
 	completed index
+	// exited has the pods that may have a completed container.
+	exited []member
+	// roles is built on demand.
+	roles *composerole.Namespace
 	// templates has the workloads by the labels of their pod templates. It is built on demand.
 	templates *index
 	// ready counts the working pods by workload. It is built on demand.
@@ -70,6 +75,9 @@ func (s *scan) indexPods(namespace string) []string {
 			current = &space{}
 			s.spaces[summary.Namespace], order = current, append(order, summary.Namespace)
 		}
+		if summary.MayHaveCompleted {
+			current.exited = append(current.exited, member{Item: item})
+		}
 		if summary.Health != inactive {
 			current.pods.members = append(current.pods.members, member{Item: item})
 		} else if summary.OwnerKind != "" && summary.OwnerKind != jobs.name {
@@ -84,7 +92,7 @@ func (s *podRules) run() {
 	order := s.indexPods(s.namespace)
 	for _, namespace := range order {
 		s.podsOf(s.spaces[namespace])
-		s.stoppedHostPorts(s.spaces[namespace])
+		s.exitedServers(s.spaces[namespace])
 	}
 	s.kills()
 }

@@ -59,6 +59,8 @@ type Summary struct {
 	Created int64
 	// Restarted is when a restarted container of a pod last exited, in Unix seconds.
 	Restarted int64
+	// MayHaveCompleted is the result of composerole.MayHaveCompleted for a pod.
+	MayHaveCompleted bool
 	// HidesVolume is true if imagevolume.Hiding finds a path in a pod that has not ended.
 	HidesVolume bool
 	// Level is the nodefeatures.Level of a Node.

@@ -1,19 +1,19 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/composemeta"
+	"github.com/musterhq/muster/internal/model/composerole"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/rollout"
 )
-
-// acmeClient matches the images of the well-known tasks that publish a port: they serve a challenge, and exit.
-var acmeClient = regexp.MustCompile(`(^|/)(certbot|lego|acme\.sh|dehydrated)($|[/:@])`)
 
 // stoppedByUser reports whether a Service selects only Compose services that a user has stopped.
 func (s *scan) stoppedByUser(service *corev1.Service) (stopped bool) {
@@ -47,66 +47,122 @@ func (s *scan) stoppedInPlace(service *corev1.Service) (stopped bool) {
 	return stopped
 }
 
-// stoppedHostPorts reports the stopped pods that publish a port of their node.
-func (s *podRules) stoppedHostPorts(space *space) {
-	hasHostPort := func(c corev1.Container) bool {
-		return slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.HostPort != 0 })
+// roleOf is a composerole.Finder.
+func (s *scan) roleOf(pod *corev1.Pod, container string) composerole.Role {
+	space := s.space(pod.Namespace)
+	if space.roles == nil {
+		var objects []metav1.Object
+		for _, resource := range RoleResources() {
+			for item := range s.source.Items(resource, pod.Namespace) {
+				objects = append(objects, item.Object())
+			}
+		}
+		space.roles = composerole.NewNamespace(objects)
 	}
-	for i := range space.completed.members {
-		pod := as[corev1.Pod](space.completed.members[i].Object())
-		if pod == nil || !slices.ContainsFunc(pod.Spec.Containers, hasHostPort) {
+	return space.roles.Of(pod, container)
+}
+
+// RoleResources returns the resources from which the roles of Compose services are derived.
+func RoleResources() []string {
+	return []string{deployments.resource, daemonSets.resource, jobs.resource, cronJobs.resource, services.resource}
+}
+
+// exitedServers reports the servers that have exited with code 0 and stay stopped, unless their workload has another problem.
+func (s *podRules) exitedServers(space *space) {
+	// working counts the pods of a workload that work, and whose servers all run.
+	working := map[*problem]int{}
+	for _, m := range space.exited {
+		pod := as[corev1.Pod](m.Object())
+		if pod == nil {
 			continue
 		}
-		if p := s.stopped(pod); p != nil {
-			s.report(p)
+		p := s.stopped(pod, composerole.Finder(s.roleOf).ExitedServers(pod))
+		if p == nil {
+			continue
+		}
+		if known := s.blamed[p.subject]; known != nil && known.cause != finding.Stopped {
+			continue
+		}
+		p = s.report(p)
+		if _, counted := working[p]; !counted {
+			working[p] = s.readyPods(space, p.subject)
+		}
+		if m.works() {
+			working[p]--
+		}
+	}
+	for p, n := range working {
+		if n > 0 {
+			p.health = degraded
 		}
 	}
 }
 
-// stoppedBackend returns the problem of a Service without active pods whose pod has stopped, or nil. It is reported only if
-// the Service publishes a port: a task that has finished has a ClusterIP Service too.
+// stoppedBackend returns the problem of a Service without active pods whose pod has completed, or nil. Unless the pod is a
+// server, only a route that uses the Service reports the problem: a task that has finished has a ClusterIP Service too.
 func (s *serviceRules) stoppedBackend(service *corev1.Service) *problem {
 	for m := range s.space(service.Namespace).completed.matching(service.Spec.Selector) {
-		p := s.stopped(as[corev1.Pod](m.Object()))
-		if p == nil {
+		pod := as[corev1.Pod](m.Object())
+		if pod == nil {
 			continue
 		}
-		if service.Spec.Type == corev1.ServiceTypeLoadBalancer || service.Spec.Type == corev1.ServiceTypeNodePort {
-			p = s.report(p)
+		if p := s.stopped(pod, composerole.Completed(pod)); p != nil {
+			return cmp.Or(s.found[p.id], p)
 		}
-		return p
 	}
 	return nil
 }
 
-// stopped returns the problem of a pod that has completed and is not replaced, or nil. pod may be nil. A Compose service that is
-// declared as a task, or awaited as one, is a Job. Any unknown task looks like a server that was stopped.
-func (s *scan) stopped(pod *corev1.Pod) *problem {
-	if pod == nil || !podstate.KeptCompleted(pod) || acmeClient.MatchString(pod.Spec.Containers[0].Image) {
+// stopped returns the problem of the first of a pod's completed containers, or nil.
+func (s *scan) stopped(pod *corev1.Pod, completed []corev1.ContainerStatus) *problem {
+	if len(completed) == 0 {
 		return nil
 	}
+	c := &completed[0]
 	w := s.workloadOf(pod)
-	p := &problem{
-		cause:       finding.Stopped,
-		subject:     w,
-		health:      failing,
-		since:       pod.CreationTimestamp.Time,
-		title:       w.name + " has stopped",
-		explanation: fmt.Sprintf("Pod %s has exited with code 0, and its restart policy keeps it stopped. Its ports accept no connections.", pod.Name),
-		next: "If it is a server, delete the pod to start it again, and set `restart: always` in the Compose file. " +
-			"If it is a task that has finished, run `muster compose stop SERVICE`, and set `restart: \"no\"` for its next run.",
-		command: pods.of(pod).needs("delete", pods.of(pod).command("kubectl delete")),
-	}
-	for _, status := range pod.Status.ContainerStatuses {
-		if exit := status.State.Terminated; exit != nil && exit.FinishedAt.After(p.since) {
-			p.since = exit.FinishedAt.Time
-			p.log = logOfExit(pod, &status)
-		}
-	}
-	if !s.past(p.since, shortGrace) {
+	owner := lookUp(s, w)
+	since := latest(pod.CreationTimestamp.Time, c.State.Terminated.FinishedAt.Time)
+	if !s.past(since, shortGrace) || (owner != nil && (composemeta.Stopped(owner) || isUpdating(w, owner))) {
 		return nil
+	}
+	p := &problem{
+		id:      w.id(finding.Stopped),
+		cause:   finding.Stopped,
+		subject: w,
+		health:  failing,
+		since:   since,
+		title:   w.name + " has stopped",
+		explanation: fmt.Sprintf("Container %s of pod %s has exited with code 0, and its restart policy keeps it stopped. "+
+			"It accepts no connections.", c.Name, pod.Name),
+		next:    "If it is a server, change the pod template so that the container is always restarted.",
+		command: w.edit(),
+		log:     logOfExit(pod, c),
+	}
+	if owner != nil {
+		adviseCompose(p, owner, composerole.ServiceName(owner, c.Name))
 	}
 	return p
+}
+
+// isUpdating reports whether a rollout is about to replace a workload's completed pods.
+func isUpdating(w ref, workload metav1.Object) bool {
+	if w.kind != deployments && w.kind != daemonSets {
+		return false
+	}
+	progress := rollout.ProgressOf(workload)
+	return progress.Stage() == rollout.Updating && !progress.Paused
+}
+
+// adviseCompose replaces the advice for a stopped container that is a Compose service. service is empty for any other.
+func adviseCompose(p *problem, workload metav1.Object, service string) {
+	if service == "" {
+		return
+	}
+	p.title = service + " has stopped"
+	p.next = "If it is a server, start it again, and set `restart: unless-stopped` in the Compose file. " +
+		"If it is a task that has finished, run `muster compose stop SERVICE`, and set `restart: \"no\"` for its next run."
+	project := workload.GetLabels()[composemeta.ProjectLabel]
+	p.command = p.subject.needs("patch", commandLine("muster compose -p %s -n %s start %s", project, p.subject.namespace, service))
 }
 
 // finalExit returns the problem of a container that has failed, and that Docker's restart policy keeps stopped.

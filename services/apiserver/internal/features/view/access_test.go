@@ -76,7 +76,7 @@ func TestStreamsAreLimitedAndFreed(t *testing.T) {
 			table.cancel()
 		}
 		equal(t, "result", tables[0].code(), codes.Canceled)
-		equal(t, "held after a second", c.Held(), 3)
+		equal(t, "held after a second", c.Held(), 8)
 		time.Sleep(time.Minute)
 		equal(t, "held after a minute", c.Held(), 0)
 	})

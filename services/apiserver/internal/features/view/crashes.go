@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/composerole"
 	"github.com/musterhq/muster/internal/model/workload"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
@@ -25,7 +26,11 @@ type condition struct {
 type workloadKey struct{ kind, name string }
 
 // podCounts has the pods of a workload that are ready replicas although they do not work.
-type podCounts struct{ crashing, stopped int32 }
+type podCounts struct {
+	crashing int32
+	// exited counts the pods with a server that has exited, and stopped the other pods that have completed.
+	exited, stopped int32
+}
 
 const cronJobs = "cronjobs.batch"
 
@@ -39,6 +44,8 @@ func (s *snapshot) ownConditionOf(it *item) condition {
 	switch resource := it.entry.Key.Resource; {
 	case resource == jobs && isRunningService(it):
 		return condition{viewv1.Health_HEALTH_HEALTHY, it.status}
+	case resource == jobs && s.isExitedServer(it):
+		return condition{viewv1.Health_HEALTH_FAILING, health.Exited}
 	case it.health != viewv1.Health_HEALTH_HEALTHY:
 	case resource == "pods" && s.crashLoops(it):
 		return condition{viewv1.Health_HEALTH_FAILING, health.Crashing}
@@ -47,22 +54,61 @@ func (s *snapshot) ownConditionOf(it *item) condition {
 	case resource == cronJobs && s.isOverdue(it):
 		return condition{viewv1.Health_HEALTH_DEGRADED, health.Overdue}
 	case runsPods(resource):
-		counts := s.countPods(it.namespace)[workloadKey{it.kind.GVK.Kind, it.name}]
-		if counts.stopped > 0 && counts.stopped >= readyPods(it) { // That is no failure for a task that has finished.
-			return condition{viewv1.Health_HEALTH_INACTIVE, health.Stopped}
-		}
-		crashing := counts.crashing
-		if crashing > 0 && crashing >= readyPods(it) {
-			return condition{viewv1.Health_HEALTH_FAILING, health.Crashing}
-		}
-		if crashing > 0 {
-			return condition{viewv1.Health_HEALTH_DEGRADED, health.Crashing}
-		}
-		if s.isUnstable(it) {
-			return condition{viewv1.Health_HEALTH_DEGRADED, health.Unstable}
-		}
+		return s.conditionOfReplicas(it)
 	}
 	return condition{it.health, it.status}
+}
+
+// conditionOfReplicas returns the condition of a workload whose replicas are all ready.
+func (s *snapshot) conditionOfReplicas(it *item) condition {
+	counts := s.countPods(it.namespace)[workloadKey{it.kind.GVK.Kind, it.name}]
+	lacking := func(pods int32, word string) condition {
+		if pods >= readyPods(it) {
+			return condition{viewv1.Health_HEALTH_FAILING, word}
+		}
+		return condition{viewv1.Health_HEALTH_DEGRADED, word}
+	}
+	switch {
+	case counts.exited > 0:
+		return lacking(counts.exited, health.Exited)
+	case counts.stopped > 0 && counts.stopped >= readyPods(it): // That is no failure for a task that has finished.
+		return condition{viewv1.Health_HEALTH_INACTIVE, health.Stopped}
+	case counts.crashing > 0:
+		return lacking(counts.crashing, health.Crashing)
+	case s.isUnstable(it):
+		return condition{viewv1.Health_HEALTH_DEGRADED, health.Unstable}
+	}
+	return condition{it.health, it.status}
+}
+
+// isExitedServer reports whether a Job that has completed is a Compose service that should still run.
+func (s *snapshot) isExitedServer(job *item) bool {
+	if job.health != viewv1.Health_HEALTH_INACTIVE || job.marks == nil || job.marks.Compose == "" || job.marks.Stopped {
+		return false
+	}
+	return s.countPods(job.namespace)[workloadKey{job.kind.GVK.Kind, job.name}].exited > 0
+}
+
+// roleOf is a composerole.Finder. The call must read diagnosis.RoleResources.
+func (s *snapshot) roleOf(pod *corev1.Pod, container string) composerole.Role {
+	if s.roles[pod.Namespace] == nil {
+		var objects []metav1.Object
+		for _, resource := range diagnosis.RoleResources() {
+			for it := range s.items(resource, pod.Namespace) {
+				objects = append(objects, it.object())
+			}
+		}
+		s.roles[pod.Namespace] = composerole.NewNamespace(objects)
+	}
+	return s.roles[pod.Namespace].Of(pod, container)
+}
+
+func (s *snapshot) hasExitedServer(it *item) bool {
+	if !it.mayHaveCompleted {
+		return false
+	}
+	pod, ok := it.object().(*corev1.Pod)
+	return ok && len(composerole.Finder(s.roleOf).ExitedServers(pod)) > 0
 }
 
 // isRunningService reports whether a Job is a ready Compose service. With `restart: "no"`, a server is a Job too.
@@ -98,7 +144,7 @@ func (s *snapshot) crashLoops(it *item) bool {
 		return false
 	}
 	pod, ok := it.object().(*corev1.Pod)
-	return ok && health.PodCrashLoops(pod, s.now)
+	return ok && health.PodCrashLoops(pod, s.roleOf, s.now)
 }
 
 // countPods counts the crash-looping and the stopped pods of a namespace that the caller may list.
@@ -108,7 +154,8 @@ func (s *snapshot) countPods(namespace string) map[workloadKey]podCounts {
 		return all
 	}
 	for it := range s.items("pods", namespace) {
-		if !it.stopped && !s.crashLoops(it) {
+		exited := s.hasExitedServer(it)
+		if !exited && !it.stopped && !s.crashLoops(it) {
 			continue
 		}
 		if all == nil {
@@ -117,9 +164,12 @@ func (s *snapshot) countPods(namespace string) map[workloadKey]podCounts {
 		kind, name := workload.Of(it.object())
 		key := workloadKey{kind, name}
 		counts := all[key]
-		if it.stopped {
+		switch {
+		case exited:
+			counts.exited++
+		case it.stopped:
 			counts.stopped++
-		} else {
+		default:
 			counts.crashing++
 		}
 		all[key] = counts

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/component-helpers/resource"
 
+	"github.com/musterhq/muster/internal/model/composerole"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -27,17 +28,18 @@ const maxText = 256
 
 // item summarizes one revision of an object. All callers share it, and must not modify it.
 type item struct {
-	entry           *state.Entry
-	health          viewv1.Health
-	finished        bool  // a pod that no longer uses its node's resources
-	stopped         bool  // a pod that has completed, and remains a ready replica
-	hidesVolume     bool  // a running pod whose image's VOLUME hides a part of a volume
-	publishes       bool  // a Service of the type NodePort or LoadBalancer
-	milliCPU, bytes int64 // a pod's requests
-	node            string
-	created         int64  // Unix seconds
-	restarted       int64  // when a pod's container last terminated before a restart, in Unix seconds, or 0
-	level           uint32 // a Node's feature level
+	entry            *state.Entry
+	health           viewv1.Health
+	finished         bool  // a pod that no longer uses its node's resources
+	stopped          bool  // a pod that has completed, and remains a ready replica
+	mayHaveCompleted bool  // a pod for which composerole.MayHaveCompleted is true
+	hidesVolume      bool  // a running pod whose image's VOLUME hides a part of a volume
+	publishes        bool  // a Service of the type NodePort or LoadBalancer
+	milliCPU, bytes  int64 // a pod's requests
+	node             string
+	created          int64  // Unix seconds
+	restarted        int64  // when a pod's container last terminated before a restart, in Unix seconds, or 0
+	level            uint32 // a Node's feature level
 
 	kind            *registry.Kind
 	namespace, name string
@@ -80,6 +82,7 @@ func newItem(kind *registry.Kind, e *state.Entry) *item {
 		requests := requestsOf(pod)
 		it.node, it.milliCPU, it.bytes = pod.Spec.NodeName, requests.Cpu().MilliValue(), requests.Memory().Value()
 		it.finished = podstate.Terminal(pod)
+		it.mayHaveCompleted = composerole.MayHaveCompleted(pod)
 		if pod.Status.Phase == corev1.PodSucceeded && it.ownerKind != "Job" { // The outline has no annotations.
 			it.stopped = podstate.KeptCompleted(it.decode().(*corev1.Pod))
 		}

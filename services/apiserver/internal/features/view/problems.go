@@ -193,5 +193,5 @@ func (p problemItem) Object() metav1.Object { return p.it.object() }
 func (p problemItem) Summary() diagnosis.Summary {
 	return diagnosis.Summary{Namespace: p.it.namespace, Name: p.it.name, Health: p.it.health, Labels: p.it.labels,
 		OwnerKind: p.it.ownerKind, OwnerName: p.it.ownerName, Node: p.it.node, Created: p.it.created,
-		Restarted: p.it.restarted, HidesVolume: p.it.hidesVolume, Level: p.it.level}
+		Restarted: p.it.restarted, HidesVolume: p.it.hidesVolume, Level: p.it.level, MayHaveCompleted: p.it.mayHaveCompleted}
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/model/composerole"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/uptime"
@@ -34,6 +35,7 @@ type snapshot struct {
 	kinds      map[string]*registry.Kind
 	decisions  map[[2]string]bool                   // by resource and namespace
 	podCounts  map[string]map[workloadKey]podCounts // by namespace
+	roles      map[string]*composerole.Namespace    // by namespace
 	// uptime summarizes the record of outages and restarts on first use.
 	uptime func() uptime.Summary
 	// requests assesses the requests through the ingress on first use. It may be nil.
@@ -51,6 +53,7 @@ func (s *Service) newSnapshot(user access.User, caches map[string]*cache) *snaps
 
 		now: time.Now(), view: s.config.Store.View(), user: user, authorizer: s.config.Authorizer, table: s.config.Objects.Kinds(),
 		caches: caches, kinds: map[string]*registry.Kind{}, decisions: map[[2]string]bool{}, podCounts: map[string]map[workloadKey]podCounts{},
+		roles: map[string]*composerole.Namespace{},
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -91,8 +92,8 @@ func (s *Service) WatchTable(request *viewv1.WatchTableRequest, stream viewv1.Vi
 			return rpc.Refused(notServed(request.Resource))
 		}
 	}
-	if t.workloads || runsPods(request.Resource) || request.Resource == cronJobs {
-		c.consults = []string{"pods"} // A crash also changes its workload's status.
+	if t.workloads || runsPods(request.Resource) || slices.Contains([]string{cronJobs, jobs, "pods"}, request.Resource) {
+		c.consults = append(diagnosis.RoleResources(), "pods") // A crash also changes its workload's status.
 	}
 	t.inProjects = t.workloads || slices.Contains(workloadResources(), request.Resource)
 	if t.inProjects {

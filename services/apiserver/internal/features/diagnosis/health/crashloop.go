@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/composerole"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
@@ -33,6 +34,9 @@ const Overdue = "Overdue"
 // Stopped is the status word of a workload whose ready replicas have all completed, and are not replaced.
 const Stopped = "Stopped"
 
+// Exited is the status word of a workload with a server that has exited with code 0, and stays stopped.
+const Exited = "Exited"
+
 // RunTime is zero for a container that could not start.
 func RunTime(exit *corev1.ContainerStateTerminated) time.Duration {
 	if exit.StartedAt.Unix() <= 0 {
@@ -55,7 +59,7 @@ func Interrupted(c *corev1.ContainerStatus) bool {
 
 // CrashLoops reports whether a container keeps exiting. That includes a container that runs again and has not recovered,
 // so that a crash loop does not look healthy between crashes.
-func CrashLoops(pod *corev1.Pod, c *corev1.ContainerStatus, now time.Time) bool {
+func CrashLoops(pod *corev1.Pod, c *corev1.ContainerStatus, roleOf composerole.Finder, now time.Time) bool {
 	exit := podstate.LastExit(c)
 	exits := c.RestartCount
 	if c.State.Running == nil && !c.Ready {
@@ -64,7 +68,7 @@ func CrashLoops(pod *corev1.Pod, c *corev1.ContainerStatus, now time.Time) bool 
 	if exit == nil || exits < 2 || RunTime(exit) > longRun || Interrupted(c) {
 		return false
 	}
-	if exit.ExitCode == 0 && (mayComplete(pod, c.Name) || recycles(pod, c.Name, exit)) {
+	if exit.ExitCode == 0 && (mayComplete(pod, c.Name) || recycles(pod, c.Name, exit, roleOf)) {
 		return false
 	}
 	if c.Ready && podstate.SleptSince(pod, exit.FinishedAt.Time) {
@@ -74,15 +78,17 @@ func CrashLoops(pod *corev1.Pod, c *corev1.ContainerStatus, now time.Time) bool 
 }
 
 // PodCrashLoops reports whether any container of an active pod keeps exiting.
-func PodCrashLoops(pod *corev1.Pod, now time.Time) bool {
+func PodCrashLoops(pod *corev1.Pod, roleOf composerole.Finder, now time.Time) bool {
 	return podstate.Active(pod) && slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
-		return CrashLoops(pod, &c, now)
+		return CrashLoops(pod, &c, roleOf, now)
 	})
 }
 
-// recycles reports whether Docker's restart policy starts a container again without a delay, as workers expect after each batch.
-func recycles(pod *corev1.Pod, name string, exit *corev1.ContainerStateTerminated) bool {
-	return RunTime(exit) >= dockerStableRun && dockercompat.OptionsOf(pod.Annotations, name).Restart != nil
+// recycles reports whether Docker's restart policy starts a container again without a delay, as workers expect after each
+// batch. The clients of a server lose their connections each time.
+func recycles(pod *corev1.Pod, name string, exit *corev1.ContainerStateTerminated, roleOf composerole.Finder) bool {
+	hasNoDelay := RunTime(exit) >= dockerStableRun && dockercompat.OptionsOf(pod.Annotations, name).Restart != nil
+	return hasNoDelay && roleOf(pod, name) != composerole.Server
 }
 
 // mayComplete reports whether a container is not restarted after it has succeeded.
