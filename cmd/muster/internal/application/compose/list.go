@@ -16,15 +16,17 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/application/observed"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/sdk"
 )
 
-// ListedProject is a line of `muster compose ls`. Status has the form "exited(1), running(2)".
-type ListedProject struct{ Name, Status, Namespace string }
+// ListedProject is a line of `muster compose ls`. Status has the form "exited(1), running(2)". Health is the project's
+// status in the dashboard.
+type ListedProject struct{ Name, Status, Namespace, Health string }
 
-// Projects returns the projects that have running containers, or with all, any containers. Without c.Namespace, it
+// Projects returns the projects that have running containers or are unhealthy, or with all, any containers. Without c.Namespace, it
 // searches all namespaces, or that of the kubeconfig's context if the user may not.
 func (c *Client) Projects(ctx context.Context, all bool) ([]ListedProject, error) {
 	records, err := c.listRecords(ctx)
@@ -39,7 +41,8 @@ func (c *Client) Projects(ctx context.Context, all bool) ([]ListedProject, error
 		if watched.KeyOf(stored) != one.RecordKey() {
 			continue
 		}
-		containers, err := one.Ps(ctx, Selection{}, all)
+		state := observed.Project(ctx, c.API, one.Namespace, translate.Name(one.Project))
+		containers, err := one.Ps(ctx, Selection{}, all || len(state.Unhealthy) > 0)
 		if err != nil {
 			return nil, err
 		}
@@ -52,7 +55,8 @@ func (c *Client) Projects(ctx context.Context, all bool) ([]ListedProject, error
 			states = append(states, fmt.Sprintf("drifted(%d)", len(drift)))
 		}
 		if len(states) > 0 {
-			projects = append(projects, ListedProject{Name: one.Project, Status: strings.Join(states, ", "), Namespace: one.Namespace})
+			listed := ListedProject{Name: one.Project, Status: strings.Join(states, ", "), Namespace: one.Namespace, Health: state.Status}
+			projects = append(projects, listed)
 		}
 	}
 	slices.SortStableFunc(projects, func(a, b ListedProject) int { return strings.Compare(a.Name, b.Name) })

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/observed"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/gitstatus"
@@ -11,6 +12,7 @@ import (
 
 // observe compares the deployed targets with the cluster. The runner reports only what it has applied.
 func (c *Client) observe(ctx context.Context, s *Source) {
+	s.Health = observed.Source(ctx, c.API, s.Namespace, s.Name)
 	s.Drift = map[string][]string{}
 	for _, path := range s.targetPaths() {
 		target := s.Status.Targets[path]

@@ -20,10 +20,10 @@ func PrintList(out io.Writer, sources []*Source) {
 		printLine(out, "No sources found. To add a source, run `muster git add NAME URL`.")
 		return
 	}
-	printLine(out, "NAME\tNAMESPACE\tSTATE\tCOMMIT\tTARGETS\tHELD\tREPOSITORY")
+	printLine(out, "NAME\tNAMESPACE\tSTATE\tCOMMIT\tTARGETS\tHELD\tREPOSITORY\tHEALTH")
 	for _, s := range sources {
-		printLine(out, "%s\t%s\t%s\t%s\t%d/%d\t%d\t%s", s.Name, s.Namespace, s.State, shortCommit(s.Status.Commit.ID),
-			s.count(isDeployed)-len(s.Drift), len(s.Status.Targets), s.heldCount(), s.Settings.URL)
+		printLine(out, "%s\t%s\t%s\t%s\t%d/%d\t%d\t%s\t%s", s.Name, s.Namespace, s.State, shortCommit(s.Status.Commit.ID),
+			s.count(isDeployed)-len(s.Drift), len(s.Status.Targets), s.heldCount(), s.Settings.URL, s.Health.Status)
 	}
 }
 
@@ -53,6 +53,7 @@ func (s *Source) printSummary(out io.Writer) {
 	for _, row := range [][2]string{
 		{"Source", s.Name},
 		{"State", string(s.State)},
+		{"Health", s.Health.Status},
 		{"Commit", s.describeCommit()},
 		{"Repository", s.Settings.URL},
 		{"Ref", cmp.Or(s.Settings.Ref, "the default branch")},
@@ -76,6 +77,9 @@ func (s *Source) printSummary(out io.Writer) {
 func (s *Source) details() (lines []string) {
 	if s.RunnerProblem != "" {
 		lines = append(lines, "The runner is not running: "+s.RunnerProblem)
+	}
+	for _, w := range s.Health.Unhealthy {
+		lines = append(lines, fmt.Sprintf("Unhealthy: %s/%s (%s): run `muster status -n %s`", strings.ToLower(w.Kind), w.Name, w.Status, w.Namespace))
 	}
 	if s.requests.Suspended {
 		lines = append(lines, fmt.Sprintf("New commits are not deployed until you run `%s`.", s.command("resume")))

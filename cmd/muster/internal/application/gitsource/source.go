@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/fetch"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
+	"github.com/musterhq/muster/cmd/muster/internal/application/observed"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/sdk"
 )
@@ -42,6 +43,8 @@ type Source struct {
 	RunnerProblem string `json:"runnerProblem,omitempty"`
 	// Drift says how the cluster differs from the deployed targets, by their paths. Only Describe and List set it.
 	Drift map[string][]string `json:"drift,omitempty"`
+	// Health is the state of the source together with its workloads. Only Describe and List set it.
+	Health observed.State `json:"health,omitzero"`
 	// DeployKey is the public SSH key. Only Describe sets it, if the user may read the Secret.
 	DeployKey string `json:"deployKey,omitempty"`
 

@@ -73,7 +73,7 @@ func inReverseOrder(ctx context.Context, units []*unit.Unit, do func(context.Con
 func (c *Controller) StopServices(ctx context.Context, v *watched.View, u *unit.Unit, names []string, grace *int64) (err error) {
 	pods := workload.Pods(v.Now(), u.Workload)
 	targets, others := u.Divide(names)
-	if unit.Succeeded(u.Workload, pods) {
+	if unit.Succeeded(u.Workload, pods) && !hasExitedServer(v.Now(), pods, targets) {
 		c.ReportAll(targets, "completed")
 		return nil
 	}
@@ -95,6 +95,13 @@ func (c *Controller) StopServices(ctx context.Context, v *watched.View, u *unit.
 		c.ReportAll(targets, result)
 	}
 	return err
+}
+
+// hasExitedServer reports whether one of the services is a problem until a user stops or starts it.
+func hasExitedServer(s watched.Snapshot, pods []*corev1.Pod, services []workload.Service) bool {
+	return slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
+		return slices.ContainsFunc(services, func(svc workload.Service) bool { return workload.IsExitedServer(s, pod, svc.Container) })
+	})
 }
 
 func (c *Controller) noteLostFiles() {

@@ -29,7 +29,7 @@ const (
 	Started   Goal = types.ServiceConditionStarted
 	Healthy   Goal = types.ServiceConditionHealthy
 	Completed Goal = types.ServiceConditionCompletedSuccessfully
-	// Working is the goal of --wait: healthy, running without a health check, or completed.
+	// Working is the goal of --wait: healthy, running without a health check, or completed unless it is a server.
 	Working Goal = "working"
 )
 
@@ -96,7 +96,7 @@ func Of(s watched.Snapshot, stored sdk.Object, of workload.Service, g Goal) Verd
 	if len(r.Old) > 0 && g == Started { // Old pods are replaced only by pods that work.
 		g = Working
 	}
-	pods := evaluatePods(r.Current, of, g)
+	pods := evaluatePods(s, r.Current, of, g)
 	stage := r.Stage(pods.reached)
 	switch {
 	case stage == rollout.Failed:
@@ -122,10 +122,10 @@ type podVerdicts struct {
 	blocking *Verdict
 }
 
-func evaluatePods(pods []*corev1.Pod, of workload.Service, g Goal) podVerdicts {
+func evaluatePods(s watched.Snapshot, pods []*corev1.Pod, of workload.Service, g Goal) podVerdicts {
 	all := podVerdicts{done: Verdict{Done: true, Text: "no replicas"}}
 	for _, pod := range pods {
-		v := evaluatePod(pod, of, g)
+		v := evaluatePod(s, pod, of, g)
 		switch {
 		case v.Done:
 			all.reached++
@@ -173,7 +173,7 @@ func Stuck(pod *corev1.Pod) string {
 		pod.Name, pod.Spec.NodeName, pod.Namespace)
 }
 
-func evaluatePod(pod *corev1.Pod, of workload.Service, g Goal) Verdict {
+func evaluatePod(s watched.Snapshot, pod *corev1.Pod, of workload.Service, g Goal) Verdict {
 	c := workload.Status(pod, of.Container)
 	health := workload.Health(pod, of.Container)
 	if f := workload.Failure(pod, of.Container); f.Cause != "" {
@@ -189,6 +189,8 @@ func evaluatePod(pod *corev1.Pod, of workload.Service, g Goal) Verdict {
 		return Verdict{Done: true, Text: "stopped"}
 	case c.State.Terminated != nil && g == Healthy:
 		v = Failing(0, "exited with code 0, so it will not become healthy")
+	case g == Working && workload.IsExitedServer(s, pod, of.Container):
+		v = Failing(0, `exited with code 0, but it is a server; if it is a task, set restart: "no"`)
 	case c.State.Terminated != nil:
 		return Verdict{Done: true, Text: "completed"}
 	case c.State.Running == nil && !podsleep.Sleeping(pod):

@@ -11,6 +11,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/internal/model/composemeta"
+	"github.com/musterhq/muster/internal/model/metakey"
 )
 
 func outcome(state corev1.ContainerState, goal verdict.Goal) string {
@@ -58,6 +60,23 @@ func TestRecoveryResetsTimerUnlessContainerCrashes(t *testing.T) {
 		expired := timer.Expired(fault, start.Add(time.Minute))
 		if expired != wantExpired {
 			t.Errorf("with exit %v: expired is %t, want %t", exit, expired, wantExpired)
+		}
+	}
+}
+
+func TestAServerThatHasExitedDoesNotWork(t *testing.T) {
+	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "db", UID: "db"}}
+	pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "db"}}}}
+	pod.Labels = map[string]string{composemeta.ManagedByLabel: composemeta.Manager}
+	pod.OwnerReferences = []metav1.OwnerReference{{Kind: "Job", UID: job.UID, Controller: new(true)}}
+	pod.Spec.RestartPolicy = corev1.RestartPolicyNever
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "db", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}}}
+	s := watched.Snapshot{watched.KeyOf(job): job, watched.KeyOf(pod): pod}
+	for condition, want := range map[string]bool{"service_healthy": false, "service_started": true} {
+		job.Annotations = map[string]string{metakey.ComposeServices: `[{"name": "db", "container": "db"},
+			{"name": "web", "dependsOn": [{"Service": "db", "Condition": "` + condition + `"}]}]`}
+		if v := verdict.Of(s, job, workload.Service{Container: "db"}, verdict.Working); v.Done != want || (v.Fault == nil) != want {
+			t.Errorf("with %s: got %+v", condition, v)
 		}
 	}
 }
