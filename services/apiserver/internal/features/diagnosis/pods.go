@@ -144,6 +144,7 @@ func (s *podRules) podsOf(space *space) {
 		}
 		if found == p.found && found.cause != finding.NodeNotReady {
 			s.blameRollout(found, p)
+			s.adviseReplacement(found, p)
 		}
 	}
 }
