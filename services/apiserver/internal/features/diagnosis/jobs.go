@@ -126,7 +126,7 @@ func (s *workloadRules) keepsFailing(job *batchv1.Job) bool {
 	// The status also counts the pods that a drain has deleted, so a pod must have failed by its own fault.
 	hasOwnFailure := len(a.failed) > int(a.rebooted)
 	replaced := hasOwnFailure && job.Status.Failed-a.rebooted >= limit
-	return replaced || health.CrashLoops(a.newest, a.container, s.roleOf, s.now) && a.container.RestartCount >= failedAttempts-1
+	return replaced || (health.CrashLoops(a.newest, a.container, s.roleOf, s.now) && a.container.RestartCount >= failedAttempts-1)
 }
 
 func (s *workloadRules) failingJob(r ref, job *batchv1.Job) {
