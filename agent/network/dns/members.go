@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/agent/network/dns/networks"
+	"github.com/musterhq/muster/internal/model/composemeta"
 )
 
 // maxNameSize is the size limit of a name in wire format.
@@ -35,8 +37,9 @@ func (s *Server) resolveBare(q *query, client netip.Addr) *packed {
 	return s.resolveForMember(q, s.identify(client), string(name))
 }
 
-// resolveSearched is resolveBare for the first name in a pod's search list, NAME.NAMESPACE.svc.DOMAIN.
-func (s *Server) resolveSearched(q *query, client netip.Addr) *packed {
+// resolveSearched is resolveBare for the first name in a pod's search list, NAME.NAMESPACE.svc.DOMAIN. rcode is that of the
+// zone's answer, which applies if it has the name and is not about another project.
+func (s *Server) resolveSearched(q *query, client netip.Addr, rcode int) *packed {
 	var buffer [maxNameSize]byte
 	name, inCluster := bytes.CutSuffix(q.appendHostName(buffer[:0]), s.serviceSuffix)
 	dot := bytes.LastIndexByte(name, '.')
@@ -47,7 +50,23 @@ func (s *Server) resolveSearched(q *query, client netip.Addr) *packed {
 	if pod.Namespace != string(name[dot+1:]) {
 		return nil
 	}
-	return s.resolveForMember(q, pod, string(name[:dot]))
+	host := string(name[:dot])
+	if rcode == dns.RcodeNameError || (rcode == dns.RcodeSuccess && s.isShadowed(pod, host)) {
+		return s.resolveForMember(q, pod, host)
+	}
+	return nil
+}
+
+// isShadowed reports whether the zone has other Services for a name than those of the pod's project or networks.
+func (s *Server) isShadowed(pod networks.Client, name string) bool {
+	nearest := s.networks.Nearest(pod, name)
+	if len(nearest) == 0 {
+		return false
+	}
+	if _, isService := s.zone.services.Get(pod.Namespace, name); isService {
+		return !slices.Contains(nearest, types.NamespacedName{Namespace: pod.Namespace, Name: name})
+	}
+	return len(s.zone.services.ByIndex(indexAlias, pod.Namespace+"/"+name)) > len(nearest)
 }
 
 // appendHostName appends the name of an A or AAAA query, in lower case and without the final dot.
@@ -132,6 +151,9 @@ func (s *Server) identify(client netip.Addr) networks.Client {
 		pod.Namespace = id.Namespace
 		for _, label := range s.networks.Labels(id) {
 			pod.Labels[label] = ""
+		}
+		if project := service.Spec.Selector[composemeta.ProjectLabel]; project != "" {
+			pod.Labels[composemeta.ProjectLabel] = project
 		}
 	}
 	return pod

@@ -39,8 +39,8 @@ func (s *Server) respond(dst []byte, q *query, raw []byte, client netip.AddrPort
 	if found.private != "" && !s.inNamespace(sender, found.private) {
 		found = found.public
 	}
-	if found.ours && found.rcode() == dns.RcodeNameError {
-		found = cmp.Or(s.resolveSearched(q, sender), found)
+	if found.ours {
+		found = cmp.Or(s.resolveSearched(q, sender, found.rcode()), found)
 	}
 	size := q.size
 	if tcp {

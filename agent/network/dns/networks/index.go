@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/composemeta"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
@@ -27,8 +28,9 @@ type Client struct {
 	Labels    map[string]string
 }
 
-// key is a name within a namespace, or on a shared network.
-type key struct{ namespace, network, name string }
+// key is a name within a namespace, or on a shared network. Within a namespace, it can be limited to a Compose project,
+// or to the label of a network.
+type key struct{ namespace, project, network, name string }
 
 // Index is safe for concurrent use. Its zero value is empty.
 type Index struct {
@@ -75,6 +77,9 @@ func (x *Index) change(s *corev1.Service, networks []dockercompat.Network, op op
 	for _, network := range networks {
 		names := withSuffix(network)
 		own = append(own, names...)
+		for _, name := range names {
+			x.changeName(&x.services, key{namespace: s.Namespace, network: network.Label, name: name}, service, op)
+		}
 		shared := ""
 		if network.Shared {
 			shared = network.Name
@@ -88,8 +93,12 @@ func (x *Index) change(s *corev1.Service, networks []dockercompat.Network, op op
 		x.joined.change(key{namespace: s.Namespace, name: network.Label}, shared, op)
 		x.labels.change(id, network.Label, op)
 	}
+	project := s.Labels[composemeta.ProjectLabel]
 	for _, name := range own {
 		x.changeName(&x.services, key{namespace: s.Namespace, name: name}, service, op)
+		if project != "" {
+			x.changeName(&x.services, key{namespace: s.Namespace, project: project, name: name}, service, op)
+		}
 	}
 }
 
@@ -130,8 +139,8 @@ func (x *Index) Labels(service types.NamespacedName) []string {
 	return x.labels.first(service, maxNetworks)
 }
 
-// Lookup returns the Services that have a name for a client. Those of the client's namespace take precedence. As in
-// Docker, the others are from the first network that has the name.
+// Lookup returns the Services that have a name for a client. Those of Nearest take precedence, and then the others of the
+// client's namespace. As in Docker, the remaining Services are from the first network that has the name.
 func (x *Index) Lookup(client Client, name string) []types.NamespacedName {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -145,10 +154,43 @@ func (x *Index) Lookup(client Client, name string) []types.NamespacedName {
 	slices.Sort(joined)
 	own := key{namespace: client.Namespace, name: name}
 	target := cmp.Or(append(x.links.first(own, 1), name)...)
-	found := x.services.first(own, maxServices)
+	found := x.nearest(client, name)
+	if len(found) == 0 {
+		found = x.services.first(own, maxServices)
+	}
 	if len(found) == 0 {
 		found = x.onNetworks(joined, target)
 	}
+	return parse(found)
+}
+
+// Nearest returns the Services with a name in the client's project, or else on the client's networks within its namespace.
+// Several projects in one namespace can have the name.
+func (x *Index) Nearest(client Client, name string) []types.NamespacedName {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return parse(x.nearest(client, name))
+}
+
+func (x *Index) nearest(client Client, name string) (found []string) {
+	if project := client.Labels[composemeta.ProjectLabel]; project != "" {
+		found = x.services.first(key{namespace: client.Namespace, project: project, name: name}, maxServices)
+	}
+	if len(found) > 0 {
+		return found
+	}
+	first := ""
+	for label := range client.Labels {
+		members := x.services.first(key{namespace: client.Namespace, network: label, name: name}, maxServices)
+		if len(members) > 0 && (first == "" || label < first) {
+			first = label
+			found = members
+		}
+	}
+	return found
+}
+
+func parse(found []string) []types.NamespacedName {
 	services := make([]types.NamespacedName, len(found))
 	for i, service := range found {
 		services[i].Namespace, services[i].Name, _ = strings.Cut(service, "/")
