@@ -11,6 +11,7 @@ const (
 	ComposeStopped        = "muster-compose/stopped"
 	ComposeMount          = "muster-compose/mount"
 	ComposeSourceDigest   = "muster-compose/source-digest"
+	ComposeVolumeName     = "muster-compose/volume-name"
 	ComposeUnfilled       = "muster-compose/unfilled"
 	ComposeFilesOf        = "muster-compose/files-of"
 	ComposeUnusedSince    = "muster-compose/unused-since"
@@ -32,6 +33,7 @@ func commandKeys() []Key {
 		written(Annotation, ComposeStopped, units, "A user has stopped the service. A stopped DaemonSet also selects it as a node label"),
 		written(Annotation, ComposeMount, claim, "Whether the PVC is a `bind` mount or an `anonymous` volume"),
 		written(Annotation, ComposeSourceDigest, claim, "The digest of the local files that were copied or ignored"),
+		written(Annotation, ComposeVolumeName, claim, "The volume's custom `name`, by which other projects in the namespace share the PVC"),
 		written(Annotation, ComposeUnfilled, claim, "The first copy into the PVC has not finished"),
 		written(Label, ComposeFilesOf, secret, "The project whose uploaded directory the Secret records"),
 		written(Annotation, ComposeUnusedSince, secret, "Since when no workload has used the uploaded directory"),

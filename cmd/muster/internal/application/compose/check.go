@@ -50,20 +50,6 @@ func (d *deployment) plannedKeys() []watched.Key {
 	return keys
 }
 
-// checkOtherProjects reports the first planned object that belongs to another project.
-func (d *deployment) checkOtherProjects() error {
-	for _, k := range d.plannedKeys() {
-		live := d.Before[k]
-		if live == nil || live.GetDeletionTimestamp() != nil || d.Owns(live) || live.GetLabels()[translate.LabelManagedBy] != translate.Manager {
-			continue
-		}
-		other := live.GetLabels()[translate.LabelProject]
-		advice := strings.ReplaceAll(cmp.Or(d.client.Advice.OtherProject, "choose another --namespace"), "%s", other)
-		return fmt.Errorf("%s belongs to project %s: %s", k, other, advice)
-	}
-	return nil
-}
-
 // checkOwners reports the objects that have the name of a planned object, but belong to something else.
 func (d *deployment) checkOwners() error {
 	if err := d.checkOtherProjects(); err != nil {

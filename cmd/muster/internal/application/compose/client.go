@@ -48,8 +48,6 @@ type Advice struct {
 	NameSetting string
 	// Uploader needs the permission to push images.
 	Uploader string
-	// OtherProject resolves a conflict with the project that %s stands for.
-	OtherProject string
 	// HostPaths follows the rejection of a pod with absolute paths.
 	HostPaths string
 }

@@ -14,7 +14,7 @@ import (
 // createUnits applies the selected workloads as stopped services.
 func (d *deployment) createUnits(ctx context.Context) error {
 	for _, u := range d.Units {
-		if err := d.create(ctx, u); err != nil {
+		if err := d.writeUnit(ctx, u, d.create); err != nil {
 			return fmt.Errorf("service %s: %w", u.Name(), err)
 		}
 	}
@@ -49,7 +49,7 @@ func (d *deployment) create(ctx context.Context, u *unit.Unit) error {
 	if err := d.removeObsolete(ctx, obsolete); err != nil {
 		return err
 	}
-	if err := d.control.Write(ctx, d.View, u, m.Apply(), txn.PatchOp(m.Typed, stopped.StopPatch(m.Typed, r))); err != nil {
+	if err := d.control.Write(ctx, d.View, u, d.applyOp(m), txn.PatchOp(m.Typed, stopped.StopPatch(m.Typed, r))); err != nil {
 		return err
 	}
 	d.control.ReportAll(u.Services, "created")

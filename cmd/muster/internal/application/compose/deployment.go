@@ -25,6 +25,7 @@ type deployment struct {
 	client     *Client
 	file       File
 	remembered record
+	secrets    *translate.KnownSecrets
 
 	control   *lifecycle.Controller
 	images    *images.Provider

@@ -175,7 +175,7 @@ func (c *Client) claimsToDelete(s watched.Snapshot, file *File, removed []*unit.
 	declared := map[string]types.VolumeConfig{}
 	enabled := map[string]bool{}
 	if file != nil {
-		names := translate.ClaimNames(file.Project)
+		names := c.Names(s).Claims(file.Project)
 		mounted := file.WithoutUnnecessaryResources().Volumes
 		for key, volume := range file.Volumes {
 			name := names[volume.Name]

@@ -10,7 +10,6 @@ import (
 	apitypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/lifecycle"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
@@ -118,7 +117,7 @@ func (d *deployment) hold(o sdk.Object, reason prune.Reason, detail string) {
 
 // abandonedClaims returns the project's PVCs that the file does not have, and that nothing mounts.
 func (d *deployment) abandonedClaims(s watched.Snapshot) (claims []sdk.Object) {
-	wanted := slices.Collect(maps.Values(translate.ClaimNames(d.file.Project)))
+	wanted := slices.Collect(maps.Values(d.Names(s).Claims(d.file.Project)))
 	for _, v := range d.Plan.Volumes {
 		wanted = append(wanted, v.Claim)
 	}

@@ -93,7 +93,11 @@ func (d *deployment) launch(ctx context.Context, u *unit.Unit) error {
 	d.keepReplicas(u) // An autoscaler may have acted during the wait for the dependencies.
 	d.allowEarlyExits(u)
 	m := d.Manifests[watched.KeyOf(u.Workload)]
-	live := d.View.Now()[m.Key()]
+	now := d.View.Now()
+	if err := d.checkNamesAreFree(now, m.Key()); err != nil {
+		return err
+	}
+	live := now[m.Key()]
 	recreate := d.recreates(u)
 	u.Followed = d.Attach != nil && u.HasAny(d.attachment().attached())
 	if live != nil && live.GetDeletionTimestamp() == nil && d.NoRecreate {
@@ -120,6 +124,9 @@ func (d *deployment) launch(ctx context.Context, u *unit.Unit) error {
 		return err
 	}
 	ops := d.applyOps(m, live)
+	if live == nil {
+		ops = []sdk.Operation{d.applyOp(m)}
+	}
 	if live != nil && live.GetAnnotations()[stopped.Key] != "" {
 		ops = append(ops, txn.PatchOp(live, stopped.StartPatch(live, stopped.Replicas(m.Typed))))
 	}

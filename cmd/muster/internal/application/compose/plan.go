@@ -67,6 +67,7 @@ func (d *deployment) readCluster(ctx context.Context) (err error) {
 	for tag, reference := range d.Pins {
 		d.remembered.Images[tag] = images.Pinned{Reference: reference}
 	}
+	d.secrets = d.client.knownSecrets(d.Before)
 	d.updateDomains()
 	d.images.PinArchitecture()
 	d.file.Translate = d.keepingTemplates(ctx, d.file.Translate)
@@ -117,6 +118,8 @@ func (d *deployment) translateOptions() translate.Options {
 		Mounts:       d.data.MountOptions(),
 		ReadsImages:  true,
 		ImageVolumes: d.remembered.Volumes,
+		Names:        d.Names(d.Before),
+		Secrets:      d.secrets,
 	}
 	options.Domains = slices.DeleteFunc(slices.Clone(d.remembered.Domains), func(domain string) bool {
 		_, disabled := d.file.DisabledServices[domainService(domain)]

@@ -69,6 +69,9 @@ func (d *deployment) checkRevision(ctx context.Context) (err error) {
 
 // claimRevision makes the plan the newest revision. It precedes the first change of the project.
 func (d *deployment) claimRevision(ctx context.Context) error {
+	if err := d.checkNamesAreFree(d.View.Now(), d.plannedKeys()...); err != nil {
+		return err
+	}
 	objects, err := d.revisionObjects()
 	if err != nil {
 		return err

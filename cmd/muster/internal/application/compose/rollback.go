@@ -111,6 +111,7 @@ func (c *Client) fileOf(content revision.Content) (File, error) {
 			// A namespace's users can write its revisions, and an administrator may deploy them.
 			return File{}, fmt.Errorf("the stored revision has %s, which is not an object of the project", m.Key())
 		case m.Key().Kind == update.ClaimKind:
+			plan.Volumes = append(plan.Volumes, translate.Volume{Claim: m.Key().Name})
 		case workload.Template(m.Typed) == nil:
 			plan.Objects = append(plan.Objects, m.Fields)
 		default:

@@ -68,7 +68,7 @@ func (d *deployment) launchOnce(ctx context.Context, u *unit.Unit) error {
 		u.StartedPods = true
 		return nil
 	}
-	if err := d.launch(ctx, u); err != nil {
+	if err := d.writeUnit(ctx, u, d.launch); err != nil {
 		return err
 	}
 	return d.noteLaunch(ctx, u.Workload)

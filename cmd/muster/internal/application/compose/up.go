@@ -91,15 +91,25 @@ type Result struct {
 // Up creates or updates a project. It is safe to interrupt at any point, and to run again.
 func (c *Client) Up(ctx context.Context, file File, options UpOptions) (result Result, err error) {
 	var d *deployment
-	err = c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
-		d = c.newDeployment(v, file, options)
-		err := d.runUntilReplaced(ctx)
-		if err == nil && d.holdsOrphans() {
-			d.holdClaims(v.Now())
+	for range maxPlans {
+		var hasLostName bool
+		err = c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+			d = c.newDeployment(v, file, options)
+			err := d.runUntilReplaced(ctx)
+			if err == nil && d.holdsOrphans() {
+				d.holdClaims(v.Now())
+			}
+			result = d.result()
+			hasLostName = err != nil && d.hasLostName()
+			return err
+		})
+		if !hasLostName || ctx.Err() != nil {
+			break
 		}
-		result = d.result()
-		return err
-	})
+		if d.claim != nil && options.BaseRevision != 0 {
+			options.BaseRevision = d.claim.Number
+		}
+	}
 	if err != nil && ctx.Err() != nil {
 		return result, errors.New("interrupted: the services that have started keep running; repeat the command to continue")
 	}
@@ -135,6 +145,9 @@ func (d *deployment) run(ctx context.Context) error {
 		return err
 	}
 	if err := d.checkOtherProjects(); err != nil { // The other errors would only follow from it.
+		return txn.Unchanged(err)
+	}
+	if err := d.checkPrefixes(ctx); err != nil {
 		return txn.Unchanged(err)
 	}
 	volumeErr := d.data.PlanVolumes(ctx)
@@ -255,9 +268,5 @@ func (d *deployment) applyObjects(ctx context.Context) error {
 	if err := prune.Delete(ctx, d.API, replaced); err != nil {
 		return err
 	}
-	steps, err := d.objectSteps()
-	if err != nil {
-		return err
-	}
-	return d.Commit(ctx, steps)
+	return d.commitObjects(ctx)
 }

@@ -64,7 +64,11 @@ func (p *Planner) ChooseMounts(store *dirimage.Store, previous Place, chosenNode
 	p.place = previous
 	p.mounts.store = store
 	p.mounts.options = translate.MountOptions{Uploads: true, Images: map[string]string{}}
-	uploaded := store.Names()
+	names := p.Names(p.Before)
+	var uploaded []string
+	for _, name := range store.Names() {
+		uploaded = append(uploaded, names.Claim(name))
+	}
 	for _, claim := range p.Claims(p.Before) {
 		if update.HasData(claim) && !slices.Contains(uploaded, claim.Name) {
 			p.mounts.options.Copied = append(p.mounts.options.Copied, claim.Name)

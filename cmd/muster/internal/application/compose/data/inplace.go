@@ -126,7 +126,7 @@ func (p *Planner) CheckInPlace(ctx context.Context) error {
 		if dir.Written {
 			written = append(written, &fill{path: dir.Path, name: p.shortPath(dir.Path)})
 		}
-		if dir.Written && update.HasData(update.ClaimIn(p.Before, dir.Name)) {
+		if dir.Written && update.HasData(update.ClaimIn(p.Before, dir.Claim)) {
 			hidden = append(hidden, dir)
 		}
 	}
@@ -151,7 +151,7 @@ func (p *Planner) hiddenData(dirs []translate.Directory) error {
 	for _, dir := range dirs {
 		path := shell.Quote(dir.Path)
 		exported := shell.Quote(dir.Path + ".exported")
-		commands = append(commands, fmt.Sprintf("muster volume export %s %s -n %s", dir.Name, exported, p.Namespace))
+		commands = append(commands, fmt.Sprintf("muster volume export %s %s -n %s", dir.Claim, exported, p.Namespace))
 		info, err := os.Stat(dir.Path)
 		if err == nil {
 			commands = append(commands, fmt.Sprintf("mv -T %s %s", path, shell.Quote(dir.Path+".old")))
@@ -161,7 +161,7 @@ func (p *Planner) hiddenData(dirs []translate.Directory) error {
 		}
 		commands = append(commands,
 			fmt.Sprintf("mv -T %s %s", exported, path),
-			fmt.Sprintf("kubectl delete pvc %s -n %s", dir.Name, p.Namespace))
+			fmt.Sprintf("kubectl delete pvc %s -n %s", dir.Claim, p.Namespace))
 	}
 	return fmt.Errorf("mounting directories in place would hide the files that the services have written to PVCs\n"+
 		"to bring those files to this machine with their owners, run as root:\n  %s\n"+

@@ -23,7 +23,7 @@ type upload struct {
 
 // IsLarge reports whether a PVC has the name of a read-only directory that exceeds a Secret.
 func (p *Planner) IsLarge(claim string) bool {
-	return slices.ContainsFunc(p.Plan.Mounts.Large, func(dir translate.Directory) bool { return dir.Name == claim })
+	return slices.ContainsFunc(p.Plan.Mounts.Large, func(dir translate.Directory) bool { return dir.Claim == claim })
 }
 
 // DropOutdatedCopies gives an image to each read-only directory that has changed since it was copied to a PVC, or
@@ -108,8 +108,8 @@ func (p *Planner) copyInstead(dir translate.Directory, denial error) error {
 	if p.fills != nil || slices.Contains(p.mounts.store.Names(), dir.Name) {
 		return err
 	}
-	p.Report.Warnf("%v; until then, volume %s has a copy", err, dir.Name)
-	p.mounts.options.Copied = append(p.mounts.options.Copied, dir.Name)
+	p.Report.Warnf("%v; until then, volume %s has a copy", err, dir.Claim)
+	p.mounts.options.Copied = append(p.mounts.options.Copied, dir.Claim)
 	return nil
 }
 

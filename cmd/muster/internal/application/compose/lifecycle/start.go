@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
@@ -263,7 +264,7 @@ func (c *Controller) ReportAll(services []workload.Service, text string) {
 func (c *Controller) Write(ctx context.Context, v *watched.View, u *unit.Unit, ops ...sdk.Operation) error {
 	done, err := new(sdk.Transaction).Add(ops...).Commit(ctx, c.API)
 	if err != nil {
-		return errors.New(sdk.Reason(err))
+		return txn.Reason(err)
 	}
 	written, err := done.Metadata(len(ops) - 1)
 	if err != nil {

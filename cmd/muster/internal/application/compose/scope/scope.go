@@ -72,7 +72,7 @@ func (sc *Scope) Commit(ctx context.Context, steps []txn.Step) error {
 		tx, stepOf := txn.Batch(steps, 1)
 		if _, err := tx.Commit(ctx, sc.API); err != nil {
 			at, _ := sdk.RefusedOperation(err)
-			return fmt.Errorf("apply %s: %s", steps[stepOf[at]].Subject, sdk.Reason(err))
+			return fmt.Errorf("apply %s: %w", steps[stepOf[at]].Subject, txn.Reason(err))
 		}
 		lastStep := stepOf[len(stepOf)-1]
 		steps = steps[lastStep+1:]

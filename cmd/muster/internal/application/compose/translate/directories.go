@@ -24,7 +24,7 @@ type MountOptions struct {
 	Uploads bool
 	// Images has the references of those images, by Directory.Placeholder.
 	Images map[string]string
-	// Copied has the names of the directories that get a PVC instead of an image.
+	// Copied has the PVCs of the directories that get a PVC instead of an image.
 	Copied []string
 }
 
@@ -41,8 +41,8 @@ type Mounts struct {
 // Directory is one mount of a client's directory or file.
 type Directory struct {
 	Path string
-	// Name is the name of its image or PVC.
-	Name string
+	// Name is the name of its image, and Claim the name of its PVC.
+	Name, Claim string
 	// Written is true if a service can write to the path.
 	Written bool
 	// MountPoints are the relative paths of the mounts inside it, with the value true for a file.
@@ -51,10 +51,11 @@ type Directory struct {
 	Placeholder string
 }
 
-// bindName returns the name of the PVC or image of a local path.
-func (t *translator) bindName(source string) string {
+// directory returns a local path with its names.
+func (t *translator) directory(source string) Directory {
 	short := t.project.Local[source]
-	return hashedName("bind-"+sanitize(short), short)
+	name := hashedName("bind-"+sanitize(short), short)
+	return Directory{Path: source, Name: name, Claim: t.options.Names.Claim(name)}
 }
 
 // mountLarge mounts read-only files that exceed a Secret. Older agents cannot execute the files of an image volume.
@@ -66,10 +67,11 @@ func (c *container) mountLarge(m mount) {
 			c.project.Local[m.Source], claim.Claim)
 		return
 	}
-	d := Directory{Path: m.Source, Name: c.bindName(m.Source), MountPoints: c.mountPointsIn(m.Target)}
+	d := c.directory(m.Source)
+	d.MountPoints = c.mountPointsIn(m.Target)
 	d.Placeholder = filesimage.Repository(c.options.Namespace, d.Name) + ":not-uploaded-" + hash(d.MountPoints)
 	c.plan.Mounts.Large = append(c.plan.Mounts.Large, d)
-	if slices.Contains(options.Copied, d.Name) {
+	if slices.Contains(options.Copied, d.Claim) {
 		c.mountCopy(m, m.Source)
 		return
 	}
@@ -134,10 +136,13 @@ func (c *container) mountInPlace(m mount, root string) {
 	c.noteWrites(m, nil)
 	c.warnOfUnusedSettings(m)
 	c.attachHostPath(m, &corev1.HostPathVolumeSource{Path: m.Source, Type: new(c.hostPathType(m.Source))})
-	d := Directory{Path: m.Source, Name: c.bindName(m.Source), Written: root != ""}
+	d := c.directory(m.Source)
+	d.Written = root != ""
 	c.plan.Mounts.InPlace = append(c.plan.Mounts.InPlace, d)
 	if root != "" && root != m.Source { // A copy of the path is a part of the outer directory's PVC.
-		c.plan.Mounts.InPlace = append(c.plan.Mounts.InPlace, Directory{Path: root, Name: c.bindName(root), Written: true})
+		outer := c.directory(root)
+		outer.Written = true
+		c.plan.Mounts.InPlace = append(c.plan.Mounts.InPlace, outer)
 	}
 }
 

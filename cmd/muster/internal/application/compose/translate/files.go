@@ -92,7 +92,7 @@ func (t *translator) writtenRoot(source string) string {
 
 // mountWritten mounts a path below root, which a service can write to, and says where the files go.
 func (c *container) mountWritten(m mount, root string) {
-	isFirst := c.claims[c.bindName(root)] == nil
+	isFirst := c.claims[c.directory(root).Claim] == nil
 	claim := c.mountCopy(m, root)
 	state := "is copied only once " + c.advice("(unless you use :ro or --directories in-place)", "(with :ro, it follows commits)", "(unless you use :ro)")
 	if claim.Upload == "" {
@@ -107,7 +107,9 @@ func (c *container) mountWritten(m mount, root string) {
 
 // mountCopy mounts a path from the PVC that gets a copy of root.
 func (c *container) mountCopy(m mount, root string) *claim {
-	volume := Volume{Claim: c.bindName(root)}
+	dir := c.directory(root)
+	c.notePrefix(ClaimKind, dir.Name, dir.Claim)
+	volume := Volume{Claim: dir.Claim}
 	subPath := filepath.ToSlash(strings.TrimPrefix(m.Source, root))
 	info, err := c.project.Stat(root)
 	missing := errors.Is(err, fs.ErrNotExist)

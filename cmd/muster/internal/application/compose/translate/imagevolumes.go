@@ -57,7 +57,7 @@ func (t *translator) needsVolume(s *service, target string) bool {
 }
 
 func (t *translator) hasClaim(s *service, target string) bool {
-	return slices.Contains(t.options.Claims, anonymousClaim(s, target))
+	return slices.Contains(t.options.Claims, t.anonymousClaim(s, target))
 }
 
 // mountAbove returns the innermost of a service's mounts that contains target, and the path of target within it.

@@ -139,7 +139,7 @@ func (t *translator) addIngress(r *route) {
 	s := r.service
 	s.routed = appendNew(s.routed, r.Port)
 	name := hashedName(s.object+"-"+r.Name, s.Name, r.Name)
-	ingress := &networkingv1.Ingress{ObjectMeta: t.meta(name, s.pod)}
+	ingress := &networkingv1.Ingress{ObjectMeta: t.meta(t.objectName("Ingress", name, s), s.pod)}
 	ingress.Spec.IngressClassName = new(ingressclass.Muster)
 	t.addMiddlewares(r, ingress.Annotations)
 	if r.Plain {
@@ -187,7 +187,7 @@ func (t *translator) addCertificates(r *route, hosts []string, ingress *networki
 func (t *translator) ingressPath(r *route, m traefik.Match) networkingv1.HTTPIngressPath {
 	path := networkingv1.HTTPIngressPath{Path: m.Path, PathType: new(networkingv1.PathTypeImplementationSpecific)}
 	path.Backend.Service = &networkingv1.IngressServiceBackend{
-		Name: r.service.object,
+		Name: t.objectName("Service", r.service.object, r.service),
 		Port: networkingv1.ServiceBackendPort{Number: r.Port},
 	}
 	rest, hasPrefix := strings.CutPrefix(m.Path, r.Strip)

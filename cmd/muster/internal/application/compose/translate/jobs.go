@@ -62,9 +62,11 @@ func (t *translator) cronJob(s *service, workload *unstructured.Unstructured, i 
 		panic(err) // The workload was converted from this type.
 	}
 	cronJob := &batchv1.CronJob{ObjectMeta: job.ObjectMeta}
+	name := s.pod.name
 	if i > 0 {
-		cronJob.Name = hashedName(job.Name+"-"+strconv.Itoa(i+1), s.Name, i)
+		name = hashedName(name+"-"+strconv.Itoa(i+1), s.Name, i)
 	}
+	cronJob.Name = t.objectName("CronJob", name, s)
 	cronJob.Spec.Schedule = schedule.Cron
 	cronJob.Spec.ConcurrencyPolicy = batchv1.ForbidConcurrent
 	cronJob.Spec.JobTemplate.Spec = job.Spec

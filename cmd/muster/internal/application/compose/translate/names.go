@@ -12,6 +12,8 @@ import (
 // maxName leaves space for a suffix within the 63 characters of a DNS label.
 const maxName = 50
 
+const hashLength = 10
+
 // pattern compiles an expression on first use, so that the daemons in this binary do not.
 func pattern(expression string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
@@ -44,7 +46,7 @@ func hashedName(name string, identity ...any) string {
 func hash(values ...any) string {
 	sum := sha256.New()
 	_ = json.NewEncoder(sum).Encode(values) // The callers pass plain data.
-	return hex.EncodeToString(sum.Sum(nil))[:10]
+	return hex.EncodeToString(sum.Sum(nil))[:hashLength]
 }
 
 // uniqueNames returns the Name of each of the distinct names. If several have the same Name, such as a_b and a-b, those

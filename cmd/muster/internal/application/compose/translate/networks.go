@@ -114,7 +114,7 @@ func (t *translator) addPolicy(p *pod) {
 			{To: podsIn(metav1.NamespaceSystem, "k8s-app", "kube-dns"), Ports: dns},
 		}
 	}
-	policy := &networkingv1.NetworkPolicy{ObjectMeta: t.meta(p.name, p), Spec: spec}
+	policy := &networkingv1.NetworkPolicy{ObjectMeta: t.meta(t.objectName("NetworkPolicy", p.name, p.first()), p), Spec: spec}
 	t.add(networkingv1.SchemeGroupVersion.WithKind("NetworkPolicy"), policy)
 }
 
@@ -182,9 +182,9 @@ func (t *translator) addService(s *service) {
 	if !hasNames && len(s.routed) == 0 {
 		return
 	}
-	object := &corev1.Service{ObjectMeta: t.meta(s.object, p)}
+	object := &corev1.Service{ObjectMeta: t.meta(t.objectName("Service", s.object, s), p)}
 	object.Spec = corev1.ServiceSpec{Selector: t.selector(p).MatchLabels, Ports: t.knownPorts(s)}
-	aliases := slices.DeleteFunc(t.allNames(s), func(name string) bool { return name == s.object })
+	aliases := slices.DeleteFunc(t.allNames(s), func(name string) bool { return name == object.Name })
 	for _, other := range t.active {
 		for _, name := range t.allNames(other) {
 			if other != s && slices.Contains(aliases, name) {

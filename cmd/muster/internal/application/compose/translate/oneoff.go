@@ -82,7 +82,7 @@ func (t *translator) isolateOneOff() {
 		delete(p.Annotations, dockercompat.HostNames)
 	}
 	t.plan.Objects = slices.DeleteFunc(t.plan.Objects, func(object *unstructured.Unstructured) bool {
-		hasAliases := object.GetKind() == "Service" && object.GetName() == o.Name
+		hasAliases := object.GetKind() == "Service" && object.GetName() == t.objectName("Service", o.Name, s)
 		if hasAliases && !o.UseAliases {
 			return !keepOnlyMembership(object)
 		}

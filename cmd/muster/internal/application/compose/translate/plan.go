@@ -56,6 +56,10 @@ type Options struct {
 	ImageVolumes []ImageVolumes
 	// Claims are the PVCs that exist.
 	Claims []string
+	// Names has the objects of the projects in the namespace.
+	Names Names
+	// Secrets is nil without a cluster. The name of each Secret then has a digest of its content.
+	Secrets *KnownSecrets
 	// BelowLevel5 is true if the cluster lacks feature level 5. All services then get the pod templates of v0.4.0.
 	BelowLevel5 bool
 	// Kept lists the services that keep the pod templates of v0.4.0. The first service of a pod decides.
@@ -80,6 +84,7 @@ type Plan struct {
 	Volumes  []Volume
 	Mounts   Mounts
 	Warnings []string
+	Prefixed []Prefixed
 	// DatabaseMounts are the mount paths at which Options.OneOff can write to the files of a known database.
 	DatabaseMounts []string
 	// Pinned is true if the objects depend on Options.Node.

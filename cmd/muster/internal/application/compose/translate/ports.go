@@ -157,7 +157,8 @@ func (c *container) addPublished(suffix string, spec corev1.ServiceSpec) {
 	}
 	spec.Selector = c.selector(c.pod).MatchLabels
 	spec.IPFamilyPolicy = new(corev1.IPFamilyPolicyPreferDualStack)
-	object := &corev1.Service{ObjectMeta: c.meta(c.derivedName(c.service, suffix), c.pod), Spec: spec}
+	name := c.objectName("Service", c.derivedName(c.service, suffix), c.service)
+	object := &corev1.Service{ObjectMeta: c.meta(name, c.pod), Spec: spec}
 	object.Annotations[dockercompat.NotReadyFallback] = "true"
 	if c.options.BelowLevel5 {
 		c.warn(c.at.At("ports"), "the service does not see its clients' addresses, and has no port on 127.0.0.1; that %s", needsRaisedLevel)
@@ -200,7 +201,7 @@ func (c *container) reserve(entry types.ServicePortConfig) (p corev1.ContainerPo
 	}
 	p.HostIP = c.hostIP(at, entry.HostIP)
 	if p.HostIP != "" && p.HostPort == 0 { // A NodePort would be public. The port must be the same in every translation.
-		identity := fmt.Append(nil, c.options.Namespace, c.Name, p.ContainerPort)
+		identity := fmt.Append(nil, c.options.Namespace, c.objectName("Service", c.Name, c.service), p.ContainerPort)
 		p.HostPort = 61000 + int32(crc32.ChecksumIEEE(identity)%4500)
 	}
 	user := c.userOf(p)

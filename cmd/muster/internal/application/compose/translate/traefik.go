@@ -103,17 +103,11 @@ func annotationJSON(value any) string {
 // addRequestHeaders returns the name of a Secret, because request headers often have the backend's credentials.
 func (t *translator) addRequestHeaders(r *route) string {
 	name := hashedName(r.service.object+"-headers", r.service.Name, r.Name, r.RequestHeaders)
-	secret := &corev1.Secret{
-		ObjectMeta: t.meta(name, r.service.pod),
-		Type:       ingressconfig.HeadersSecretType,
-		Immutable:  new(true),
-		Data:       map[string][]byte{},
-	}
+	secret := &corev1.Secret{ObjectMeta: t.meta(name, r.service.pod), Type: ingressconfig.HeadersSecretType, Data: map[string][]byte{}}
 	for header, value := range r.RequestHeaders {
 		secret.Data[header] = []byte(value)
 	}
-	t.add(corev1.SchemeGroupVersion.WithKind("Secret"), secret)
-	return name
+	return t.nameAndAdd(secret)
 }
 
 // authURL makes the address of a service resolvable and reachable for the ingress.
@@ -131,7 +125,7 @@ func (t *translator) authURL(r *route, address string) string {
 		if slices.Contains(t.ownNames(s), parsed.Hostname()) {
 			number := cmp.Or(parsed.Port(), defaultPort)
 			s.routed = appendNew(s.routed, port(number))
-			parsed.Host = net.JoinHostPort(s.object+"."+t.options.Namespace+".svc", number)
+			parsed.Host = net.JoinHostPort(t.objectName("Service", s.object, s)+"."+t.options.Namespace+".svc", number)
 		}
 	}
 	return parsed.String()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -28,9 +29,10 @@ type translator struct {
 	// all has every service, and active the services to run. Both are sorted.
 	all, active []*service
 	byName      map[string]*service
-	// volumeNames has the PVCs of the top-level volumes, by Docker's name.
-	volumeNames map[string]string
-	claims      map[string]*claim
+	// volumeNames has the PVCs of the top-level volumes, by Docker's name, and plainVolumes their plain names.
+	volumeNames, plainVolumes map[string]string
+	claims                    map[string]*claim
+	secrets                   []*corev1.Secret
 	// written has the local paths that some service mounts with write access, sorted.
 	written []string
 	// published has the ports of the nodes that are in use.
@@ -39,7 +41,7 @@ type translator struct {
 
 type service struct {
 	types.ServiceConfig
-	// object is the name of the container, the Service and the workload.
+	// object is the name of the container, and the plain name of the Service and the workload.
 	object string
 	at     project.Path
 	// pod is nil unless the service is active.

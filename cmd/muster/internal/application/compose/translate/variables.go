@@ -12,26 +12,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 )
 
-// addSecret adds a Secret whose name changes with its content, so that a change replaces the pods.
-func (t *translator) addSecret(at project.Path, owner *pod, name string, data map[string][]byte) string {
-	size := 0
-	for _, value := range data {
-		size += len(value)
-	}
-	if size > corev1.MaxSecretSize {
-		t.reject(at, "the content exceeds the 1 MiB of a Secret; put it in the image or in a volume")
-	}
-	name = hashedName(name, name, owner.name, data)
-	for _, existing := range t.plan.Objects {
-		if existing.GetName() == name && existing.GetKind() == "Secret" {
-			return name
-		}
-	}
-	secret := &corev1.Secret{ObjectMeta: t.meta(name, owner), Immutable: new(true), Data: data}
-	t.add(corev1.SchemeGroupVersion.WithKind("Secret"), secret)
-	return name
-}
-
 var swarmTemplate = pattern(`\{\{[^}]*\.(Service|Node|Task)\.`)
 
 // addVariables puts the environment in Secrets, where $ has no meaning. A name that is not a valid key of a Secret,

@@ -27,13 +27,13 @@ type claim struct {
 	pods   []*pod
 }
 
-// ClaimNames returns the PVCs of the top-level volumes, by Docker's name.
+// ClaimNames returns the plain names of the top-level volumes' PVCs, by Docker's name.
 func ClaimNames(p *types.Project) map[string]string {
 	short := map[string]string{}
 	for _, key := range p.VolumeNames() {
 		name := p.Volumes[key].Name
 		short[name] = name
-		if name == p.Name+"_"+key {
+		if hasDefaultName(p, key) {
 			short[name] = key
 		}
 	}
@@ -53,7 +53,8 @@ func ClaimNames(p *types.Project) map[string]string {
 
 // listVolumes names the top-level volumes, and finds the local paths that services write to.
 func (t *translator) listVolumes() {
-	t.volumeNames = ClaimNames(t.project.Project)
+	t.plainVolumes = ClaimNames(t.project.Project)
+	t.volumeNames = t.options.Names.Claims(t.project.Project)
 	t.plan.Mounts = Mounts{Anonymous: map[string]string{}, Standbys: map[string]map[string]string{}}
 	for _, s := range t.all {
 		for _, volume := range declaredVolumes(s) {
@@ -92,7 +93,7 @@ func (c *container) mountVolume(m mount) {
 		if c.service.GetScale() > 1 {
 			c.warn(m.at, "the replicas share the anonymous volume at %s; use tmpfs for a directory of each replica", m.Target)
 		}
-		claim := c.mountClaim(m, Volume{Claim: anonymousClaim(m.owner, m.Target)}, m.Extensions, m.at, options.Subpath)
+		claim := c.mountClaim(m, Volume{Claim: c.anonymousClaim(m.owner, m.Target)}, m.Extensions, m.at, options.Subpath)
 		claim.object.Annotations[AnnotationMount] = MountAnonymous
 		c.plan.Mounts.Anonymous[claim.Claim] = m.owner.Name
 	case cmp.Or(declared.Driver, "local") != "local":
@@ -126,8 +127,8 @@ func (c *container) mountVolume(m mount) {
 	}
 }
 
-func anonymousClaim(owner *service, target string) string {
-	return hashedName(owner.Name+"-"+path.Base(target), owner.Name, target)
+func (t *translator) anonymousClaim(owner *service, target string) string {
+	return t.options.Names.Claim(hashedName(owner.Name+"-"+path.Base(target), owner.Name, target))
 }
 
 func (c *container) mountNamed(m mount, declared types.VolumeConfig, subPath string) {
@@ -135,9 +136,11 @@ func (c *container) mountNamed(m mount, declared types.VolumeConfig, subPath str
 	volume := Volume{
 		Claim:      c.volumeNames[declared.Name],
 		DockerName: declared.Name,
-		External:   bool(declared.External),
 	}
-	if volume.Claim != Name(m.Source) && volume.Claim != Name(declared.Name) {
+	volume.External = bool(declared.External) || c.options.Names.Shared[volume.Claim] == declared.Name
+	plain := c.plainVolumes[declared.Name]
+	c.notePrefix(ClaimKind, plain, volume.Claim)
+	if plain != Name(m.Source) && plain != Name(declared.Name) {
 		c.warn(at,
 			"the PVC is %s, because another volume has a similar name; if it had data before, rename the other volume", volume.Claim)
 	}
@@ -150,6 +153,9 @@ func (c *container) mountNamed(m mount, declared types.VolumeConfig, subPath str
 	}
 	claim := c.mountClaim(m, volume, declared.Extensions, at, subPath)
 	c.copyLabels(at.At("labels"), declared.Labels, &claim.object.ObjectMeta)
+	if !hasDefaultName(c.project.Project, m.Source) {
+		claim.object.Annotations[AnnotationVolumeName] = declared.Name
+	}
 }
 
 func (c *container) mountNFS(m mount, device string, flags []string, subPath string) {
@@ -221,7 +227,7 @@ func (t *translator) addClaims(pods []*pod) {
 			colocate(claim)
 		}
 		if !claim.External {
-			t.add(corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"), &claim.object)
+			t.add(corev1.SchemeGroupVersion.WithKind(ClaimKind), &claim.object)
 		}
 		t.plan.Volumes = append(t.plan.Volumes, claim.Volume)
 	}

@@ -92,6 +92,7 @@ func (t *translator) job(p *pod, meta metav1.ObjectMeta) *unstructured.Unstructu
 	}
 	spec.Template = p.PodTemplateSpec
 	meta.Annotations[AnnotationHash] = hash(spec)
+	meta.Name = t.objectName("Job", p.name, p.first())
 	return toUnstructured(batchv1.SchemeGroupVersion.WithKind("Job"), &batchv1.Job{ObjectMeta: meta, Spec: spec})
 }
 
@@ -138,6 +139,7 @@ func (t *translator) daemonSet(p *pod, meta metav1.ObjectMeta) *unstructured.Uns
 		MinReadySeconds: seconds(update.Delay),
 		UpdateStrategy:  appsv1.DaemonSetUpdateStrategy{Type: appsv1.RollingUpdateDaemonSetStrategyType, RollingUpdate: rolling},
 	}
+	meta.Name = t.objectName("DaemonSet", p.name, p.first())
 	return toUnstructured(appsv1.SchemeGroupVersion.WithKind("DaemonSet"), &appsv1.DaemonSet{ObjectMeta: meta, Spec: spec})
 }
 
@@ -168,6 +170,7 @@ func (t *translator) deployment(p *pod, meta metav1.ObjectMeta) *unstructured.Un
 	if update.Delay > 0 { // The delay must not use up the default deadline.
 		spec.ProgressDeadlineSeconds = new(seconds(update.Delay + types.Duration(10*time.Minute)))
 	}
+	meta.Name = t.objectName("Deployment", p.name, p.first())
 	return toUnstructured(appsv1.SchemeGroupVersion.WithKind("Deployment"), &appsv1.Deployment{ObjectMeta: meta, Spec: spec})
 }
 

@@ -3,6 +3,10 @@ package txn
 import (
 	"errors"
 	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/musterhq/muster/sdk"
 )
 
 // Ignore returns nil for an expected error.
@@ -11,6 +15,18 @@ func Ignore(err error, expected func(error) bool) error {
 		return nil
 	}
 	return err
+}
+
+// Conflict is the reason for the rejection of a write whose precondition has failed.
+type Conflict struct{ error }
+
+// Reason returns the server's reason for a rejection. It is a Conflict for a failed precondition.
+func Reason(err error) error {
+	reason := errors.New(sdk.Reason(err))
+	if apierrors.IsConflict(err) {
+		return Conflict{reason}
+	}
+	return reason
 }
 
 // Unchanged is the error for problems that were found before the first write. It is nil if there are none.

@@ -3,6 +3,8 @@ package txn
 
 import (
 	"fmt"
+	"math"
+	"strconv"
 	"sync"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -50,6 +52,14 @@ func (m Manifest) Annotate(name, value string) {
 // Apply takes over conflicting fields, because the Compose file decides.
 func (m Manifest) Apply() sdk.Operation {
 	return sdk.ApplyTypeOp(sdk.TypeName(m.Typed), translate.Manager, m.Fields.Object, sdk.Force())
+}
+
+// ApplyNew is Apply for an object that must not exist. The server ignores the resourceVersion when it creates the object, and
+// otherwise reports a conflict. A create operation would record the fields for another manager than that of Apply.
+func (m Manifest) ApplyNew() sdk.Operation {
+	m.Fields = m.Fields.DeepCopy()
+	m.Fields.SetResourceVersion(strconv.FormatInt(math.MaxInt64, 10))
+	return m.Apply()
 }
 
 // Step is operations that belong in one transaction.

@@ -33,10 +33,9 @@ type Cluster struct {
 
 // advice names what the user of a Git source can change.
 var advice = compose.Advice{
-	NameSetting:  "name:",
-	Uploader:     "the source's ServiceAccount",
-	OtherProject: "to take that project over with its data, commit `name: %s`; otherwise rename the service or volume",
-	HostPaths:    "; absolute paths need the Pod Security level privileged: use named volumes, and TZ instead of /etc/localtime",
+	NameSetting: "name:",
+	Uploader:    "the source's ServiceAccount",
+	HostPaths:   "; absolute paths need the Pod Security level privileged: use named volumes, and TZ instead of /etc/localtime",
 }
 
 // reporter logs the progress of one command, and collects its warnings for the source's status.

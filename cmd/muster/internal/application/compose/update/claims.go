@@ -17,7 +17,7 @@ import (
 
 const (
 	// ClaimKind is the kind in the key of a PVC.
-	ClaimKind = "PersistentVolumeClaim"
+	ClaimKind = translate.ClaimKind
 	// UnfilledAnnotation marks a PVC from before its first copy until after it. An interrupted copy leaves the PVC
 	// bound and empty, like one that a pod has used.
 	UnfilledAnnotation = metakey.ComposeUnfilled
