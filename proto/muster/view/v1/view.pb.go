@@ -1260,7 +1260,8 @@ func (x *ListNamespacesResponse) GetNames() []string {
 // WatchProjectRequest names a project.
 type WatchProjectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// kind is "compose", "git" or "helm".
+	// kind is "compose", "git", "helm" or "manifests". An application of manifests has the namespace
+	// and the name of its inventory, and its response has only the fields git and record.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// namespace is required.
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1338,7 +1339,7 @@ type WatchProjectResponse struct {
 	ServicesTotal uint32 `protobuf:"varint,6,opt,name=services_total,json=servicesTotal,proto3" json:"services_total,omitempty"`
 	// volumes are the first 200 PersistentVolumeClaims that the project has created or mounts.
 	Volumes []*Reference `protobuf:"bytes,7,rep,name=volumes,proto3" json:"volumes,omitempty"`
-	// git describes a Git source, or the source that deploys a Compose project.
+	// git describes a Git source, or the source that deploys a Compose project or manifests.
 	Git *GitSource `protobuf:"bytes,8,opt,name=git,proto3" json:"git,omitempty"`
 	// helm describes a Helm release.
 	Helm *HelmRelease `protobuf:"bytes,9,opt,name=helm,proto3" json:"helm,omitempty"`
@@ -1346,7 +1347,10 @@ type WatchProjectResponse struct {
 	// namespace or no identifying label.
 	PodSelector string `protobuf:"bytes,10,opt,name=pod_selector,json=podSelector,proto3" json:"pod_selector,omitempty"`
 	// markers identify the project's objects, including deleted objects in the history.
-	Markers       []*Marker `protobuf:"bytes,11,rep,name=markers,proto3" json:"markers,omitempty"`
+	Markers []*Marker `protobuf:"bytes,11,rep,name=markers,proto3" json:"markers,omitempty"`
+	// record is set for a Compose project or for manifests, if the application has a record and the
+	// caller may list the ConfigMaps of its namespace.
+	Record        *ApplicationRecord `protobuf:"bytes,12,opt,name=record,proto3" json:"record,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1458,6 +1462,196 @@ func (x *WatchProjectResponse) GetMarkers() []*Marker {
 	return nil
 }
 
+func (x *WatchProjectResponse) GetRecord() *ApplicationRecord {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+// ApplicationRecord has the owner and the revisions of an application. It contains no secret values.
+type ApplicationRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// owner is the client that has the application's input: "CLI", "Dashboard" or "Git". It is empty
+	// if a Git source no longer deploys the application.
+	Owner string `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	// source is the Git source that owns the application.
+	Source *Reference `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	// path is the application's directory in that source's repository.
+	Path string `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	// revisions are at most 10, newest first.
+	Revisions []*Revision `protobuf:"bytes,4,rep,name=revisions,proto3" json:"revisions,omitempty"`
+	// failure says why the record cannot be read.
+	Failure       string `protobuf:"bytes,5,opt,name=failure,proto3" json:"failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApplicationRecord) Reset() {
+	*x = ApplicationRecord{}
+	mi := &file_muster_view_v1_view_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApplicationRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApplicationRecord) ProtoMessage() {}
+
+func (x *ApplicationRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_view_v1_view_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApplicationRecord.ProtoReflect.Descriptor instead.
+func (*ApplicationRecord) Descriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ApplicationRecord) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *ApplicationRecord) GetSource() *Reference {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *ApplicationRecord) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ApplicationRecord) GetRevisions() []*Revision {
+	if x != nil {
+		return x.Revisions
+	}
+	return nil
+}
+
+func (x *ApplicationRecord) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+// Revision is one version of an application.
+type Revision struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// number counts the application's revisions from 1.
+	Number uint32 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// time is when the revision was first deployed.
+	Time *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
+	// author is the user, as the deploying client has reported it.
+	Author string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
+	// origin is e.g. "CLI", "Dashboard", "commit 4f2a9c1" or "rollback to 3".
+	Origin string `protobuf:"bytes,4,opt,name=origin,proto3" json:"origin,omitempty"`
+	// outcome is "Succeeded" or "Failed". It is empty if the deployment is in progress or was interrupted.
+	Outcome string `protobuf:"bytes,5,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// changes describe the first 32 services and objects that differ from the previous revision.
+	Changes []string `protobuf:"bytes,6,rep,name=changes,proto3" json:"changes,omitempty"`
+	// changes_total is the number of all changes.
+	ChangesTotal  uint32 `protobuf:"varint,7,opt,name=changes_total,json=changesTotal,proto3" json:"changes_total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revision) Reset() {
+	*x = Revision{}
+	mi := &file_muster_view_v1_view_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revision) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revision) ProtoMessage() {}
+
+func (x *Revision) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_view_v1_view_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revision.ProtoReflect.Descriptor instead.
+func (*Revision) Descriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Revision) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Revision) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *Revision) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *Revision) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
+func (x *Revision) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *Revision) GetChanges() []string {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *Revision) GetChangesTotal() uint32 {
+	if x != nil {
+		return x.ChangesTotal
+	}
+	return 0
+}
+
 // ProjectWorkload is a service of a project.
 type ProjectWorkload struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1483,7 +1677,7 @@ type ProjectWorkload struct {
 
 func (x *ProjectWorkload) Reset() {
 	*x = ProjectWorkload{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[18]
+	mi := &file_muster_view_v1_view_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1689,7 @@ func (x *ProjectWorkload) String() string {
 func (*ProjectWorkload) ProtoMessage() {}
 
 func (x *ProjectWorkload) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[18]
+	mi := &file_muster_view_v1_view_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +1702,7 @@ func (x *ProjectWorkload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProjectWorkload.ProtoReflect.Descriptor instead.
 func (*ProjectWorkload) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{18}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ProjectWorkload) GetObject() *Reference {
@@ -1582,7 +1776,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[19]
+	mi := &file_muster_view_v1_view_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1788,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[19]
+	mi := &file_muster_view_v1_view_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1801,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{19}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Address) GetText() string {
@@ -1646,7 +1840,7 @@ type Marker struct {
 
 func (x *Marker) Reset() {
 	*x = Marker{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[20]
+	mi := &file_muster_view_v1_view_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1658,7 +1852,7 @@ func (x *Marker) String() string {
 func (*Marker) ProtoMessage() {}
 
 func (x *Marker) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[20]
+	mi := &file_muster_view_v1_view_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1671,7 +1865,7 @@ func (x *Marker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Marker.ProtoReflect.Descriptor instead.
 func (*Marker) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{20}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Marker) GetNamespace() string {
@@ -1716,7 +1910,7 @@ type GitSource struct {
 	Health Health `protobuf:"varint,8,opt,name=health,proto3,enum=muster.view.v1.Health" json:"health,omitempty"`
 	// failure says why the runner cannot read the newest commit.
 	Failure string `protobuf:"bytes,9,opt,name=failure,proto3" json:"failure,omitempty"`
-	// targets are sorted by path. For a Compose project, they have only that project's target.
+	// targets are sorted by path. For one application, they have only that application's target.
 	Targets       []*GitTarget `protobuf:"bytes,10,rep,name=targets,proto3" json:"targets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1724,7 +1918,7 @@ type GitSource struct {
 
 func (x *GitSource) Reset() {
 	*x = GitSource{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[21]
+	mi := &file_muster_view_v1_view_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +1930,7 @@ func (x *GitSource) String() string {
 func (*GitSource) ProtoMessage() {}
 
 func (x *GitSource) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[21]
+	mi := &file_muster_view_v1_view_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +1943,7 @@ func (x *GitSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GitSource.ProtoReflect.Descriptor instead.
 func (*GitSource) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{21}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GitSource) GetSource() *Reference {
@@ -1840,14 +2034,17 @@ type GitTarget struct {
 	// held counts the objects that have left the repository, and are deleted only after a confirmation.
 	Held uint32 `protobuf:"varint,7,opt,name=held,proto3" json:"held,omitempty"`
 	// project is set for a Compose project.
-	Project       *Reference `protobuf:"bytes,8,opt,name=project,proto3" json:"project,omitempty"`
+	Project *Reference `protobuf:"bytes,8,opt,name=project,proto3" json:"project,omitempty"`
+	// application names the target in WatchProject, for its revisions. Its resource is "compose" or
+	// "manifests". It is not set if the target has not been deployed.
+	Application   *Reference `protobuf:"bytes,9,opt,name=application,proto3" json:"application,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GitTarget) Reset() {
 	*x = GitTarget{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[22]
+	mi := &file_muster_view_v1_view_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +2056,7 @@ func (x *GitTarget) String() string {
 func (*GitTarget) ProtoMessage() {}
 
 func (x *GitTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[22]
+	mi := &file_muster_view_v1_view_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +2069,7 @@ func (x *GitTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GitTarget.ProtoReflect.Descriptor instead.
 func (*GitTarget) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{22}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GitTarget) GetPath() string {
@@ -1931,6 +2128,13 @@ func (x *GitTarget) GetProject() *Reference {
 	return nil
 }
 
+func (x *GitTarget) GetApplication() *Reference {
+	if x != nil {
+		return x.Application
+	}
+	return nil
+}
+
 // HelmRelease is the latest revision of a release. It contains no values, notes or manifests.
 type HelmRelease struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1952,7 +2156,7 @@ type HelmRelease struct {
 
 func (x *HelmRelease) Reset() {
 	*x = HelmRelease{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[23]
+	mi := &file_muster_view_v1_view_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2168,7 @@ func (x *HelmRelease) String() string {
 func (*HelmRelease) ProtoMessage() {}
 
 func (x *HelmRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[23]
+	mi := &file_muster_view_v1_view_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2181,7 @@ func (x *HelmRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HelmRelease.ProtoReflect.Descriptor instead.
 func (*HelmRelease) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{23}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HelmRelease) GetChart() string {
@@ -2115,7 +2319,7 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x13WatchProjectRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xf8\x03\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xb3\x04\n" +
 	"\x14WatchProjectResponse\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12.\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x16\n" +
@@ -2128,7 +2332,22 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x04helm\x18\t \x01(\v2\x1b.muster.view.v1.HelmReleaseR\x04helm\x12!\n" +
 	"\fpod_selector\x18\n" +
 	" \x01(\tR\vpodSelector\x120\n" +
-	"\amarkers\x18\v \x03(\v2\x16.muster.view.v1.MarkerR\amarkers\"\xa4\x02\n" +
+	"\amarkers\x18\v \x03(\v2\x16.muster.view.v1.MarkerR\amarkers\x129\n" +
+	"\x06record\x18\f \x01(\v2!.muster.view.v1.ApplicationRecordR\x06record\"\xc2\x01\n" +
+	"\x11ApplicationRecord\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x121\n" +
+	"\x06source\x18\x02 \x01(\v2\x19.muster.view.v1.ReferenceR\x06source\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\x126\n" +
+	"\trevisions\x18\x04 \x03(\v2\x18.muster.view.v1.RevisionR\trevisions\x12\x18\n" +
+	"\afailure\x18\x05 \x01(\tR\afailure\"\xdb\x01\n" +
+	"\bRevision\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\rR\x06number\x12.\n" +
+	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
+	"\x06author\x18\x03 \x01(\tR\x06author\x12\x16\n" +
+	"\x06origin\x18\x04 \x01(\tR\x06origin\x12\x18\n" +
+	"\aoutcome\x18\x05 \x01(\tR\aoutcome\x12\x18\n" +
+	"\achanges\x18\x06 \x03(\tR\achanges\x12#\n" +
+	"\rchanges_total\x18\a \x01(\rR\fchangesTotal\"\xa4\x02\n" +
 	"\x0fProjectWorkload\x121\n" +
 	"\x06object\x18\x01 \x01(\v2\x19.muster.view.v1.ReferenceR\x06object\x12.\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x16\n" +
@@ -2157,7 +2376,7 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x06health\x18\b \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x18\n" +
 	"\afailure\x18\t \x01(\tR\afailure\x123\n" +
 	"\atargets\x18\n" +
-	" \x03(\v2\x19.muster.view.v1.GitTargetR\atargets\"\xf6\x01\n" +
+	" \x03(\v2\x19.muster.view.v1.GitTargetR\atargets\"\xb3\x02\n" +
 	"\tGitTarget\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
@@ -2166,7 +2385,8 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x06commit\x18\x05 \x01(\tR\x06commit\x12\x1a\n" +
 	"\bmessages\x18\x06 \x03(\tR\bmessages\x12\x12\n" +
 	"\x04held\x18\a \x01(\rR\x04held\x123\n" +
-	"\aproject\x18\b \x01(\v2\x19.muster.view.v1.ReferenceR\aproject\"\xd3\x01\n" +
+	"\aproject\x18\b \x01(\v2\x19.muster.view.v1.ReferenceR\aproject\x12;\n" +
+	"\vapplication\x18\t \x01(\v2\x19.muster.view.v1.ReferenceR\vapplication\"\xd3\x01\n" +
 	"\vHelmRelease\x12\x14\n" +
 	"\x05chart\x18\x01 \x01(\tR\x05chart\x12#\n" +
 	"\rchart_version\x18\x02 \x01(\tR\fchartVersion\x12\x1f\n" +
@@ -2205,7 +2425,7 @@ func file_muster_view_v1_view_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_view_v1_view_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_view_v1_view_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_muster_view_v1_view_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_muster_view_v1_view_proto_goTypes = []any{
 	(Health)(0),                    // 0: muster.view.v1.Health
 	(*Reference)(nil),              // 1: muster.view.v1.Reference
@@ -2226,25 +2446,27 @@ var file_muster_view_v1_view_proto_goTypes = []any{
 	(*ListNamespacesResponse)(nil), // 16: muster.view.v1.ListNamespacesResponse
 	(*WatchProjectRequest)(nil),    // 17: muster.view.v1.WatchProjectRequest
 	(*WatchProjectResponse)(nil),   // 18: muster.view.v1.WatchProjectResponse
-	(*ProjectWorkload)(nil),        // 19: muster.view.v1.ProjectWorkload
-	(*Address)(nil),                // 20: muster.view.v1.Address
-	(*Marker)(nil),                 // 21: muster.view.v1.Marker
-	(*GitSource)(nil),              // 22: muster.view.v1.GitSource
-	(*GitTarget)(nil),              // 23: muster.view.v1.GitTarget
-	(*HelmRelease)(nil),            // 24: muster.view.v1.HelmRelease
-	(*timestamppb.Timestamp)(nil),  // 25: google.protobuf.Timestamp
+	(*ApplicationRecord)(nil),      // 19: muster.view.v1.ApplicationRecord
+	(*Revision)(nil),               // 20: muster.view.v1.Revision
+	(*ProjectWorkload)(nil),        // 21: muster.view.v1.ProjectWorkload
+	(*Address)(nil),                // 22: muster.view.v1.Address
+	(*Marker)(nil),                 // 23: muster.view.v1.Marker
+	(*GitSource)(nil),              // 24: muster.view.v1.GitSource
+	(*GitTarget)(nil),              // 25: muster.view.v1.GitTarget
+	(*HelmRelease)(nil),            // 26: muster.view.v1.HelmRelease
+	(*timestamppb.Timestamp)(nil),  // 27: google.protobuf.Timestamp
 }
 var file_muster_view_v1_view_proto_depIdxs = []int32{
 	4,  // 0: muster.view.v1.WatchProblemsResponse.problems:type_name -> muster.view.v1.Problem
 	0,  // 1: muster.view.v1.Problem.health:type_name -> muster.view.v1.Health
-	25, // 2: muster.view.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	27, // 2: muster.view.v1.Problem.since:type_name -> google.protobuf.Timestamp
 	1,  // 3: muster.view.v1.Problem.subject:type_name -> muster.view.v1.Reference
 	1,  // 4: muster.view.v1.Problem.affected:type_name -> muster.view.v1.Reference
 	1,  // 5: muster.view.v1.Problem.projects:type_name -> muster.view.v1.Reference
 	7,  // 6: muster.view.v1.WatchTableResponse.columns:type_name -> muster.view.v1.Column
 	8,  // 7: muster.view.v1.WatchTableResponse.rows:type_name -> muster.view.v1.Row
 	1,  // 8: muster.view.v1.Row.object:type_name -> muster.view.v1.Reference
-	25, // 9: muster.view.v1.Row.created:type_name -> google.protobuf.Timestamp
+	27, // 9: muster.view.v1.Row.created:type_name -> google.protobuf.Timestamp
 	0,  // 10: muster.view.v1.Row.health:type_name -> muster.view.v1.Health
 	1,  // 11: muster.view.v1.Row.projects:type_name -> muster.view.v1.Reference
 	11, // 12: muster.view.v1.WatchNodesResponse.nodes:type_name -> muster.view.v1.Node
@@ -2254,39 +2476,44 @@ var file_muster_view_v1_view_proto_depIdxs = []int32{
 	1,  // 16: muster.view.v1.SearchResponse.objects:type_name -> muster.view.v1.Reference
 	1,  // 17: muster.view.v1.SearchResponse.projects:type_name -> muster.view.v1.Reference
 	0,  // 18: muster.view.v1.WatchProjectResponse.health:type_name -> muster.view.v1.Health
-	25, // 19: muster.view.v1.WatchProjectResponse.created:type_name -> google.protobuf.Timestamp
-	19, // 20: muster.view.v1.WatchProjectResponse.services:type_name -> muster.view.v1.ProjectWorkload
+	27, // 19: muster.view.v1.WatchProjectResponse.created:type_name -> google.protobuf.Timestamp
+	21, // 20: muster.view.v1.WatchProjectResponse.services:type_name -> muster.view.v1.ProjectWorkload
 	1,  // 21: muster.view.v1.WatchProjectResponse.volumes:type_name -> muster.view.v1.Reference
-	22, // 22: muster.view.v1.WatchProjectResponse.git:type_name -> muster.view.v1.GitSource
-	24, // 23: muster.view.v1.WatchProjectResponse.helm:type_name -> muster.view.v1.HelmRelease
-	21, // 24: muster.view.v1.WatchProjectResponse.markers:type_name -> muster.view.v1.Marker
-	1,  // 25: muster.view.v1.ProjectWorkload.object:type_name -> muster.view.v1.Reference
-	0,  // 26: muster.view.v1.ProjectWorkload.health:type_name -> muster.view.v1.Health
-	20, // 27: muster.view.v1.ProjectWorkload.addresses:type_name -> muster.view.v1.Address
-	1,  // 28: muster.view.v1.GitSource.source:type_name -> muster.view.v1.Reference
-	1,  // 29: muster.view.v1.GitSource.runner:type_name -> muster.view.v1.Reference
-	0,  // 30: muster.view.v1.GitSource.health:type_name -> muster.view.v1.Health
-	23, // 31: muster.view.v1.GitSource.targets:type_name -> muster.view.v1.GitTarget
-	0,  // 32: muster.view.v1.GitTarget.health:type_name -> muster.view.v1.Health
-	1,  // 33: muster.view.v1.GitTarget.project:type_name -> muster.view.v1.Reference
-	25, // 34: muster.view.v1.HelmRelease.updated:type_name -> google.protobuf.Timestamp
-	2,  // 35: muster.view.v1.ViewService.WatchProblems:input_type -> muster.view.v1.WatchProblemsRequest
-	5,  // 36: muster.view.v1.ViewService.WatchTable:input_type -> muster.view.v1.WatchTableRequest
-	9,  // 37: muster.view.v1.ViewService.WatchNodes:input_type -> muster.view.v1.WatchNodesRequest
-	17, // 38: muster.view.v1.ViewService.WatchProject:input_type -> muster.view.v1.WatchProjectRequest
-	13, // 39: muster.view.v1.ViewService.Search:input_type -> muster.view.v1.SearchRequest
-	15, // 40: muster.view.v1.ViewService.ListNamespaces:input_type -> muster.view.v1.ListNamespacesRequest
-	3,  // 41: muster.view.v1.ViewService.WatchProblems:output_type -> muster.view.v1.WatchProblemsResponse
-	6,  // 42: muster.view.v1.ViewService.WatchTable:output_type -> muster.view.v1.WatchTableResponse
-	10, // 43: muster.view.v1.ViewService.WatchNodes:output_type -> muster.view.v1.WatchNodesResponse
-	18, // 44: muster.view.v1.ViewService.WatchProject:output_type -> muster.view.v1.WatchProjectResponse
-	14, // 45: muster.view.v1.ViewService.Search:output_type -> muster.view.v1.SearchResponse
-	16, // 46: muster.view.v1.ViewService.ListNamespaces:output_type -> muster.view.v1.ListNamespacesResponse
-	41, // [41:47] is the sub-list for method output_type
-	35, // [35:41] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	24, // 22: muster.view.v1.WatchProjectResponse.git:type_name -> muster.view.v1.GitSource
+	26, // 23: muster.view.v1.WatchProjectResponse.helm:type_name -> muster.view.v1.HelmRelease
+	23, // 24: muster.view.v1.WatchProjectResponse.markers:type_name -> muster.view.v1.Marker
+	19, // 25: muster.view.v1.WatchProjectResponse.record:type_name -> muster.view.v1.ApplicationRecord
+	1,  // 26: muster.view.v1.ApplicationRecord.source:type_name -> muster.view.v1.Reference
+	20, // 27: muster.view.v1.ApplicationRecord.revisions:type_name -> muster.view.v1.Revision
+	27, // 28: muster.view.v1.Revision.time:type_name -> google.protobuf.Timestamp
+	1,  // 29: muster.view.v1.ProjectWorkload.object:type_name -> muster.view.v1.Reference
+	0,  // 30: muster.view.v1.ProjectWorkload.health:type_name -> muster.view.v1.Health
+	22, // 31: muster.view.v1.ProjectWorkload.addresses:type_name -> muster.view.v1.Address
+	1,  // 32: muster.view.v1.GitSource.source:type_name -> muster.view.v1.Reference
+	1,  // 33: muster.view.v1.GitSource.runner:type_name -> muster.view.v1.Reference
+	0,  // 34: muster.view.v1.GitSource.health:type_name -> muster.view.v1.Health
+	25, // 35: muster.view.v1.GitSource.targets:type_name -> muster.view.v1.GitTarget
+	0,  // 36: muster.view.v1.GitTarget.health:type_name -> muster.view.v1.Health
+	1,  // 37: muster.view.v1.GitTarget.project:type_name -> muster.view.v1.Reference
+	1,  // 38: muster.view.v1.GitTarget.application:type_name -> muster.view.v1.Reference
+	27, // 39: muster.view.v1.HelmRelease.updated:type_name -> google.protobuf.Timestamp
+	2,  // 40: muster.view.v1.ViewService.WatchProblems:input_type -> muster.view.v1.WatchProblemsRequest
+	5,  // 41: muster.view.v1.ViewService.WatchTable:input_type -> muster.view.v1.WatchTableRequest
+	9,  // 42: muster.view.v1.ViewService.WatchNodes:input_type -> muster.view.v1.WatchNodesRequest
+	17, // 43: muster.view.v1.ViewService.WatchProject:input_type -> muster.view.v1.WatchProjectRequest
+	13, // 44: muster.view.v1.ViewService.Search:input_type -> muster.view.v1.SearchRequest
+	15, // 45: muster.view.v1.ViewService.ListNamespaces:input_type -> muster.view.v1.ListNamespacesRequest
+	3,  // 46: muster.view.v1.ViewService.WatchProblems:output_type -> muster.view.v1.WatchProblemsResponse
+	6,  // 47: muster.view.v1.ViewService.WatchTable:output_type -> muster.view.v1.WatchTableResponse
+	10, // 48: muster.view.v1.ViewService.WatchNodes:output_type -> muster.view.v1.WatchNodesResponse
+	18, // 49: muster.view.v1.ViewService.WatchProject:output_type -> muster.view.v1.WatchProjectResponse
+	14, // 50: muster.view.v1.ViewService.Search:output_type -> muster.view.v1.SearchResponse
+	16, // 51: muster.view.v1.ViewService.ListNamespaces:output_type -> muster.view.v1.ListNamespacesResponse
+	46, // [46:52] is the sub-list for method output_type
+	40, // [40:46] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_muster_view_v1_view_proto_init() }
@@ -2300,7 +2527,7 @@ func file_muster_view_v1_view_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_view_v1_view_proto_rawDesc), len(file_muster_view_v1_view_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -27,10 +27,15 @@ const (
 // WatchProject implements ViewService.
 func (s *Service) WatchProject(request *viewv1.WatchProjectRequest, stream viewv1.ViewService_WatchProjectServer) error {
 	key := project.Key{Kind: project.Kind(request.Kind), Namespace: request.Namespace, Name: request.Name}
-	needs := map[project.Kind][]string{project.Compose: workloadResources(), project.Git: {"configmaps"}, project.Helm: {"secrets"}}
+	needs := map[project.Kind][]string{
+		project.Compose:   workloadResources(),
+		project.Git:       {"configmaps"},
+		project.Helm:      {"secrets"},
+		project.Manifests: {"configmaps"},
+	}
 	switch {
 	case needs[key.Kind] == nil:
-		return rpc.Refused(apierrors.NewBadRequest(fmt.Sprintf("unknown kind of project %q: use compose, git or helm", clipped(request.Kind))))
+		return rpc.Refused(apierrors.NewBadRequest(fmt.Sprintf("unknown kind of project %q: use compose, git, helm or manifests", clipped(request.Kind))))
 	case key.Namespace == "" || key.Name == "" || max(len(key.Namespace), len(key.Name)) > maxText:
 		return rpc.Refused(apierrors.NewBadRequest(fmt.Sprintf("a project needs a namespace and a name of at most %d bytes", maxText)))
 	}
@@ -60,6 +65,9 @@ func (f *projectFinder) belongs(it *item, key project.Key) bool {
 }
 
 func (f *projectFinder) describe(key project.Key) *viewv1.WatchProjectResponse {
+	if key.Kind == project.Manifests {
+		return f.describeManifests(key)
+	}
 	a := f.newProject(key)
 	for it := range f.snap.workloads(reach(key.Namespace)) {
 		if f.belongs(it, key) {
@@ -94,6 +102,9 @@ func (f *projectFinder) describe(key project.Key) *viewv1.WatchProjectResponse {
 		if a.source.runner != nil {
 			response.Git.Runner = a.source.runner.reference()
 		}
+	}
+	if key.Kind == project.Compose {
+		response.Record = f.describeRecord(key, a.source)
 	}
 	if a.release != nil {
 		response.Helm = describeRelease(a.release)

@@ -99,6 +99,14 @@ func (s *Source) projectOf(t gitstatus.Target) Key {
 	return Key{Compose, t.Namespace, t.Project}
 }
 
+// applicationOf returns the zero value for a target that has no objects.
+func (s *Source) applicationOf(t gitstatus.Target) Key {
+	if t.Kind != gitstatus.Compose && t.Inventory != "" {
+		return Key{Manifests, s.Namespace, t.Inventory}
+	}
+	return s.projectOf(t)
+}
+
 // paths returns the targets' paths in order. A namespace's users can write a status with more than the runner allows.
 func (s *Source) paths() []string {
 	paths := slices.Sorted(maps.Keys(s.Status.Targets))
@@ -124,7 +132,7 @@ func (s *Source) Markers() (markers []*viewv1.Marker) {
 	return markers
 }
 
-// Describe returns the source for its own page, or for the page of one of its Compose projects.
+// Describe returns the source for its own page, or for one of its applications.
 func (s *Source) Describe(page Key) *viewv1.GitSource {
 	described := &viewv1.GitSource{
 		Source:  s.Reference(),
@@ -140,7 +148,7 @@ func (s *Source) Describe(page Key) *viewv1.GitSource {
 	}
 	for _, path := range s.paths() {
 		t := s.Status.Targets[path]
-		if page == s.Key || (page == s.projectOf(t) && s.Deploys(t)) {
+		if page == s.Key || (page == s.applicationOf(t) && s.Deploys(t)) {
 			described.Targets = append(described.Targets, s.describeTarget(path, t))
 		}
 	}
@@ -173,6 +181,9 @@ func (s *Source) describeTarget(path string, t gitstatus.Target) *viewv1.GitTarg
 	described.Messages = append(described.Messages, t.Warnings...)
 	if s.projectOf(t) != (Key{}) {
 		described.Project = s.projectOf(t).Reference()
+	}
+	if s.applicationOf(t) != (Key{}) {
+		described.Application = s.applicationOf(t).Reference()
 	}
 	return described
 }

@@ -20,6 +20,8 @@ const (
 	Compose Kind = "compose"
 	Git     Kind = "git"
 	Helm    Kind = "helm"
+	// Manifests are the objects of an inventory. They have a record, but no page.
+	Manifests Kind = "manifests"
 )
 
 // Title returns the kind's name for users, or "" for an unknown kind.
@@ -31,6 +33,8 @@ func (k Kind) Title() string {
 		return "Git source"
 	case Helm:
 		return "Helm release"
+	case Manifests:
+		return "Manifests"
 	}
 	return ""
 }

@@ -1,0 +1,31 @@
+package view
+
+import (
+	"github.com/musterhq/muster/internal/model/gitstatus"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
+)
+
+// describeRecord returns nil if an application has no record that the caller may list. deployer is nil unless the caller
+// sees a source that deploys the application.
+func (f *projectFinder) describeRecord(key project.Key, deployer *source) *viewv1.ApplicationRecord {
+	it := findItem(f.snap.records(deployedRecords, key.Namespace), key.RecordName())
+	if it == nil {
+		return nil
+	}
+	record := project.DescribeRecord(key.Namespace, parsed(it, recordOf))
+	isAbandoned := record.Source != nil && deployer == nil && f.snap.mayList("configmaps", record.Source.Namespace)
+	if isAbandoned {
+		return &viewv1.ApplicationRecord{Revisions: record.Revisions}
+	}
+	return record
+}
+
+func (f *projectFinder) describeManifests(key project.Key) *viewv1.WatchProjectResponse {
+	deployer := f.deployer(key.Namespace, gitstatus.Target{Inventory: key.Name}.Owner(key.Namespace))
+	response := &viewv1.WatchProjectResponse{Record: f.describeRecord(key, deployer)}
+	if deployer != nil {
+		response.Git = deployer.Describe(key)
+	}
+	return response
+}
