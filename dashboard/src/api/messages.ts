@@ -498,11 +498,12 @@ export declare namespace project {
     forgetInput: boolean
     force: boolean
     resume: boolean
+    revision: number
   }
   type ActResponse = {
     event?: project.Event
   }
-  type Action = 'ACTION_UNSPECIFIED' | 'ACTION_START' | 'ACTION_STOP' | 'ACTION_RESTART' | 'ACTION_DELETE' | 'ACTION_SYNC' | 'ACTION_SUSPEND' | 'ACTION_RESUME'
+  type Action = 'ACTION_UNSPECIFIED' | 'ACTION_START' | 'ACTION_STOP' | 'ACTION_RESTART' | 'ACTION_DELETE' | 'ACTION_SYNC' | 'ACTION_SUSPEND' | 'ACTION_RESUME' | 'ACTION_ROLL_BACK'
   type AddGitSourceRequest = {
     name: string
     namespace: string
@@ -548,6 +549,7 @@ export declare namespace project {
     removeOrphans: boolean
     pull: boolean
     ignoreLocalChanges: boolean
+    baseRevision?: number
   }
   type DeployComposeResponse = {
     event?: project.Event
@@ -573,6 +575,9 @@ export declare namespace project {
     outdated: boolean
     git?: project.GitSettings
     deployKey: string
+    revision: number
+    superseded: boolean
+    drift: string[]
   }
   type GitSettings = {
     url: string
@@ -588,7 +593,7 @@ export declare namespace project {
     type: string
     fingerprint: string
   }
-  type Kind = 'KIND_UNSPECIFIED' | 'KIND_COMPOSE' | 'KIND_GIT'
+  type Kind = 'KIND_UNSPECIFIED' | 'KIND_COMPOSE' | 'KIND_GIT' | 'KIND_MANIFESTS'
   type Progress = {
     subject: string
     text: string
@@ -784,6 +789,13 @@ export declare namespace view {
     url: string
     target: string
   }
+  type ApplicationRecord = {
+    owner: string
+    source?: view.Reference
+    path: string
+    revisions: view.Revision[]
+    failure: string
+  }
   type Certificate = {
     name: string
     notBefore?: string
@@ -830,6 +842,7 @@ export declare namespace view {
     messages: string[]
     held: number
     project?: view.Reference
+    application?: view.Reference
   }
   type Health = 'HEALTH_UNSPECIFIED' | 'HEALTH_INACTIVE' | 'HEALTH_HEALTHY' | 'HEALTH_PROGRESSING' | 'HEALTH_DEGRADED' | 'HEALTH_FAILING'
   type HelmRelease = {
@@ -894,6 +907,15 @@ export declare namespace view {
     memory: number
     pods: number
   }
+  type Revision = {
+    number: number
+    time?: string
+    author: string
+    origin: string
+    outcome: string
+    changes: string[]
+    changesTotal: number
+  }
   type Row = {
     position: number
     object?: view.Reference
@@ -957,6 +979,7 @@ export declare namespace view {
     helm?: view.HelmRelease
     podSelector: string
     markers: view.Marker[]
+    record?: view.ApplicationRecord
   }
   type WatchTableRequest = {
     resource: string

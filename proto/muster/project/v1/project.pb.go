@@ -35,6 +35,9 @@ const (
 	Kind_KIND_COMPOSE Kind = 1
 	// KIND_GIT is a Git source.
 	Kind_KIND_GIT Kind = 2
+	// KIND_MANIFESTS is an application of manifests, which has the namespace and the name of its
+	// inventory. It supports only ACTION_ROLL_BACK.
+	Kind_KIND_MANIFESTS Kind = 3
 )
 
 // Enum value maps for Kind.
@@ -43,11 +46,13 @@ var (
 		0: "KIND_UNSPECIFIED",
 		1: "KIND_COMPOSE",
 		2: "KIND_GIT",
+		3: "KIND_MANIFESTS",
 	}
 	Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
 		"KIND_COMPOSE":     1,
 		"KIND_GIT":         2,
+		"KIND_MANIFESTS":   3,
 	}
 )
 
@@ -100,6 +105,9 @@ const (
 	Action_ACTION_SUSPEND Action = 6
 	// ACTION_RESUME ends a suspension. It needs `update` on ConfigMaps.
 	Action_ACTION_RESUME Action = 7
+	// ACTION_ROLL_BACK deploys an earlier revision of a Compose project or of manifests again. For a
+	// Git source, name the application of a target. It needs `update` on ConfigMaps.
+	Action_ACTION_ROLL_BACK Action = 8
 )
 
 // Enum value maps for Action.
@@ -113,6 +121,7 @@ var (
 		5: "ACTION_SYNC",
 		6: "ACTION_SUSPEND",
 		7: "ACTION_RESUME",
+		8: "ACTION_ROLL_BACK",
 	}
 	Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -123,6 +132,7 @@ var (
 		"ACTION_SYNC":        5,
 		"ACTION_SUSPEND":     6,
 		"ACTION_RESUME":      7,
+		"ACTION_ROLL_BACK":   8,
 	}
 )
 
@@ -170,8 +180,11 @@ type DeployComposeRequest struct {
 	Pull bool `protobuf:"varint,6,opt,name=pull,proto3" json:"pull,omitempty"`
 	// ignore_local_changes keeps a volume's data although the files that it was filled with differ.
 	IgnoreLocalChanges bool `protobuf:"varint,7,opt,name=ignore_local_changes,json=ignoreLocalChanges,proto3" json:"ignore_local_changes,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// base_revision is the revision that GetInput has returned, which can be 0. If it is set, the call
+	// fails with ABORTED if the project has another revision by now.
+	BaseRevision  *uint32 `protobuf:"varint,8,opt,name=base_revision,json=baseRevision,proto3,oneof" json:"base_revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeployComposeRequest) Reset() {
@@ -251,6 +264,13 @@ func (x *DeployComposeRequest) GetIgnoreLocalChanges() bool {
 		return x.IgnoreLocalChanges
 	}
 	return false
+}
+
+func (x *DeployComposeRequest) GetBaseRevision() uint32 {
+	if x != nil && x.BaseRevision != nil {
+		return *x.BaseRevision
+	}
+	return 0
 }
 
 // ComposeInput takes the place of a project's directory. It is limited to 512 KiB and 100 files.
@@ -753,8 +773,8 @@ type ActRequest struct {
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// action is required.
 	Action Action `protobuf:"varint,4,opt,name=action,proto3,enum=muster.project.v1.Action" json:"action,omitempty"`
-	// confirm is the digest of a Confirmation. Without it, ACTION_DELETE is a dry run. The call fails
-	// with ABORTED if it would delete something else than the dry run has listed.
+	// confirm is the digest of a Confirmation. Without it, ACTION_DELETE and ACTION_ROLL_BACK are dry
+	// runs. The call fails with ABORTED if it would do something else than the dry run has listed.
 	Confirm string `protobuf:"bytes,5,opt,name=confirm,proto3" json:"confirm,omitempty"`
 	// volumes has ACTION_DELETE also delete a Compose project's volumes.
 	Volumes bool `protobuf:"varint,6,opt,name=volumes,proto3" json:"volumes,omitempty"`
@@ -763,7 +783,10 @@ type ActRequest struct {
 	// force has ACTION_SYNC also apply the unchanged targets, which overwrites manual changes.
 	Force bool `protobuf:"varint,8,opt,name=force,proto3" json:"force,omitempty"`
 	// resume has ACTION_START also resume a Git source.
-	Resume        bool `protobuf:"varint,9,opt,name=resume,proto3" json:"resume,omitempty"`
+	Resume bool `protobuf:"varint,9,opt,name=resume,proto3" json:"resume,omitempty"`
+	// revision is the number of the revision for ACTION_ROLL_BACK. The default is the last revision
+	// that has succeeded before the current one.
+	Revision      uint32 `protobuf:"varint,10,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -859,6 +882,13 @@ func (x *ActRequest) GetResume() bool {
 		return x.Resume
 	}
 	return false
+}
+
+func (x *ActRequest) GetRevision() uint32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 // ActResponse is one message of the stream.
@@ -978,12 +1008,18 @@ type GetInputResponse struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// compose is the last input of DeployCompose, if any. It outlasts the project.
 	Compose *ComposeInput `protobuf:"bytes,2,opt,name=compose,proto3" json:"compose,omitempty"`
-	// outdated is set if the CLI or a Git source has deployed the project since.
+	// outdated is set if the project is not as the input describes it: see superseded and drift.
 	Outdated bool `protobuf:"varint,3,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	// git has a source's settings.
 	Git *GitSettings `protobuf:"bytes,4,opt,name=git,proto3" json:"git,omitempty"`
 	// deploy_key is a source's public SSH key, if the caller may read the source's Secret.
-	DeployKey     string `protobuf:"bytes,5,opt,name=deploy_key,json=deployKey,proto3" json:"deploy_key,omitempty"`
+	DeployKey string `protobuf:"bytes,5,opt,name=deploy_key,json=deployKey,proto3" json:"deploy_key,omitempty"`
+	// revision is a Compose project's newest revision, or 0 if the project has no record.
+	Revision uint32 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
+	// superseded is set if the CLI or a Git source has deployed the project since the input.
+	Superseded bool `protobuf:"varint,7,opt,name=superseded,proto3" json:"superseded,omitempty"`
+	// drift describes each object that is missing, or was changed after its deployment.
+	Drift         []string `protobuf:"bytes,8,rep,name=drift,proto3" json:"drift,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1051,6 +1087,27 @@ func (x *GetInputResponse) GetDeployKey() string {
 		return x.DeployKey
 	}
 	return ""
+}
+
+func (x *GetInputResponse) GetRevision() uint32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *GetInputResponse) GetSuperseded() bool {
+	if x != nil {
+		return x.Superseded
+	}
+	return false
+}
+
+func (x *GetInputResponse) GetDrift() []string {
+	if x != nil {
+		return x.Drift
+	}
+	return nil
 }
 
 // Event has at most one field. An empty event keeps the connection alive.
@@ -1825,7 +1882,7 @@ var File_muster_project_v1_project_proto protoreflect.FileDescriptor
 
 const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\n" +
-	"\x1fmuster/project/v1/project.proto\x12\x11muster.project.v1\x1a\x1bmuster/access/v1/role.proto\"\x85\x02\n" +
+	"\x1fmuster/project/v1/project.proto\x12\x11muster.project.v1\x1a\x1bmuster/access/v1/role.proto\"\xc1\x02\n" +
 	"\x14DeployComposeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x125\n" +
@@ -1833,7 +1890,9 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12%\n" +
 	"\x0eremove_orphans\x18\x05 \x01(\bR\rremoveOrphans\x12\x12\n" +
 	"\x04pull\x18\x06 \x01(\bR\x04pull\x120\n" +
-	"\x14ignore_local_changes\x18\a \x01(\bR\x12ignoreLocalChanges\"\xfc\x02\n" +
+	"\x14ignore_local_changes\x18\a \x01(\bR\x12ignoreLocalChanges\x12(\n" +
+	"\rbase_revision\x18\b \x01(\rH\x00R\fbaseRevision\x88\x01\x01B\x10\n" +
+	"\x0e_base_revision\"\xfc\x02\n" +
 	"\fComposeInput\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x19\n" +
 	"\benv_file\x18\x02 \x01(\tR\aenvFile\x12L\n" +
@@ -1880,7 +1939,7 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\rcompose_files\x18\a \x03(\tR\fcomposeFiles\x125\n" +
 	"\x05flags\x18\b \x01(\v2\x1f.muster.project.v1.ComposeFlagsR\x05flags\"F\n" +
 	"\x14AddGitSourceResponse\x12.\n" +
-	"\x05event\x18\x01 \x01(\v2\x18.muster.project.v1.EventR\x05event\"\xa3\x02\n" +
+	"\x05event\x18\x01 \x01(\v2\x18.muster.project.v1.EventR\x05event\"\xbf\x02\n" +
 	"\n" +
 	"ActRequest\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.muster.project.v1.KindR\x04kind\x12\x1c\n" +
@@ -1891,20 +1950,27 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\avolumes\x18\x06 \x01(\bR\avolumes\x12!\n" +
 	"\fforget_input\x18\a \x01(\bR\vforgetInput\x12\x14\n" +
 	"\x05force\x18\b \x01(\bR\x05force\x12\x16\n" +
-	"\x06resume\x18\t \x01(\bR\x06resume\"=\n" +
+	"\x06resume\x18\t \x01(\bR\x06resume\x12\x1a\n" +
+	"\brevision\x18\n" +
+	" \x01(\rR\brevision\"=\n" +
 	"\vActResponse\x12.\n" +
 	"\x05event\x18\x01 \x01(\v2\x18.muster.project.v1.EventR\x05event\"p\n" +
 	"\x0fGetInputRequest\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.muster.project.v1.KindR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xce\x01\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xa0\x02\n" +
 	"\x10GetInputResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\acompose\x18\x02 \x01(\v2\x1f.muster.project.v1.ComposeInputR\acompose\x12\x1a\n" +
 	"\boutdated\x18\x03 \x01(\bR\boutdated\x120\n" +
 	"\x03git\x18\x04 \x01(\v2\x1e.muster.project.v1.GitSettingsR\x03git\x12\x1d\n" +
 	"\n" +
-	"deploy_key\x18\x05 \x01(\tR\tdeployKey\"\x8d\x01\n" +
+	"deploy_key\x18\x05 \x01(\tR\tdeployKey\x12\x1a\n" +
+	"\brevision\x18\x06 \x01(\rR\brevision\x12\x1e\n" +
+	"\n" +
+	"superseded\x18\a \x01(\bR\n" +
+	"superseded\x12\x14\n" +
+	"\x05drift\x18\b \x03(\tR\x05drift\"\x8d\x01\n" +
 	"\x05Event\x127\n" +
 	"\bprogress\x18\x01 \x01(\v2\x1b.muster.project.v1.ProgressR\bprogress\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x121\n" +
@@ -1958,11 +2024,12 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\n" +
 	"TaskOutput\x12.\n" +
 	"\x05event\x18\x01 \x01(\v2\x18.muster.project.v1.EventR\x05event\x129\n" +
-	"\x05input\x18\x02 \x01(\v2#.muster.project.v1.GetInputResponseR\x05input*<\n" +
+	"\x05input\x18\x02 \x01(\v2#.muster.project.v1.GetInputResponseR\x05input*P\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_COMPOSE\x10\x01\x12\f\n" +
-	"\bKIND_GIT\x10\x02*\xa2\x01\n" +
+	"\bKIND_GIT\x10\x02\x12\x12\n" +
+	"\x0eKIND_MANIFESTS\x10\x03*\xb8\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fACTION_START\x10\x01\x12\x0f\n" +
@@ -1971,7 +2038,8 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\rACTION_DELETE\x10\x04\x12\x0f\n" +
 	"\vACTION_SYNC\x10\x05\x12\x12\n" +
 	"\x0eACTION_SUSPEND\x10\x06\x12\x11\n" +
-	"\rACTION_RESUME\x10\a2\x96\x03\n" +
+	"\rACTION_RESUME\x10\a\x12\x14\n" +
+	"\x10ACTION_ROLL_BACK\x10\b2\x96\x03\n" +
 	"\x0eProjectService\x12l\n" +
 	"\rDeployCompose\x12'.muster.project.v1.DeployComposeRequest\x1a(.muster.project.v1.DeployComposeResponse\"\x06\xba\xeb\x18\x02\x02\a0\x01\x12i\n" +
 	"\fAddGitSource\x12&.muster.project.v1.AddGitSourceRequest\x1a'.muster.project.v1.AddGitSourceResponse\"\x06\xba\xeb\x18\x02\x02\a0\x01\x12N\n" +
@@ -2071,6 +2139,7 @@ func file_muster_project_v1_project_proto_init() {
 	if File_muster_project_v1_project_proto != nil {
 		return
 	}
+	file_muster_project_v1_project_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

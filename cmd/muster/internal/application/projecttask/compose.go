@@ -1,6 +1,7 @@
 package projecttask
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -13,6 +14,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
+	"github.com/musterhq/muster/internal/text/printable"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 )
 
@@ -83,12 +86,20 @@ func (t *task) deployCompose(ctx context.Context, r *projectv1.DeployComposeRequ
 		DryRun:             r.DryRun,
 		RemoveOrphans:      r.RemoveOrphans,
 		IgnoreLocalChanges: r.IgnoreLocalChanges,
+		BaseRevision:       baseRevision(r),
 		Paste:              &compose.Paste{Input: input, Unset: loaded.Unset},
 	})
 	t.result.Exists = outcome.Exists
 	t.result.Orphans = outcome.Orphans
 	t.result.Deployed = err == nil && !r.DryRun
 	return err
+}
+
+func baseRevision(r *projectv1.DeployComposeRequest) int {
+	if r.BaseRevision == nil {
+		return 0
+	}
+	return cmp.Or(int(*r.BaseRevision), revision.NoRevision)
 }
 
 func (t *task) actOnCompose(ctx context.Context, r *projectv1.ActRequest) error {
@@ -140,13 +151,21 @@ func (t *task) composeInput(ctx context.Context, namespace, name string) (*proje
 	}
 	response := &projectv1.GetInputResponse{Name: client.Project}
 	stored, err := client.Input(ctx)
-	if err != nil || stored.Content == nil {
-		return response, err
+	if err != nil {
+		return nil, err
+	}
+	response.Revision = uint32(stored.Revision)
+	for _, difference := range stored.Drift {
+		response.Drift = append(response.Drift, printable.Escape(difference.String()))
+	}
+	if stored.Content == nil {
+		return response, nil
 	}
 	if translate.Name(stored.Project) == client.Project { // A deleted project has no record.
 		response.Name = stored.Project
 	}
-	response.Outdated = stored.Outdated
+	response.Superseded = stored.Outdated
+	response.Outdated = stored.Outdated || len(stored.Drift) > 0
 	response.Compose = &projectv1.ComposeInput{}
 	if err := protojson.Unmarshal(stored.Content, response.Compose); err != nil { // The error can quote a password.
 		return nil, fmt.Errorf("the stored file of project %s is damaged or from a newer version: paste the file again", name)

@@ -57,6 +57,8 @@ func Run(ctx context.Context, config Config, request *projectv1.Task) error {
 		err = t.deployCompose(ctx, request.DeployCompose)
 	case request.AddGitSource != nil:
 		err = t.addSource(ctx, request.AddGitSource)
+	case request.Act.GetAction() == projectv1.Action_ACTION_ROLL_BACK:
+		err = t.rollBack(ctx, request.Act)
 	case request.Act.GetKind() == projectv1.Kind_KIND_GIT:
 		err = t.actOnSource(ctx, request.Act)
 	default:

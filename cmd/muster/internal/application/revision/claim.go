@@ -27,6 +27,9 @@ var (
 	ErrOverruled = errors.New("a user has replaced this commit")
 )
 
+// NoRevision is the Base of a user who has seen the application before its first revision.
+const NoRevision = -1
+
 // Request says who deploys, and why.
 type Request struct {
 	// Client is the client that deploys. It defaults to the CLI.

@@ -19,6 +19,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/projecttask"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 	"github.com/musterhq/muster/sdk"
@@ -117,7 +118,7 @@ func dialOnly(address netip.AddrPort) func(context.Context, string) (net.Conn, e
 
 func codeOf(err error) codes.Code {
 	switch {
-	case errors.Is(err, projecttask.ErrStale):
+	case errors.Is(err, projecttask.ErrStale), errors.Is(err, revision.ErrConflict):
 		return codes.Aborted
 	case apierrors.IsForbidden(err):
 		return codes.PermissionDenied

@@ -64,7 +64,7 @@ func (s *Service) Act(r *projectv1.ActRequest, stream projectv1.ProjectService_A
 	c := call{
 		method:    projectv1.ProjectService_Act_FullMethodName,
 		task:      &projectv1.Task{Act: r},
-		invalid:   cmp.Or(validateProject(r.Kind, r.Namespace, r.Name), validateOptions(r)),
+		invalid:   cmp.Or(validateTarget(r), validateOptions(r)),
 		resource:  deployments,
 		namespace: r.Namespace,
 		send: func(o *projectv1.TaskOutput) error {
@@ -82,6 +82,10 @@ func (s *Service) Act(r *projectv1.ActRequest, stream projectv1.ProjectService_A
 		c.verb = "update"
 		c.resource = "configmaps"
 		c.byRunner = true
+	case projectv1.Action_ACTION_ROLL_BACK:
+		c.verb = "update"
+		c.resource = "configmaps"
+		c.readOnly = r.Confirm == ""
 	default:
 		c.invalid = errors.New("the action is missing or unknown")
 	}
@@ -121,12 +125,30 @@ func validateProject(kind projectv1.Kind, namespace, name string) error {
 	return nil
 }
 
+func validateTarget(r *projectv1.ActRequest) error {
+	rollsBack := r.Action == projectv1.Action_ACTION_ROLL_BACK
+	switch {
+	case r.Kind == projectv1.Kind_KIND_GIT && rollsBack:
+		return errors.New("each target of a Git source has separate revisions: name its application with KIND_COMPOSE or KIND_MANIFESTS")
+	case r.Kind != projectv1.Kind_KIND_MANIFESTS:
+		return validateProject(r.Kind, r.Namespace, r.Name)
+	case !rollsBack:
+		return errors.New("KIND_MANIFESTS applies only to ACTION_ROLL_BACK")
+	case r.Namespace == "", len(validation.IsDNS1123Subdomain(r.Name)) > 0:
+		return errors.New("the request needs the namespace and the name of the application's inventory")
+	}
+	return nil
+}
+
 func validateOptions(r *projectv1.ActRequest) error {
 	isGit := r.Kind == projectv1.Kind_KIND_GIT
 	deletes := r.Action == projectv1.Action_ACTION_DELETE
+	rollsBack := r.Action == projectv1.Action_ACTION_ROLL_BACK
 	switch {
-	case r.Confirm != "" && !deletes:
-		return errors.New("confirm applies only to ACTION_DELETE")
+	case r.Confirm != "" && !deletes && !rollsBack:
+		return errors.New("confirm applies only to ACTION_DELETE and ACTION_ROLL_BACK")
+	case r.Revision != 0 && !rollsBack:
+		return errors.New("revision applies only to ACTION_ROLL_BACK")
 	case (r.Volumes || r.ForgetInput) && (isGit || !deletes):
 		return errors.New("volumes and forget_input apply only to the deletion of a Compose project")
 	case r.Force && r.Action != projectv1.Action_ACTION_SYNC:
