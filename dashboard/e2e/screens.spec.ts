@@ -58,6 +58,7 @@ const byState: Record<string, Screen[]> = {
   projects: [
     ['project-search', '/', search('wiki', 'Compose project')],
     ['compose', blog],
+    ['compose-revisions', `${blog}?tab=revisions`],
     ['compose-logs', `${blog}?tab=logs`],
     ['compose-changes', `${blog}?tab=changes`],
     ['compose-service', '/applications/deployments.apps/apps/db'],

@@ -10,6 +10,14 @@ export const useProblems = (namespace: string | null) =>
     (_, message): view.WatchProblemsResponse => message,
   )
 
+/** Follows a Compose project, a Git source, a Helm release or an application of manifests. */
+export const useProject = (project: Ref | null) =>
+  useStream(
+    'muster.view.v1.ViewService/WatchProject',
+    project && { kind: project.resource, namespace: project.namespace, name: project.name },
+    (_, message): view.WatchProjectResponse => message,
+  )
+
 export interface Table {
   columns: view.Column[]
   /** The rows from offset on. */

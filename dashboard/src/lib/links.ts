@@ -27,6 +27,13 @@ export const editLink = ({ resource, namespace, name }: Ref) => path('edit', res
 /** The deploy form for an existing workload. */
 export const configureLink = ({ resource, namespace = '', name }: Ref) => path('deploy', resource, namespace, name)
 
+/** Opens an editor for the object itself, instead of the input of its application. */
+export const repairLink = (editor: string) => `${editor}?repair=yes`
+
+/** The form of a Compose project or a Git source. from is the workload that the user has set out to edit. */
+export const updateLink = ({ resource, namespace, name }: Ref, from?: Ref) =>
+  `/deploy${query({ mode: resource, namespace, name, update: 'yes', from: from && `${from.resource}/${from.name}` })}`
+
 /** The page of a PVC, which may have been deleted. */
 export const volumeLink = (namespace: string, name: string) => path('volumes', namespace, name)
 

@@ -7,6 +7,7 @@ import { count, formatDateTime } from '../lib/format'
 import { objectLink } from '../lib/links'
 import { Button, ButtonLink } from '../ui/Button'
 import { openDialog } from '../ui/Dialog'
+import { applicationOf } from './application'
 import { Diff } from './Diff'
 import { parseObject } from './history'
 import { UndoDialog } from './Undo'
@@ -39,11 +40,17 @@ export default function ChangeDetails({ change, namespace, readOnly }: Props) {
     ({ action, resource, changedKeys }) =>
       action !== 'ACTION_FORGET' && changedKeys.length === 0 && (resource !== 'secrets' || action !== 'ACTION_DELETE'),
   )
+  const undo = () => {
+    const application = entries
+      .map(({ before, after }) => applicationOf(parseObject(after || before) ?? {}))
+      .find(Boolean)
+    openDialog(<UndoDialog namespace={scope} id={id} application={application} />)
+  }
   return (
     <div className="activity-details">
       <div className="row wrap">
         {reversible && !readOnly && (
-          <Button icon={Undo2} onPress={() => openDialog(<UndoDialog namespace={scope} id={id} />)}>
+          <Button icon={Undo2} onPress={undo}>
             Undo
           </Button>
         )}

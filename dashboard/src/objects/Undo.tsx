@@ -3,12 +3,14 @@ import { toApiError } from '../api/errors'
 import { undos } from '../api/history'
 import { rpc } from '../api/http'
 import type { undo } from '../api/messages'
+import type { Ref } from '../api/objects'
 import { useLoad } from '../api/remote'
 import { count } from '../lib/format'
 import { Dialog, openDialog } from '../ui/Dialog'
 import { Failure, Loading, Notice } from '../ui/States'
 import { toast } from '../ui/Toasts'
 import { DiffLines } from './Diff'
+import { RollBackNotice } from './RollBackNotice'
 
 const method = 'muster.edit.v1.EditService/Undo'
 const stepLimit = 50
@@ -26,6 +28,8 @@ interface UndoDialogProps {
   id?: string
   /** Limits the undo to one object. */
   object?: undo.Selector
+  /** The application that has deployed the objects. */
+  application?: Ref
   onDone?(): void
 }
 
@@ -37,7 +41,7 @@ function Step({ step }: { step: undo.Step }) {
 }
 
 /** Previews an undo, and commits exactly what it has shown. */
-export function UndoDialog({ namespace, id, object, onDone }: UndoDialogProps) {
+export function UndoDialog({ namespace, id, object, application, onDone }: UndoDialogProps) {
   // A large undo takes several transactions, each with a preview. Only an ID still names the change after the first.
   const change = { namespace, id, object: object && { resource: object.resource, name: object.name }, partial: !!id }
   const [round, setRound] = useState(0)
@@ -60,6 +64,7 @@ export function UndoDialog({ namespace, id, object, onDone }: UndoDialogProps) {
       wide
       action={{ label: 'Undo', run, danger, disabled: !data?.steps.length }}
     >
+      <RollBackNotice application={application} />
       {!data ? (
         !error ? (
           <Loading />

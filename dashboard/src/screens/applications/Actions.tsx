@@ -7,6 +7,7 @@ import { query, request } from '../../api/http'
 import { apiPath, fieldManager, patchObject, useObject } from '../../api/objects'
 import { count } from '../../lib/format'
 import { configurableResources, configureLink, logsLink } from '../../lib/links'
+import { applicationOf } from '../../objects/application'
 import { ObjectMenu } from '../../objects/ObjectMenu'
 import { Button, ButtonLink } from '../../ui/Button'
 import { Dialog, openDialog } from '../../ui/Dialog'
@@ -166,7 +167,8 @@ export function Actions({ app }: { app: App }) {
   const autoscaler = replicas === 0 ? undefined : app.autoscaler
   const pause = (verb: string, spec: object) => () => openDialog(<PauseDialog app={app} verb={verb} spec={spec} />)
   const suspendable = kind === 'CronJob' ? !suspend : kind === 'Job' && jobState(workload as Job)[1] === 'Running'
-  const undo = () => openDialog(<UndoDialog namespace={ref.namespace} object={ref} />)
+  const undo = () =>
+    openDialog(<UndoDialog namespace={ref.namespace} object={ref} application={applicationOf(workload)} />)
   const extra = [
     { children: 'View logs', icon: ScrollText, href: logsLink(ref) },
     suspendable && { children: 'Suspend', icon: Pause, needs: patch, onAction: pause('Suspend', { suspend: true }) },

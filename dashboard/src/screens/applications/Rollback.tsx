@@ -1,7 +1,9 @@
 import { History } from 'lucide-react'
 import { useState } from 'react'
 import { getObject, patchObject, type Ref, useObject } from '../../api/objects'
+import { applicationOf } from '../../objects/application'
 import { Diff } from '../../objects/Diff'
+import { RollBackNotice } from '../../objects/RollBackNotice'
 import { Dialog } from '../../ui/Dialog'
 import { Empty, Loaded, Notice } from '../../ui/States'
 import { Tag } from '../../ui/Status'
@@ -36,6 +38,7 @@ export default function RollbackDialog({ object, workload: opened }: { object: R
       action={{ label: 'Roll back', run, disabled: !target || workload.spec?.paused }}
     >
       {workload.spec?.paused && <Notice tone="warn">The rollout is paused. Resume it first.</Notice>}
+      <RollBackNotice application={applicationOf(workload)} />
       <Loaded remote={revisions}>
         {(all) =>
           all.length < 2 ? (

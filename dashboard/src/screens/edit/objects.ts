@@ -1,6 +1,7 @@
 import { isScalar } from 'yaml'
 import type { KubeObject, Ref } from '../../api/objects'
 import { formatJson } from '../../lib/json'
+import { applicationOf, driftWarning } from '../../objects/application'
 import { hidden, isSecret, withoutSecretValues } from '../../objects/secrets'
 import { declaredPart, lastApplied, toYaml } from '../../objects/yaml'
 import { parseDocuments, readObjects } from './manifests'
@@ -56,6 +57,8 @@ export function ownerWarning({ metadata = {} }: KubeObject): string | undefined 
   if (controller) {
     return `The ${controller.kind} ${controller.name} controls this object, and may revert your changes or replace the object. Edit the ${controller.kind} instead.`
   }
+  const application = applicationOf({ metadata })
+  if (application) return driftWarning(application)
   const argo = annotations['argocd.argoproj.io/tracking-id']?.split(':')[0] ?? labels['argocd.argoproj.io/instance']
   if (argo || managedFields.some(({ manager }) => manager?.startsWith('argocd-'))) {
     return `Argo CD manages this object${argo ? ` in the application ${argo}` : ''}. The next sync may revert your changes, so make them in Git.`

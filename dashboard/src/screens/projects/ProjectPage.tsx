@@ -1,4 +1,5 @@
 import { SearchX } from 'lucide-react'
+import type { ReactNode } from 'react'
 import { Link, useParams } from 'wouter'
 import { query } from '../../api/http'
 import type { history, view } from '../../api/messages'
@@ -18,6 +19,7 @@ import { ProjectActions } from './actions/ProjectActions'
 import { ProjectLogs } from './ProjectLogs'
 import { isMarked, type Project, type ProjectKind, projectTitles, scopeOf } from './project'
 import { Release } from './Release'
+import { Revisions } from './Revisions'
 import { Services } from './Services'
 import { Commit, Source } from './Source'
 import './project.css'
@@ -98,6 +100,12 @@ function Changes({ project }: { project: Project }) {
   )
 }
 
+const revisionsTab = (project: Project): [string, string, ReactNode] => [
+  'revisions',
+  'Revisions',
+  <Revisions key="revisions" project={project} />,
+]
+
 export default function ProjectPage() {
   const { kind, namespace, name } = useParams<{ kind: ProjectKind; namespace: string; name: string }>()
   const [tab] = useParameter('tab')
@@ -127,6 +135,7 @@ export default function ProjectPage() {
           <Tabs
             tabs={[
               ['overview', 'Overview', <Overview key="overview" project={project} problems={problems} />],
+              ...(kind === 'helm' ? [] : [revisionsTab(project)]),
               ['logs', 'Logs', <ProjectLogs key="logs" project={project} />],
               ['changes', 'Changes', <Changes key="changes" project={project} />],
             ]}

@@ -15,7 +15,7 @@ const link = (object: view.Reference) => (
   </Link>
 )
 
-const directory = ({ path }: view.GitTarget) => (path === '.' ? 'Repository root' : path)
+export const directory = ({ path }: view.GitTarget) => (path === '.' ? 'Repository root' : path)
 
 const state = ({ health, state }: view.GitTarget | view.GitSource) => <Status health={health}>{state}</Status>
 

@@ -111,7 +111,7 @@ export function DeleteDialog({ target }: { target: Target }) {
         label: 'Delete',
         danger: true,
         disabled: !confirm,
-        run: async () => perform({ ...request, confirm }, summary),
+        run: async () => perform({ ...request, confirm }, { summary }),
       }}
     >
       {compose && (

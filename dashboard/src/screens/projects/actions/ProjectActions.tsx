@@ -1,6 +1,6 @@
 import { Pause, Pencil, Play, RefreshCw, Rocket, RotateCw, Square, Trash2 } from 'lucide-react'
 import { useEffect, useState } from 'react'
-import { query } from '../../../api/http'
+import { updateLink } from '../../../lib/links'
 import { Button, ButtonLink } from '../../../ui/Button'
 import { Dialog, openDialog } from '../../../ui/Dialog'
 import { Checkbox } from '../../../ui/Field'
@@ -92,7 +92,7 @@ const roleBindings = 'rolebindings.rbac.authorization.k8s.io'
 const updateItem = ({ kind, namespace, name }: Target): Item => ({
   children: kind === 'KIND_GIT' ? 'Edit source' : 'Update',
   icon: Pencil,
-  href: `/deploy${query({ mode: kind === 'KIND_GIT' ? 'git' : 'compose', namespace, name, update: 'yes' })}`,
+  href: updateLink({ resource: kind === 'KIND_GIT' ? 'git' : 'compose', namespace, name }),
   needs: { verb: 'get', resource: kind === 'KIND_GIT' ? roleBindings : 'secrets', namespace },
 })
 

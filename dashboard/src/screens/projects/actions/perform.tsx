@@ -19,12 +19,19 @@ const verbs = {
   ACTION_SYNC: ['Syncing', 'Synced'],
   ACTION_SUSPEND: ['Suspending', 'Suspended'],
   ACTION_RESUME: ['Resuming', 'Resumed'],
+  ACTION_ROLL_BACK: ['Rolling back', 'Rolled back'],
 }
 
 type Request = RequestOf<typeof act> & Target & { action: keyof typeof verbs }
 
 /** Replaces the progress of an action that has succeeded. */
 type Summary = (run: Run) => ReactNode
+
+interface Options {
+  summary?: Summary
+  /** Replaces the target's name in messages. */
+  title?: string
+}
 
 function headline({ action, name }: Request, { finished, error }: Run) {
   const [ongoing, done] = verbs[action]
@@ -55,8 +62,9 @@ function ActionProgress({ request, workflow, summary }: { request: Request; work
 }
 
 /** Starts an action, and shows its progress in a dialog. The dialog stays open if there is something to read. */
-export function perform(request: Request, summary?: Summary) {
-  const workflow = start(act, request)
+export function perform(sent: Request, { summary, title = sent.name }: Options = {}) {
+  const workflow = start(act, sent)
+  const request = { ...sent, name: title }
   openDialog(<ActionProgress request={request} workflow={workflow} summary={summary} />)
   workflow.outcome.then((run) => {
     const problems = run.error ? [run.error.message] : run.warnings
