@@ -12,6 +12,7 @@ import {
   reviewAndDeploy,
   watchSecret,
 } from './forms'
+import { apply, gitSource } from './projects'
 
 const tag = '@compose'
 const methods = 'muster.project.v1.ProjectService'
@@ -196,3 +197,83 @@ forEachUser(
   },
   ['viewer'],
 )
+
+const withKey = (key: string, seconds = '9999') =>
+  project(service('app', `    environment: [KEY=${key}]\n`).replace('9999', seconds))
+
+async function deployNew(page: Page, namespace: string, text: string) {
+  await page.goto(`/deploy?mode=compose&ns=${namespace}`)
+  await paste(page, 'Compose file', text)
+  await reviewAndDeploy(page)
+  await expectProjectPage(page, 'notes')
+}
+
+async function updateElsewhere(page: Page, namespace: string, file: string) {
+  const response = await callMethod(page, `${methods}/DeployCompose`, { namespace, input: { file } })
+  expect(await response.text()).toMatch(/"deployed":\s*true/)
+}
+
+test('rejects a stale form, and keeps its edits', { tag }, async ({ page, namespace, expectedErrors }) => {
+  expectedErrors.push(/status of 409.*DeployCompose/)
+  await deployNew(page, namespace, withKey('old'))
+  await link(page, 'Update').click()
+  await paste(page, 'Compose file', withKey('old', '8888'))
+  await button(page, 'Review changes').click()
+  await expect(dialog(page)).toContainText('This updates notes')
+  await updateElsewhere(page, namespace, withKey('rotated'))
+  await confirm(page, 'Deploy')
+  await expect(page.getByText('Nothing was changed, because')).toBeVisible()
+  await expect(page.getByRole('list', { name: 'Newer revisions' })).toContainText('app: variables KEY')
+  await inspect(page, 'compose-stale')
+
+  await button(page, 'Load the current input').click()
+  await expect(field(page, 'Compose file')).toContainText(/8888.*KEY=rotated/s)
+  await reviewAndDeploy(page)
+  await expectProjectPage(page, 'notes')
+})
+
+test('leads from Undo to the rollback of the project', { tag }, async ({ page, namespace }) => {
+  await deployNew(page, namespace, withKey('old'))
+  await updateElsewhere(page, namespace, withKey('new', '8888'))
+  await link(page, 'app').first().click()
+  await expectProjectPage(page, 'app')
+  await choose(page, 'Undo the latest change')
+  await expect(dialog(page)).toContainText('roll back the application')
+  await inspect(page, 'compose-undo')
+  await confirm(page, 'Choose a revision')
+  await expect(page.getByRole('table', { name: 'Revisions' })).toContainText('app: variables KEY')
+  await button(page, 'Roll back').click()
+  await expect(dialog(page).getByRole('list', { name: 'Changes' })).toContainText('app: variables KEY')
+  await inspect(page, 'compose-rollback')
+  await confirm(page, 'Roll back')
+  await expectDone(page, 'Rolled back notes')
+  await expect(page.getByRole('row').nth(1)).toContainText(/Succeeded.*rollback to 1/)
+  await inspect(page, 'compose-revisions')
+  await link(page, 'Update').click()
+  await expect(field(page, 'Compose file')).toContainText(/9999.*KEY=old/s)
+  await expect(page.locator('.notice.warn')).toBeHidden()
+})
+
+test("leads from a service's Edit to the project's input", { tag }, async ({ page, namespace, expectedErrors }) => {
+  expectedErrors.push(/status of 404/)
+  const edit = () => page.goto(`/deploy/deployments.apps/${namespace}/app`)
+  up(namespace, withKey('old'))
+  await edit()
+  await expect(page.getByText('muster compose up')).toBeVisible()
+  await inspect(page, 'compose-edit-cli')
+  await link(page, 'Edit the object anyway').click()
+  await expect(page.getByText('A change here is drift')).toBeVisible()
+
+  await updateElsewhere(page, namespace, withKey('new'))
+  await edit()
+  await expect(field(page, 'Compose file')).toContainText('KEY=new')
+  await inspect(page, 'compose-edit-input')
+
+  apply(gitSource(namespace, 'site', 'notes', { suspended: true }))
+  await edit()
+  await expect(page.getByText('git.example.com/team/site.git')).toBeVisible()
+  await inspect(page, 'compose-edit-git')
+  await link(page, 'Open the Git source').click()
+  await page.getByRole('tab', { name: 'Revisions' }).click()
+  await expect(page.getByRole('table', { name: 'Revisions' })).toContainText(/Dashboard.*CLI/)
+})

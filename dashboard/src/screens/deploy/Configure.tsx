@@ -5,7 +5,7 @@ import { Redirect } from 'wouter'
 import { navigate } from 'wouter/use-browser-location'
 import { type Ref, useObject } from '../../api/objects'
 import { useLoad } from '../../api/remote'
-import { configurableResources, configureLink, editLink, objectLink } from '../../lib/links'
+import { configurableResources, configureLink, editLink, objectLink, repairLink } from '../../lib/links'
 import { useObjectRef, useParameter } from '../../lib/url'
 import { hidden } from '../../objects/secrets'
 import { Button, ButtonLink } from '../../ui/Button'
@@ -16,6 +16,7 @@ import { Failure, Loading, Notice } from '../../ui/States'
 import { toast } from '../../ui/Toasts'
 import { podTemplate, type Workload } from '../applications/workload'
 import { useDraft } from '../edit/draft'
+import { EditInput, useApplicationToEdit } from '../edit/EditInput'
 import { EditReview } from '../edit/EditReview'
 import { equal } from '../edit/merge'
 import { ownerWarning } from '../edit/objects'
@@ -191,12 +192,16 @@ export default function Configure() {
   const [domain, setDomain] = useParameter('domain')
   const { ready, draft, setDraft } = useDraft<{ snapshot: Snapshot; typed: Values }>(configureLink(object))
   const { data: live, error } = useObject<Workload>(known ? object : null)
-  const follows = !draft && (live !== undefined || error)
+  const application = useApplicationToEdit(object, live)
+  const [repair] = useParameter('repair')
+  const yamlLink = repair ? repairLink(editLink(object)) : editLink(object)
+  const follows = !draft && !application && (live !== undefined || error)
   const key = [object, container, live?.metadata?.uid, live?.metadata?.generation]
   const loaded = useLoad(follows ? key : null, (signal) => loadSnapshot(object, container, signal), {
     keepWhile: [object, container],
   })
-  if (!known) return <Redirect to={editLink(object)} replace />
+  if (!known) return <Redirect to={yamlLink} replace />
+  if (application) return <EditInput object={object} application={application} />
 
   const snapshot = draft?.snapshot ?? (loaded.data && withDomain(loaded.data, domain))
   const workload = snapshot?.target.workload
@@ -234,7 +239,7 @@ export default function Configure() {
               options={containers.map((name) => [name, `Container: ${name}`])}
             />
           )}
-          <ButtonLink href={editLink(object)} icon={FileCode}>
+          <ButtonLink href={yamlLink} icon={FileCode}>
             Edit YAML
           </ButtonLink>
         </>

@@ -1,13 +1,14 @@
 import { FileCode } from 'lucide-react'
 import { lazy, Suspense } from 'react'
+import { Link } from 'wouter'
 import { query } from '../../api/http'
 import { useRpc } from '../../api/remote'
-import { objectLink } from '../../lib/links'
+import { configureLink, objectLink, repairLink } from '../../lib/links'
 import { useNamespace, useParameter } from '../../lib/url'
 import { ButtonLink } from '../../ui/Button'
 import { Segmented } from '../../ui/Field'
 import { Page } from '../../ui/Page'
-import { Loaded, Loading } from '../../ui/States'
+import { Loaded, Loading, Notice } from '../../ui/States'
 import { DeployImage } from './Image'
 import './deploy.css'
 
@@ -22,6 +23,21 @@ const options = [
   ['compose', 'Compose'],
   ['git', 'Git'],
 ] as const
+
+/** Explains why the Edit of a workload has led to the form of its project. */
+function FromWorkload({ namespace }: { namespace: string }) {
+  const [resource, name] = useParameter('from')[0].split('/')
+  if (!resource || !name) return null
+  return (
+    <Notice>
+      To change <strong>{name}</strong>, change its service in this file. For an emergency repair, you can{' '}
+      <Link className="deploy-example" href={repairLink(configureLink({ resource, namespace, name }))}>
+        edit the object anyway
+      </Link>
+      . That change is drift, and the next deployment resets it.
+    </Notice>
+  )
+}
 
 /** The form of an existing project, which starts from the input that the cluster has stored. */
 function Update({ mode }: { mode: 'compose' | 'git' }) {
@@ -39,9 +55,10 @@ function Update({ mode }: { mode: 'compose' | 'git' }) {
         [name, objectLink({ resource: mode, namespace, name })],
       ]}
     >
+      <FromWorkload namespace={namespace} />
       <Suspense fallback={<Loading />}>
         <Loaded remote={input}>
-          {(stored) => <Form existing={{ namespace, stored: { ...stored, name: stored.name || name } }} />}
+          {(stored) => <Form existing={{ namespace, name, stored: { ...stored, name: stored.name || name } }} />}
         </Loaded>
       </Suspense>
     </Page>

@@ -13,6 +13,7 @@ import { Empty, Failure, Loading, Notice, Stale } from '../../ui/States'
 import { Tag } from '../../ui/Status'
 import type { Outcome } from './apply'
 import { useDraft } from './draft'
+import { EditInput, useApplicationToEdit } from './EditInput'
 import { Editor } from './Editor'
 import { EditReview } from './EditReview'
 import { equal } from './merge'
@@ -54,6 +55,8 @@ export default function Edit() {
     openDialog(<EditReview edits={() => [{ ref: target, base, mine: readEdit(text, base) }]} onApplied={onApplied} />)
   }
   const warning = base && ownerWarning(base)
+  const application = useApplicationToEdit(target, base)
+  if (application) return <EditInput object={target} application={application} />
 
   return (
     <Page

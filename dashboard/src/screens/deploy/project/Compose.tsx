@@ -23,21 +23,9 @@ import { type Existing, useCheck, useDefaultNamespace, useForm } from './form'
 import { Findings, Footer } from './ProjectFields'
 import { ProjectProgress, useDeployment } from './ProjectProgress'
 import { ProjectReview } from './ProjectReview'
+import { StoredNotices } from './StoredNotices'
 
 const hint = 'Paste a Compose file, or drop compose.yaml here with its .env and configuration files.'
-
-function StoredNotice({ stored }: Existing) {
-  if (!stored.compose) {
-    return <Notice>The cluster has no Compose file for this project. Paste the file, and enter its variables.</Notice>
-  }
-  if (!stored.outdated) return null
-  return (
-    <Notice tone="warn">
-      The CLI or a Git source has deployed the project since this file was stored. Deploying this file can revert those
-      changes.
-    </Notice>
-  )
-}
 
 const EmptyVolumesNotice = ({ namespace }: { namespace: string }) => (
   <Notice>
@@ -51,20 +39,30 @@ const EmptyVolumesNotice = ({ namespace }: { namespace: string }) => (
 
 /** The steps of `muster compose up`: the input, the dry run and the deployment. */
 function useCompose(existing: Existing | undefined) {
-  const initial = composeForm(existing?.stored)
-  const state = useForm('compose', initial, existing)
+  const state = useForm('compose', composeForm, existing)
+  const { initial } = state
+  const baseRevision = state.stored?.revision
   const defaultNamespace = useDefaultNamespace()
   const namespace = existing?.namespace ?? (state.form.namespace.trim() || defaultNamespace)
   const element = useRef<HTMLFormElement>(null)
   const [found, setFound] = useState<project.Result>()
   const [reviewed, setReviewed] = useState<Run>()
+  const [submitted, setSubmitted] = useState<ComposeForm>()
+  const [rejectedRevision, setRejectedRevision] = useState<number>()
   const { deployment, follow, isRetry, back } = useDeployment(state)
   const inspection = useCheck()
   const { pending, check } = useCheck()
   const handOver = useHandover('manifests', () => state.change({ text: initial.text }))
-  const requestOf = (form: ComposeForm) => ({ ...composeRequest(form, initial), namespace })
+  const requestOf = (form: ComposeForm) => ({ ...composeRequest(form, initial), namespace, baseRevision })
   const dryRun = (form: ComposeForm) => (signal: AbortSignal) =>
     start(deployCompose, { ...requestOf(form), dryRun: true }, signal)
+
+  const isStale = ({ error }: Run) => !!existing && error?.code === 409
+  const rejectRevision = () => {
+    setReviewed(undefined)
+    setRejectedRevision(baseRevision)
+    toast('Nothing was changed, because the project has a newer revision. Load the current input.', 'error')
+  }
 
   // Finds a new text's variables. Errors wait for the review, because the user has yet to fill in the form.
   const inspect = async (form: ComposeForm) => {
@@ -80,12 +78,21 @@ function useCompose(existing: Existing | undefined) {
     if (form.files.some((file) => isRepeated(file, form.files))) return focusFirstError(element.current)
     const run = await check(dryRun(form))
     if (!run) return
+    if (isStale(run)) return rejectRevision()
     flushSync(() => {
       setFound(run.result ?? found)
       setReviewed(run)
     })
     if (run.error) return focusFirstError(element.current)
-    const deploy = () => follow({ reviewed: run, workflow: start(deployCompose, requestOf(form)) })
+    const deploy = async () => {
+      const workflow = start(deployCompose, requestOf(form))
+      follow({ reviewed: run, workflow }, isStale)
+      setSubmitted(form)
+      if (!isStale(await workflow.outcome)) return
+      setSubmitted(undefined)
+      rejectRevision()
+      back()
+    }
     const removeOrphans = () => {
       closeDialog()
       review({ ...form, removeOrphans: true })
@@ -103,11 +110,17 @@ function useCompose(existing: Existing | undefined) {
       </ProjectReview>,
     )
   }
-  return { state, namespace, element, found, reviewed, pending, deployment, inspect, review, back }
+  const notices = existing && {
+    existing,
+    state,
+    submitted,
+    rejected: rejectedRevision === baseRevision,
+  }
+  return { state, notices, namespace, element, found, reviewed, pending, deployment, inspect, review, back }
 }
 
 export default function Compose({ existing }: { existing?: Existing }) {
-  const { state, namespace, element, found, reviewed, pending, deployment, inspect, review, back } =
+  const { state, notices, namespace, element, found, reviewed, pending, deployment, inspect, review, back } =
     useCompose(existing)
   const { form, field, ready } = state
   const inspectDraft = useEffectEvent(() => state.dirty && inspect(form))
@@ -136,7 +149,7 @@ export default function Compose({ existing }: { existing?: Existing }) {
   if (deployment) return <ProjectProgress kind="compose" deployment={deployment} onBack={back} />
   return (
     <>
-      {existing && <StoredNotice {...existing} />}
+      {notices && <StoredNotices {...notices} />}
       <Findings run={reviewed} />
       <div className="deploy deploy-compose" onDragOverCapture={onDrag} onDropCapture={onDrag}>
         <div className="deploy-source">
@@ -169,7 +182,7 @@ export default function Compose({ existing }: { existing?: Existing }) {
               <Field label="Namespace" placeholder={namespace || "The project's name"} {...field('namespace')} />
             </div>
           )}
-          <ComposeFields state={state} found={found} rejected={!!reviewed?.error} />
+          <ComposeFields key={state.stored?.revision} state={state} found={found} rejected={!!reviewed?.error} />
           <Footer
             state={state}
             pending={pending}

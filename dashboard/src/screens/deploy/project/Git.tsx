@@ -70,7 +70,7 @@ function NextStep({ run, attempt, proceed }: { run: Run; attempt: Attempt; proce
 }
 
 export default function Git({ existing }: { existing?: Existing }) {
-  const state = useForm('git', gitForm(existing?.stored), existing)
+  const state = useForm('git', gitForm, existing)
   const { form } = state
   const defaultNamespace = useDefaultNamespace()
   const namespace = existing?.namespace ?? (form.namespace.trim() || defaultNamespace)

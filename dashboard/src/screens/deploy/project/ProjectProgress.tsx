@@ -33,12 +33,14 @@ function stateOf({ finished, error, result }: Run): keyof typeof looks {
 export function useDeployment<D extends Deployment>(draft: { markSubmitted(): void; discard(): void }) {
   const [last, setLast] = useState<D>()
   const [shown, setShown] = useState(false)
-  const follow = async (deployment: D) => {
+  /** isHandled selects the failures that the form reports instead. */
+  const follow = async (deployment: D, isHandled?: (run: Run) => boolean) => {
     draft.markSubmitted()
     setLast(deployment)
     setShown(true)
-    const state = stateOf(await deployment.workflow.outcome)
-    if (state === 'asking') return
+    const run = await deployment.workflow.outcome
+    const state = stateOf(run)
+    if (state === 'asking' || isHandled?.(run)) return
     if (state === 'done') draft.discard()
     toast(`${deployment.reviewed.result?.name} ${looks[state].text}.`, state === 'done' ? 'done' : 'error')
   }

@@ -3,6 +3,7 @@ import type { project } from '../../../api/messages'
 import { useAllowed } from '../../../api/permissions'
 import { useNamespace } from '../../../lib/url'
 import { useDraft } from '../../edit/draft'
+import { equal } from '../../edit/merge'
 import { useTargetNamespace } from '../../edit/namespace'
 import type { Run } from '../../projects/actions/run'
 import type { Workflow } from '../../projects/actions/workflow'
@@ -10,27 +11,52 @@ import type { Workflow } from '../../projects/actions/workflow'
 /** The project that a form updates. */
 export interface Existing {
   namespace: string
+  /** The name in the labels of the project's objects. */
+  name: string
   stored: project.GetInputResponse
 }
 
 type KeysOf<Form, Value> = { [Key in keyof Form]: Form[Key] extends Value ? Key : never }[keyof Form]
 
+type Stored = project.GetInputResponse
+
+/** The fields that the user has changed. base is the Compose input that they were changed from. */
+type Draft<Form> = Partial<Form> & { base?: Stored }
+
 /** The state of a project's form. Any field can hold a password, so none is in the URL or in the browser's storage. */
-export function useForm<Form extends object>(mode: 'compose' | 'git', initial: Form, existing: Existing | undefined) {
+export function useForm<Form extends object>(
+  mode: 'compose' | 'git',
+  formOf: (stored?: Stored) => Form,
+  existing: Existing | undefined,
+) {
   const name = existing ? `${mode} ${existing.namespace}/${existing.stored.name}` : mode
-  const { ready, draft, setDraft, discard, markSubmitted } = useDraft<Partial<Form>>(name)
-  const form: Form = { ...initial, ...draft }
-  const change = (fields: Partial<Form>) => {
-    const changed = Object.entries({ ...draft, ...fields }).filter(
-      ([key, value]) => value !== initial[key as keyof Form],
-    )
-    setDraft(changed.length > 0 ? (Object.fromEntries(changed) as Partial<Form>) : undefined)
+  const { ready, draft, setDraft, discard, markSubmitted } = useDraft<Draft<Form>>(name)
+  const [loaded, setLoaded] = useState<Stored>()
+  // A draft outlasts the page, and must not pass for an edit of a newer revision.
+  const stored = draft?.base ?? loaded ?? existing?.stored
+  const initial = formOf(stored)
+  const { base: _, ...edits } = draft ?? {}
+  const form: Form = { ...initial, ...edits }
+  const store = (base: Stored | undefined, form: Form) => {
+    const unchanged = formOf(base)
+    const changed = Object.entries(form).filter(([key, value]) => !equal(value, unchanged[key as keyof Form]))
+    const fields = Object.fromEntries(changed) as Partial<Form>
+    setDraft(changed.length > 0 ? { ...fields, base: mode === 'compose' ? base : undefined } : undefined)
+  }
+  const change = (fields: Partial<Form>) => store(stored, { ...form, ...fields })
+  /** Replaces the input that the form starts from, and the form's fields. */
+  const rebase = (current: Stored, form: Form) => {
+    setLoaded(current)
+    store(current, form)
   }
   const setter = (key: keyof Form) => (value: unknown) => change({ [key]: value } as Partial<Form>)
   return {
     ready,
+    stored,
+    initial,
     form,
     change,
+    rebase,
     dirty: !!draft,
     discard,
     markSubmitted,
