@@ -19,14 +19,14 @@ const (
 // deployedRecords is the cache of the records and indexes that drift.go compares with the cluster.
 const deployedRecords = "configmaps/deployed"
 
-// records returns a namespace's gitRecords or helmRecords, if the caller may list them.
+// records returns a namespace's deployedRecords, gitRecords or helmRecords, if the caller may list them.
 func (s *snapshot) records(name, namespace string) []*item {
 	resource, list := "configmaps", listSources
-	if name == helmRecords {
-		resource, list = "secrets", listReleases
-	}
-	if name == deployedRecords {
+	switch name {
+	case deployedRecords:
 		list = listDeployed
+	case helmRecords:
+		resource, list = "secrets", listReleases
 	}
 	if s.name != "" { // The permission for one name does not extend to the records.
 		request := s.request(resource, namespace)

@@ -3,6 +3,8 @@ package plan
 import (
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/musterhq/muster/internal/model/application"
 )
 
@@ -36,4 +38,53 @@ func (p *planner) applicationExists(record *Object) bool {
 		{secretKind, id.Namespace, record.GetName()},
 	}
 	return slices.ContainsFunc(keys, func(key Key) bool { return p.get(key, "v1") != nil })
+}
+
+// warnOfDrift warns once for each application that the undo takes away from its newest revision.
+func (p *planner) warnOfDrift() {
+	var ids []application.ID
+	observed := map[application.Object]application.Observed{}
+	for _, s := range p.Steps {
+		o := s.Object()
+		id, isDeployed := application.IDOf(o)
+		if isDeployed && s.Action != Create && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+		observed[nameOf(o)] = application.Observed{Missing: s.Action == Delete, Fingerprint: fingerprintOf(o)}
+	}
+	for _, id := range ids {
+		if p.hasDrift(id, observed) {
+			p.warn(Key{}, "The undo is not a revision of application %s, so it is reported as drift. "+
+				"To roll back a deployment, run `muster undo application/%[1]s -n %s` instead.", id.Name, id.Namespace)
+		}
+	}
+}
+
+// hasDrift compares an application's record with the objects that the steps leave, which are indexed by nameOf.
+func (p *planner) hasDrift(id application.ID, observed map[application.Object]application.Observed) bool {
+	stored := p.peek(Key{"ConfigMap", id.Namespace, id.RecordName()})
+	index := p.peek(Key{"ConfigMap", id.Namespace, id.IndexName()})
+	if stored == nil || index == nil || observed[nameOf(index)].Missing {
+		return false
+	}
+	record, _ := application.Of(typed[corev1.ConfigMap](stored)) // A damaged record has no drift.
+	drift := record.Drift(typed[corev1.ConfigMap](index), func(o application.Object) application.Observed {
+		o.Fingerprint = ""
+		return observed[o]
+	})
+	return len(drift) > 0
+}
+
+func nameOf(o *Object) application.Object {
+	return application.Object{Group: o.GroupVersionKind().Group, Kind: o.GetKind(), Namespace: o.GetNamespace(), Name: o.GetName()}
+}
+
+// fingerprintOf returns "" for an object that runs no pods.
+func fingerprintOf(o *Object) string {
+	path := podSpecPath(KeyOf(o).Kind)
+	if path == nil {
+		return ""
+	}
+	spec, _ := field(o, path...).(map[string]any)
+	return application.Fingerprint(&corev1.PodTemplateSpec{Spec: *typed[corev1.PodSpec](&Object{Object: spec})})
 }

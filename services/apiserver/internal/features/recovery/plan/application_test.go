@@ -1,8 +1,12 @@
 package plan_test
 
 import (
+	"fmt"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/plan"
 )
 
@@ -47,4 +51,27 @@ func TestRestoreOfARecord(t *testing.T) {
 		"the project exists":     {Restore: whole, live: objects{namespace, index}, want: lines(createWeb)},
 		"a newer record exists":  {Restore: whole, live: objects{namespace, record}, want: lines(createIndex, createWeb)},
 	})
+}
+
+func TestUndoWarnsOfDrift(t *testing.T) {
+	const inProject = "metadata: {labels: {app.kubernetes.io/managed-by: muster-compose, app.kubernetes.io/part-of: blog}}"
+	web := func(image string) *plan.Object {
+		return object("Deployment/web", inProject, "spec: {template: {spec: {containers: [{name: web, image: "+image+"}]}}}")
+	}
+	template := &corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "deployed"}}}}
+	record := application.Record{
+		Objects:   []application.Object{{Group: "apps", Kind: "Deployment", Namespace: "shop", Name: "web", Fingerprint: application.Fingerprint(template)}},
+		Revisions: []application.Revision{{Number: 1, Outcome: application.Succeeded}},
+	}
+	stored := object("ConfigMap/"+recordName, fmt.Sprintf("data: {record.json: %q}", record.Data()["record.json"]))
+	index := object("ConfigMap/compose-blog", "data: {recorded: 'true'}")
+	undo := func(deltas ...plan.Delta) string {
+		w := world{live: objects{stored, index, deltas[0].After}}
+		return w.format(plan.New(plan.Request{Change: plan.Change{Objects: deltas}}, w))
+	}
+	const warning = "note /: The undo is not a revision of application blog…"
+	check(t, undo(plan.Delta{Before: web("older"), After: web("deployed")}), "update deployment/web…", warning)
+	check(t, undo(plan.Delta{After: web("deployed")}), "delete deployment/web", warning)
+	check(t, undo(plan.Delta{Before: web("deployed"), After: web("edited")}), "update deployment/web…")
+	check(t, undo(plan.Delta{After: web("deployed")}, plan.Delta{After: index}), "delete deployment/web", "delete configmap/compose-blog")
 }

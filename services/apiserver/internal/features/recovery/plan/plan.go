@@ -101,6 +101,7 @@ func New(r Request, cluster Cluster) (Plan, error) {
 	p.warnOfTools()
 	p.warnOfGit()
 	p.warnOfPruned()
+	p.warnOfDrift()
 	p.fit()
 	return p.Plan, p.err
 }
