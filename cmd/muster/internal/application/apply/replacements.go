@@ -92,12 +92,8 @@ func (cfg Config) removals(ctx context.Context, obsolete inventory.Result, names
 // changesAdmission reports whether the manifests may change which pods a namespace admits.
 func (cfg Config) changesAdmission(ctx context.Context, manifests []manifest.Manifest, namespace string) bool {
 	return slices.ContainsFunc(manifests, func(m manifest.Manifest) bool {
-		switch kind := m.GroupKind().String(); {
-		case kind == "Namespace" && m.Name == namespace:
-			m.Namespace = ""
-		case (kind == "ResourceQuota" || kind == "LimitRange") && cmp.Or(m.Namespace, cfg.Namespace) == namespace:
-			m.Namespace = namespace
-		default:
+		m.Namespace = cmp.Or(m.Namespace, cfg.Namespace)
+		if kind := m.GroupKind().String(); m.Namespace != namespace || (kind != "ResourceQuota" && kind != "LimitRange") {
 			return false
 		}
 		live, err := prune.Get(ctx, cfg.Client, m.GroupVersionKind, m.Namespace, m.Name)
@@ -117,7 +113,7 @@ func admissionOf(o prune.Object) any {
 	case *corev1.LimitRange:
 		return o.Spec
 	}
-	return o.GetLabels()
+	return nil
 }
 
 // preview returns an existing object as the server would store it after the apply.

@@ -22,7 +22,7 @@ const maxProbes = 5
 // Plan is everything that one deployment does to the pods of one namespace.
 type Plan struct {
 	Updates []Update
-	// ChangesAdmission is true if the deployment changes the namespace's labels, quotas or limit ranges, so that their
+	// ChangesAdmission is true if the deployment changes the namespace's quotas or limit ranges, so that their
 	// present state says nothing about the replacements.
 	ChangesAdmission bool
 }
@@ -76,21 +76,15 @@ func (c *check) run(ctx context.Context, changesAdmission bool) error {
 	return c.reject(r.cause, r.advice())
 }
 
-// checkAdmission has the server evaluate the replacement, because Pod Security and quotas apply only to pods. It ignores
-// the rejections that the deployment may resolve, such as a missing ServiceAccount.
+// checkAdmission reports a replacement that lacks the requests or limits that a quota demands. The deployment may resolve
+// other rejections, such as a missing ServiceAccount. Both executors have checked Pod Security for all workloads.
 func (c *check) checkAdmission(ctx context.Context) error {
 	pod := c.pod.DeepCopy()
 	pod.Namespace = c.working.Namespace
 	pod.Name = ""
 	pod.GenerateName = c.Next.GetName() + "-"
 	_, err := new(sdk.Transaction).Add(sdk.CreateOp(pod)).DryRun(ctx, c.api)
-	if err == nil {
-		return nil
-	}
-	switch cause.OfRejection(err).Args.Fault {
-	case finding.PodSecurity:
-		return c.reject(sdk.Reason(err), "remove the forbidden settings, or have an administrator change the namespace's Pod Security level")
-	case finding.QuotaNeedsRequests:
+	if err != nil && cause.OfRejection(err).Args.Fault == finding.QuotaNeedsRequests {
 		return c.reject(sdk.Reason(err), "set the requests and limits that the ResourceQuota demands")
 	}
 	return nil

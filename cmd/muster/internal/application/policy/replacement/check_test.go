@@ -265,7 +265,7 @@ var scenarios = map[string]struct {
 		s.request("2Gi")
 		s.plan.ChangesAdmission = true
 	}, ""},
-	"Pod Security forbids the pod": {func(s *scenario) { s.forbidPods(`violates PodSecurity "baseline:latest"`) }, "Pod Security level"},
+	"a quota demands limits":       {func(s *scenario) { s.forbidPods("failed quota: team: must specify limits.cpu") }, "set the requests and limits"},
 	"the user may not create pods": {func(s *scenario) { s.forbidPods("no permission") }, ""},
 }
 
