@@ -22,6 +22,8 @@ type Change struct {
 	// Before and After are set if the image differs.
 	Before string `json:"before,omitempty"`
 	After  string `json:"after,omitempty"`
+	// Command is true if a command or its arguments differ.
+	Command bool `json:"command,omitempty"`
 	// Variables has the names of the variables that were added, changed or removed.
 	Variables []string `json:"variables,omitempty"`
 }
@@ -37,6 +39,9 @@ func (c Change) String() string {
 		parts = append(parts, "image "+ShortImage(c.Before)+" → "+ShortImage(c.After))
 	case c.After != "":
 		parts = append(parts, "image "+ShortImage(c.After))
+	}
+	if c.Command {
+		parts = append(parts, "command")
 	}
 	if len(c.Variables) > 0 {
 		parts = append(parts, "variables "+strings.Join(c.Variables, ", "))

@@ -126,6 +126,10 @@ func (s *subject) images() string {
 	return strings.Join(names, ", ")
 }
 
+func hasSameCommand(a, b corev1.Container) bool {
+	return slices.Equal(a.Command, b.Command) && slices.Equal(a.Args, b.Args)
+}
+
 // Changes names the services, images and variables in which two contents differ. It reveals no value.
 func Changes(from, to Content) (changes []application.Change) {
 	before := summarize(from)
@@ -138,6 +142,7 @@ func Changes(from, to Content) (changes []application.Change) {
 		}
 		change := application.Change{Subject: name, Verb: application.Changed}
 		change.Variables = differingKeys(before.variables(previous), after.variables(next))
+		change.Command = !slices.EqualFunc(previous.containers, next.containers, hasSameCommand)
 		if previous.images() != next.images() {
 			change.Before = previous.images()
 			change.After = next.images()
