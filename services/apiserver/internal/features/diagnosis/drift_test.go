@@ -49,7 +49,7 @@ func TestDrift(t *testing.T) {
 			"DEGRADED Drift …[Deployment/api] | Project blog differs … | Compared with revision 3, deployment/api was changed.", "muster compose up"},
 		"missing": {application.Compose, dashboard, differences{edited, gone}, nil,
 			"FAILING Drift …missing a workload | …deployment/web is missing and deployment/api was changed.", "Update"},
-		"manifests": {application.Manifests, cli, differences{noService}, nil, "DEGRADED Drift …Application blog", "muster apply --prune"},
+		"manifests": {application.Manifests, cli, differences{noService}, nil, "DEGRADED Drift …Application blog", "muster apply --prune blog"},
 		"Git": {application.Manifests, git, differences{gone}, list{runner},
 			"FAILING Drift …Target apps of Git source site … | muster git sync site -n shop", "muster git sync"},
 		"removed source": {application.Compose, git, differences{gone}, nil, "FAILING Drift", "muster compose up"},
