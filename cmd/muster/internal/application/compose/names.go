@@ -94,15 +94,10 @@ func (d *deployment) checkDNS(ctx context.Context, name string) error {
 func (d *deployment) checkNamesAreFree(s watched.Snapshot, keys ...watched.Key) error {
 	for _, k := range keys {
 		if other := d.OtherOwner(s[k]); other != "" && d.OtherOwner(d.Before[k]) == "" {
-			return fmt.Errorf("project %s has created %s meanwhile: deploy again", other, k)
+			return fmt.Errorf("project %s has created %s meanwhile", other, k)
 		}
 	}
 	return nil
-}
-
-// hasLostName reports whether another plan would avoid an object that another project has created.
-func (d *deployment) hasLostName() bool {
-	return d.checkNamesAreFree(d.View.Now(), d.plannedKeys()...) != nil
 }
 
 // applyOp applies a manifest. It creates the object with a precondition, so that it never takes over another project's object.

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/version"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -175,6 +176,13 @@ func TestLoserOfANamePlansAgain(t *testing.T) {
 			c.must(c.stack("photos").up(test.file))
 			c.equal(owned[*appsv1.Deployment](c), "photos:photos--db wiki:db")
 			c.equal(owned[*corev1.PersistentVolumeClaim](c), test.claims)
+			store, err := revision.Open(c.Context(), c.api, c.stack("photos").client().ID())
+			c.must(err)
+			var outcomes []string
+			for _, r := range store.Record().Revisions {
+				outcomes = append(outcomes, string(r.Outcome))
+			}
+			c.equal(outcomes, "Succeeded")
 			c.expect("+db +db")
 		})
 	}

@@ -55,6 +55,10 @@ func (d *deployment) request() revision.Request {
 		r.Client.Client = application.Dashboard
 		r.Base = d.BaseRevision
 	}
+	r.Replans = d.replans
+	if r.Base != 0 && r.Replans != 0 {
+		r.Base = r.Replans
+	}
 	return r
 }
 

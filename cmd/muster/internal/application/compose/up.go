@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/builder"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/images"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
@@ -74,6 +75,8 @@ type UpOptions struct {
 	BaseRevision int
 
 	omitEndpoints bool
+	// replans is the revision of a plan whose names another project has taken, or 0.
+	replans int
 }
 
 // Result describes a run of `up`, also after an error.
@@ -91,8 +94,8 @@ type Result struct {
 // Up creates or updates a project. It is safe to interrupt at any point, and to run again.
 func (c *Client) Up(ctx context.Context, file File, options UpOptions) (result Result, err error) {
 	var d *deployment
-	for range maxPlans {
-		var hasLostName bool
+	for plans := 1; ; plans++ {
+		var lost error
 		err = c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
 			d = c.newDeployment(v, file, options)
 			err := d.runUntilReplaced(ctx)
@@ -100,14 +103,15 @@ func (c *Client) Up(ctx context.Context, file File, options UpOptions) (result R
 				d.holdClaims(v.Now())
 			}
 			result = d.result()
-			hasLostName = err != nil && d.hasLostName()
+			lost = d.checkNamesAreFree(v.Now(), d.plannedKeys()...)
 			return err
 		})
-		if !hasLostName || ctx.Err() != nil {
+		if err == nil || lost == nil || ctx.Err() != nil || plans == maxPlans {
 			break
 		}
-		if d.claim != nil && options.BaseRevision != 0 {
-			options.BaseRevision = d.claim.Number
+		c.Report.Warn(report.Warning{Kind: report.Replanned, Message: lost.Error() + ", so the deployment starts again with other names"})
+		if d.claim != nil {
+			options.replans = d.claim.Number
 		}
 	}
 	if err != nil && ctx.Err() != nil {

@@ -38,6 +38,8 @@ type Request struct {
 	Base int
 	// Restores is the revision that a rollback deploys again, or 0. A rollback starts no task.
 	Restores int
+	// Replans is the revision of the same deployment's previous plan, or 0. The new plan replaces that revision.
+	Replans int
 
 	// The remaining fields are for Git sources.
 
@@ -151,7 +153,10 @@ func (c *Claim) write(ctx context.Context, base int, content Content) error {
 	case newest != nil && newest.Number != base:
 		return conflict(newest)
 	default:
-		next.Append(s.newRevision(ctx, c.Request, content))
+		if newest != nil && newest.Number == c.Replans {
+			next.Revisions = next.Revisions[:len(next.Revisions)-1]
+		}
+		next.Append(s.newRevision(ctx, c.Request, next.Number(), content))
 		contents = s.contentsFor(next, encoded)
 	}
 	c.setOwner(ctx, &next)
@@ -190,7 +195,7 @@ func (s *Store) writeChanged(ctx context.Context, next application.Record, conte
 	return err
 }
 
-func (s *Store) newRevision(ctx context.Context, r Request, content Content) application.Revision {
+func (s *Store) newRevision(ctx context.Context, r Request, base int, content Content) application.Revision {
 	revision := application.Revision{
 		Time:     time.Now().UTC().Truncate(time.Second),
 		Client:   r.Client.Client,
@@ -198,8 +203,8 @@ func (s *Store) newRevision(ctx context.Context, r Request, content Content) app
 		Restores: r.Restores,
 		Images:   images(content),
 	}
-	previous, err := s.content(s.record.Number())
-	if err == nil || s.record.Newest() == nil {
+	previous, err := s.content(base)
+	if err == nil || base == 0 {
 		revision.Changes = Changes(previous, content)
 	}
 	if r.isFromGit() {

@@ -32,6 +32,8 @@ type Kind string
 const (
 	// FilesNotCopied means that the repository has other files than a volume was filled with.
 	FilesNotCopied Kind = "FilesNotCopied"
+	// Replanned means that the earlier warnings were about a discarded plan. Those that still apply are reported again.
+	Replanned Kind = "Replanned"
 	// UnlikeDocker reminds the user of a normal difference from Docker. A command reports it once.
 	UnlikeDocker Kind = "UnlikeDocker"
 )

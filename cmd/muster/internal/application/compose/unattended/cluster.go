@@ -46,9 +46,13 @@ type reporter struct {
 
 // Warn implements report.Reporter.
 func (r *reporter) Warn(w report.Warning) {
-	if w.Kind == report.UnlikeDocker {
+	switch {
+	case w.Kind == report.UnlikeDocker:
 		r.Terminal.Warn(w)
-	} else if !slices.Contains(r.warnings, w) {
+	case w.Kind == report.Replanned:
+		r.Terminal.Warn(w)
+		r.warnings = nil
+	case !slices.Contains(r.warnings, w):
 		r.warnings = append(r.warnings, w)
 	}
 }
