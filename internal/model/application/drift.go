@@ -47,8 +47,8 @@ func (d Difference) String() string {
 func IsCurrent(index *corev1.ConfigMap) bool { return index != nil && index.Data[RecordedKey] != "" }
 
 // Drift compares the record with the cluster. It finds nothing while a deployment is in progress, or after a client without
-// records has deployed. observe returns the zero value for an object that it cannot read.
-func (r *Record) Drift(index *corev1.ConfigMap, observe func(Object) Observed) (drift []Difference) {
+// records has deployed or removed the application. observe returns the zero value for an object that it cannot read.
+func (r *Record) Drift(kind Kind, index *corev1.ConfigMap, observe func(Object) Observed) (drift []Difference) {
 	newest := r.Newest()
 	if newest == nil || newest.Outcome == "" || !IsCurrent(index) {
 		return nil
@@ -62,5 +62,27 @@ func (r *Record) Drift(index *corev1.ConfigMap, observe func(Object) Observed) (
 			drift = append(drift, Difference{Object: o})
 		}
 	}
+	if kind == Compose && r.isDown(drift) {
+		return nil
+	}
 	return drift
+}
+
+// isDown reports whether a project is as `compose down` leaves it. A client without records may change neither the record nor
+// the index when it runs that command. The volumes may stay, and a viewer cannot see the Secrets.
+func (r *Record) isDown(drift []Difference) bool {
+	remaining := map[Object]bool{}
+	for _, o := range r.Objects {
+		if o.Kind != "PersistentVolumeClaim" && o.Kind != "Secret" {
+			remaining[o] = true
+		}
+	}
+	hadService := false // Otherwise the deletion of a project's only workload would look the same.
+	for _, d := range drift {
+		if d.Missing {
+			delete(remaining, d.Object)
+			hadService = hadService || d.Kind == "Service"
+		}
+	}
+	return hadService && len(remaining) == 0 && r.Owner.Client != Git
 }

@@ -43,7 +43,7 @@ func Observe(ctx context.Context, api *sdk.Client, id application.ID) (state Sta
 		return state, err
 	}
 	observed, err := observeAll(ctx, api, state.Record.Objects)
-	state.Drift = state.Record.Drift(index, func(o application.Object) application.Observed { return observed[o] })
+	state.Drift = state.Record.Drift(id.Kind, index, func(o application.Object) application.Observed { return observed[o] })
 	return state, err
 }
 

@@ -78,7 +78,7 @@ func (f *driftFinder) of(it *item, items []*item) diagnosis.Drift {
 	record := parsed(it, recordOf)
 	index := parsed(findItem(items, id.IndexName()), indexOf)
 	d := diagnosis.Drift{ID: id, Owner: record.Owner, Revision: record.Number()}
-	for _, difference := range record.Drift(index, func(o appmodel.Object) appmodel.Observed { return f.observe(id, o) }) {
+	for _, difference := range record.Drift(id.Kind, index, func(o appmodel.Object) appmodel.Observed { return f.observe(id, o) }) {
 		resource := f.kindOf(difference.Object).GroupResource().String()
 		d.Differences = append(d.Differences, diagnosis.Difference{Difference: difference, Resource: resource})
 	}

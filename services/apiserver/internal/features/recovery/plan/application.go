@@ -68,7 +68,7 @@ func (p *planner) hasDrift(id application.ID, observed map[application.Object]ap
 		return false
 	}
 	record, _ := application.Of(typed[corev1.ConfigMap](stored)) // A damaged record has no drift.
-	drift := record.Drift(typed[corev1.ConfigMap](index), func(o application.Object) application.Observed {
+	drift := record.Drift(id.Kind, typed[corev1.ConfigMap](index), func(o application.Object) application.Observed {
 		o.Fingerprint = ""
 		return observed[o]
 	})
