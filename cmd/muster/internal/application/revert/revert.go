@@ -33,6 +33,8 @@ type Plan struct {
 	api     *sdk.Client
 	id      application.ID
 	content revision.Content
+	// isCurrent is false if an older client has deployed after From.
+	isCurrent bool
 }
 
 // Prepare plans the rollback to a revision. With the number 0, that is the last revision before the present state that
@@ -50,7 +52,7 @@ func Prepare(ctx context.Context, api *sdk.Client, id application.ID, number int
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{From: state.Record.Number(), To: target.Number, api: api, id: id}
+	p := &Plan{From: state.Record.Number(), To: target.Number, api: api, id: id, isCurrent: state.IsCurrent}
 	p.content, err = store.Content(p.To)
 	if err != nil {
 		return nil, err
@@ -88,12 +90,16 @@ func choose(state revision.State, number int) (*application.Revision, error) {
 
 // String describes the rollback for a confirmation.
 func (p *Plan) String() string {
-	lines := []string{fmt.Sprintf("Roll back application %s in namespace %s from revision %d to revision %d:", p.id.Name, p.id.Namespace, p.From, p.To)}
+	from := fmt.Sprintf("revision %d", p.From)
+	if !p.isCurrent {
+		from = "an older client's deployment"
+	}
+	lines := []string{fmt.Sprintf("Roll back application %s in namespace %s from %s to revision %d:", p.id.Name, p.id.Namespace, from, p.To)}
 	for _, change := range p.Changes {
 		lines = append(lines, "  "+change.String())
 	}
 	if len(p.Changes) == 0 {
-		lines = append(lines, "  The revisions have the same objects, which are applied again.")
+		lines = append(lines, fmt.Sprintf("  The objects of revision %d are applied again.", p.To))
 	}
 	if len(p.Warnings) > 0 {
 		lines = append(lines, "", "Warnings:")
