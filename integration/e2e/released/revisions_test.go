@@ -79,6 +79,7 @@ func updateWithOlderClient(c *applicationCluster, old string, a application, dep
 	c.expectHistory(a, 1, "An older client has deployed")
 	c.expectNoProblems()
 
+	c.await("muster undo --dry-run "+a.arguments(), "from an older client's deployment to revision 1")
 	c.undo(a, "4")
 	c.expectHistory(a, 2, "")
 
@@ -91,16 +92,19 @@ func updateWithOlderClient(c *applicationCluster, old string, a application, dep
 }
 
 func removeWithOlderClient(c *applicationCluster, old string, a *applications) {
-	for _, flags := range []string{"", "--volumes --yes"} {
-		c.run(fmt.Sprintf("%s compose -f %s down %s", old, a.project.file(), flags))
+	down := " compose -f " + a.project.file() + " down"
+	for _, flags := range []string{"", " --volumes --yes"} {
+		a.up(harness.Muster(), "6")
+		c.expectHistory(a.project, 3, "")
+		c.rememberPods()
+		c.run(old + down + flags)
 		c.expectRestarts(a.project.services()...)
-		c.Log(c.shell.Run(c.Context(), "muster history applications -A; kubectl get configmaps,secrets -n "+a.project.namespace+"; muster status -A; muster compose ls; muster history "+a.project.arguments()))
-
-		a.up(harness.Muster(), "7")
-		c.expectRestarts(a.project.services()...)
-		c.Log(c.shell.Run(c.Context(), "muster history "+a.project.arguments()))
 		c.expectNoProblems()
 	}
+
+	// The older client has left the record, with its passwords.
+	c.run("muster" + down + " --volumes --yes")
+	c.expectOutput("kubectl get configmaps,secrets -o name -n "+a.project.namespace, "configmap/kube-root-ca.crt")
 }
 
 // update deploys a version of all applications, and checks its effects.
@@ -132,7 +136,7 @@ func (a *applications) expectData(runs int) {
 
 func (c *applicationCluster) undo(a application, version string) {
 	c.Helper()
-	c.Log(c.run("muster undo --yes " + a.arguments()))
+	c.run("muster undo --yes " + a.arguments())
 	c.expectUpdate(version, a)
 }
 
