@@ -3,6 +3,7 @@ package application
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -101,6 +102,9 @@ type Revision struct {
 	// Done has the steps that a retry must not repeat. Only the newest revision has them.
 	Done    []string `json:"done,omitempty"`
 	Outcome Outcome  `json:"outcome,omitempty"`
+	// Completed has the Deployments and DaemonSets of a Compose project that have run to completion, with the completion.Hash of
+	// each. A workload's own record of its completed work is deleted with the workload.
+	Completed map[string]string `json:"completed,omitempty"`
 }
 
 // Origin says for users where a revision came from.
@@ -143,8 +147,13 @@ func (r *Record) Revision(number int) *Revision {
 }
 
 // Previous returns the revision to which a rollback returns by default, or nil. It is the last revision that has
-// succeeded before the newest, or before the revision that the newest restores.
+// succeeded before the newest, or before the revision that the newest restores. A rollback that has not succeeded is repeated.
 func (r *Record) Previous() *Revision {
+	if newest := r.Newest(); newest != nil && newest.Restores != 0 && newest.Outcome != Succeeded {
+		if target := r.Revision(newest.Restores); target != nil && target.Outcome == Succeeded {
+			return target
+		}
+	}
 	before := r.Number()
 	for at := r.Newest(); at != nil && at.Restores != 0 && at.Restores < before; at = r.Revision(before) {
 		before = at.Restores
@@ -155,6 +164,18 @@ func (r *Record) Previous() *Revision {
 		}
 	}
 	return nil
+}
+
+// NoteCompleted adds to the completed workloads of the newest revision.
+func (r *Record) NoteCompleted(completed map[string]string) {
+	newest := r.Newest()
+	if newest == nil || len(completed) == 0 {
+		return
+	}
+	all := map[string]string{}
+	maps.Copy(all, newest.Completed)
+	maps.Copy(all, completed)
+	newest.Completed = all
 }
 
 // Append adds a revision with the next number, and drops the oldest. The last revision that has succeeded stays, however

@@ -57,7 +57,7 @@ func TestUndoRollsBackAnApplication(t *testing.T) {
 	prints(t, 0, "history apps -A", `shop +default +manifests +CLI +2 .* Succeeded`)
 	prints(t, 0, "history app/shop", `2 .* CLI +Succeeded +configmap/extra: added\n +job/migrate: removed\n +secret/db: changed\n1 `)
 
-	prints(t, 0, "undo app/shop --dry-run", "from revision 2 to revision 1", "starts no task, so these do not run: migrate")
+	prints(t, 0, "undo app/shop --dry-run", "from revision 2 to revision 1", "starts no task, so these keep their present version, and do not run again: migrate")
 	prints(t, 0, "undo app/shop --yes", "configmap/extra in namespace default pruned", "rolled back to revision 1, as revision 3")
 	password := string(getTracked[*corev1.Secret](x, "db").Data["PASSWORD"])
 	if password != "one" || exists[*batchv1.Job](x, "migrate") {

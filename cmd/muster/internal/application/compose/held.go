@@ -68,7 +68,7 @@ func (d *deployment) rememberMassDeletion(orphans []*unit.Unit) {
 		census.Declare(prune.Of(u.Workload).Kind, d.Before[watched.KeyOf(u.Workload)] == nil)
 	}
 	d.remembered.Held = held
-	if census.IsMassDeletion() {
+	if census.IsMassDeletion() && d.rollback == nil { // The user has confirmed the removals of a rollback.
 		d.remembered.Held = append(held, leaving...)
 	}
 }
@@ -98,6 +98,8 @@ func (d *deployment) removalOf(old *unit.Unit) string {
 	switch {
 	case prune.IsKept(old.Workload):
 		return fmt.Sprintf("pruning is disabled for it, so remove it with `%s %s`", d.DownCommand(), old.Name())
+	case d.rollback != nil:
+		return fmt.Sprintf("remove it with `%s %s`", d.DownCommand(), old.Name())
 	case d.HoldOrphans:
 		return "confirm its removal with `muster git prune`"
 	}

@@ -12,14 +12,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/internal/model/application"
+	"github.com/musterhq/muster/internal/model/completion"
 )
 
 // ID returns the project as an application.
@@ -92,15 +95,33 @@ func (d *deployment) claimRevision(ctx context.Context) error {
 }
 
 func (d *deployment) claimContent(ctx context.Context, content revision.Content) (err error) {
-	d.declared = map[watched.Key]bool{}
-	for _, raw := range content.Objects {
-		var o metav1.PartialObjectMetadata
-		_ = json.Unmarshal(raw, &o) // The object has been decoded before.
-		d.declared[watched.Key{Kind: o.Kind, Name: o.Name}] = true
-	}
-	d.claim, err = d.store.Claim(ctx, d.request(), content)
+	d.declared = keysOf(content)
+	request := d.request()
+	request.Completed = d.client.completed(d.Before)
+	d.claim, err = d.store.Claim(ctx, request, content)
 	d.remembered.recorded = d.claim != nil
 	return err
+}
+
+func keysOf(content revision.Content) map[watched.Key]bool {
+	keys := map[watched.Key]bool{}
+	for _, raw := range content.Objects {
+		var o metav1.PartialObjectMetadata
+		_ = json.Unmarshal(raw, &o) // A damaged object has no key.
+		keys[watched.Key{Kind: o.Kind, Name: o.Name}] = true
+	}
+	return keys
+}
+
+// completed returns the workloads that are tasks although they are no Jobs, as in application.Revision.
+func (c *Client) completed(s watched.Snapshot) map[string]string {
+	hashes := map[string]string{}
+	for _, u := range c.Deployed(s) {
+		if template := workload.Template(u.Workload); completion.Finished(u.Workload, template) {
+			hashes[watched.KeyOf(u.Workload).String()] = completion.Hash(template)
+		}
+	}
+	return hashes
 }
 
 func compareKeys(a, b watched.Key) int { return strings.Compare(a.String(), b.String()) }
@@ -171,7 +192,30 @@ func manifestOf(raw json.RawMessage) (txn.Manifest, error) {
 
 // finishRevision stores the outcome of the deployment, and returns its error.
 func (d *deployment) finishRevision(ctx context.Context, failure error) error {
-	return d.claim.Finish(ctx, failure, func(o application.Object) bool { return d.declared[keyOf(o)] })
+	isDeclared := func(o application.Object) bool { return d.declared[keyOf(o)] }
+	if failure == nil && d.leavesFailure() {
+		_ = d.claim.Finish(ctx, errors.New("another service fails"), isDeclared) // The selected services work.
+		return nil
+	}
+	return d.claim.Finish(ctx, failure, isDeclared)
+}
+
+// leavesFailure reports whether `up SERVICE` has left another service of a failed revision broken. A rollback must not
+// choose the result.
+func (d *deployment) leavesFailure() bool {
+	record := d.client.recordIn(d.Before)
+	if len(d.Services) == 0 || record.Newest() == nil || record.Newest().Outcome == application.Succeeded {
+		return false
+	}
+	now := d.View.Now()
+	return slices.ContainsFunc(d.Deployed(now), func(u *unit.Unit) bool {
+		if !d.declared[watched.KeyOf(u.Workload)] || u.HasAny(d.targets) || stopped.Is(u.Workload) {
+			return false
+		}
+		return slices.ContainsFunc(u.Services, func(svc workload.Service) bool {
+			return verdict.Of(now, u.Workload, svc, verdict.Working).Fault != nil
+		})
+	})
 }
 
 // forgetRemoved keeps what `down` or `rm` is about to delete from being drift.
@@ -187,7 +231,7 @@ func (c *Client) forgetRemoved(ctx context.Context, s watched.Snapshot, r remova
 	for _, o := range slices.Concat(c.disposable(remaining, nil), r.claims) {
 		delete(remaining, watched.KeyOf(o))
 	}
-	return store.Forget(ctx, func(o application.Object) bool { return remaining[keyOf(o)] == nil })
+	return store.Forget(ctx, c.completed(s), func(o application.Object) bool { return remaining[keyOf(o)] == nil })
 }
 
 // revisionImages returns the images that the revisions need, as text.

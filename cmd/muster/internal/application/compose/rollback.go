@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -18,19 +20,23 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
+	"github.com/musterhq/muster/internal/model/completion"
 )
+
+// clockTolerance is how far the clock of a revision's client may be ahead of the servers' clocks.
+const clockTolerance = time.Minute
 
 // RollBack deploys the content of an earlier revision. It needs no Compose file, starts no task, and changes no volume.
 func (c *Client) RollBack(ctx context.Context, request revision.Request, content revision.Content, dryRun bool) error {
-	file, err := c.fileOf(content)
-	if err != nil {
-		return err
-	}
 	options := UpOptions{Wait: true, RemoveOrphans: true, HoldOrphans: true, IgnoreOrphans: true, KeepAutoscaledReplicas: true, DryRun: dryRun}
 	if content.Input != nil {
 		options.Paste = &Paste{Input: content.Input, Unset: content.Unset}
 	}
-	return c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+	err := c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+		file, err := c.fileOf(content, c.wouldRepeat(v.Now(), request.Restores))
+		if err != nil {
+			return err
+		}
 		d := c.newDeployment(v, file, options)
 		d.rollback = &request
 		if err := d.checkRollback(ctx, content); err != nil || dryRun {
@@ -40,6 +46,55 @@ func (c *Client) RollBack(ctx context.Context, request revision.Request, content
 			return txn.Unchanged(err)
 		}
 		return d.finishRevision(ctx, d.applyRollback(ctx))
+	})
+	if err != nil && ctx.Err() != nil {
+		return errors.New("interrupted: the services that have started keep running; repeat the rollback to continue")
+	}
+	return err
+}
+
+// wouldRepeat returns the workloads that have completed in a revision, and would run again because they no longer have
+// a record of that.
+func (c *Client) wouldRepeat(s watched.Snapshot, number int) map[string]bool {
+	record := c.recordIn(s)
+	target := record.Revision(number)
+	if target == nil {
+		return nil
+	}
+	repeated := map[string]bool{}
+	for key := range target.Completed {
+		repeated[key] = true
+	}
+	for _, u := range c.Deployed(s) {
+		key := watched.KeyOf(u.Workload).String()
+		if slices.ContainsFunc(completion.Of(u.Workload), func(run completion.Run) bool { return run.Template == target.Completed[key] }) {
+			delete(repeated, key)
+		}
+	}
+	return repeated
+}
+
+// keepUnrelatedOrphans limits the removals of a rollback to the services that later revisions have added. A revision omits
+// the services that ran alongside it, such as those of another Compose file.
+func (d *deployment) keepUnrelatedOrphans() {
+	record := d.store.Record()
+	target := record.Revision(d.rollback.Restores)
+	added := map[watched.Key]bool{}
+	for _, later := range record.Revisions {
+		if later.Number <= d.rollback.Restores {
+			continue
+		}
+		content, _ := d.store.Content(later.Number) // Without it, the services keep running.
+		maps.Copy(added, keysOf(content))
+	}
+	d.orphans = slices.DeleteFunc(d.orphans, func(u *unit.Unit) bool {
+		// `up SERVICE` omits the older services from a project's first revisions.
+		isOlder := target != nil && u.Workload.GetCreationTimestamp().Add(clockTolerance).Before(target.Time)
+		if u.IsOneOff() || (added[watched.KeyOf(u.Workload)] && !isOlder) {
+			return false
+		}
+		d.keptOrphans = append(d.keptOrphans, u)
+		return true
 	})
 }
 
@@ -57,6 +112,7 @@ func (d *deployment) checkRollback(ctx context.Context, content revision.Content
 	if err := d.translate(); err != nil {
 		return err
 	}
+	d.keepUnrelatedOrphans()
 	d.holdOrphans(ctx)
 	results, dryRunErr := d.dryRun(ctx)
 	if err := errors.Join(d.checkOwners(), d.checkVolumesExist(), d.checkHeldOrphans(), d.checkPorts(ctx), dryRunErr); err != nil {
@@ -98,8 +154,9 @@ func (d *deployment) applyRollback(ctx context.Context) error {
 	return prune.Delete(ctx, d.API, d.outdated(d.View.Now(), updated))
 }
 
-// fileOf returns a project whose translation is a revision's objects. Its tasks are disabled services.
-func (c *Client) fileOf(content revision.Content) (File, error) {
+// fileOf returns a project whose translation is a revision's objects. Its Jobs, and the workloads in completed, are
+// disabled services.
+func (c *Client) fileOf(content revision.Content, completed map[string]bool) (File, error) {
 	project := &types.Project{Name: c.Project, Services: types.Services{}, DisabledServices: types.Services{}}
 	plan := &translate.Plan{Project: c.Project, Namespace: c.Namespace}
 	for _, raw := range content.Objects {
@@ -115,7 +172,7 @@ func (c *Client) fileOf(content revision.Content) (File, error) {
 		case workload.Template(m.Typed) == nil:
 			plan.Objects = append(plan.Objects, m.Fields)
 		default:
-			if err := addServices(project, plan, m); err != nil {
+			if err := addServices(project, plan, m, isTask(m.Typed) || completed[m.Key().String()]); err != nil {
 				return File{}, err
 			}
 		}
@@ -125,7 +182,7 @@ func (c *Client) fileOf(content revision.Content) (File, error) {
 
 var revisionKinds = []string{"Deployment", "DaemonSet", "Job", "CronJob", "Service", "Secret", "ConfigMap", update.ClaimKind, "Ingress", "NetworkPolicy"}
 
-func addServices(project *types.Project, plan *translate.Plan, m txn.Manifest) error {
+func addServices(project *types.Project, plan *translate.Plan, m txn.Manifest, isDisabled bool) error {
 	var services []workload.Service
 	if err := json.Unmarshal([]byte(m.Typed.GetAnnotations()[unit.ServicesAnnotation]), &services); err != nil {
 		return fmt.Errorf("the stored revision lacks the services of %s", m.Key())
@@ -136,7 +193,7 @@ func addServices(project *types.Project, plan *translate.Plan, m txn.Manifest) e
 		if s.Retries {
 			config.Restart = types.RestartPolicyAlways
 		}
-		if isTask(m.Typed) {
+		if isDisabled {
 			project.DisabledServices[s.Name] = config
 			continue
 		}

@@ -71,6 +71,9 @@ func (d *deployment) launchOnce(ctx context.Context, u *unit.Unit) error {
 	if err := d.writeUnit(ctx, u, d.launch); err != nil {
 		return err
 	}
+	if u.Kept { // A changed workload remains drift.
+		return nil
+	}
 	return d.noteLaunch(ctx, u.Workload)
 }
 

@@ -66,8 +66,16 @@ func Prepare(ctx context.Context, api *sdk.Client, id application.ID, number int
 			p.To, id.Namespace)
 	}
 	p.Changes = revision.Changes(current, p.content)
+	if id.Kind == application.Compose {
+		p.Changes = slices.DeleteFunc(p.Changes, isVolumeChange)
+	}
 	p.Warnings = warnings(state, *target, current, p.content)
 	return p, nil
+}
+
+// isVolumeChange reports whether a change is that of a PVC, which the rollback of a Compose project leaves as it is.
+func isVolumeChange(c application.Change) bool {
+	return strings.HasPrefix(c.Subject, "persistentvolumeclaim/")
 }
 
 // choose returns errors that follow the application's name.
@@ -82,6 +90,8 @@ func choose(state revision.State, number int) (*application.Revision, error) {
 		return record.Revision(number), nil
 	case !state.IsCurrent:
 		return record.Newest(), nil
+	case len(record.Revisions) == 1:
+		return nil, fmt.Errorf("has no revision before %d", record.Number())
 	case record.Previous() == nil:
 		return nil, fmt.Errorf("has no revision before %d that has succeeded: choose a revision with --to-revision", record.Number())
 	}

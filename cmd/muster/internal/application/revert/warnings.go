@@ -26,7 +26,7 @@ func warnings(state revision.State, target application.Revision, from, to revisi
 		}
 	}
 	if len(tasks) > 0 {
-		all = append(all, "a rollback starts no task, so these do not run: "+strings.Join(tasks, ", "))
+		all = append(all, "a rollback starts no task, so these keep their present version, and do not run again: "+strings.Join(tasks, ", "))
 	}
 	if target.Outcome != application.Succeeded {
 		all = append(all, fmt.Sprintf("revision %d is not known to have worked", target.Number))

@@ -126,8 +126,13 @@ func (s *subject) images() string {
 	return strings.Join(names, ", ")
 }
 
-func hasSameCommand(a, b corev1.Container) bool {
-	return slices.Equal(a.Command, b.Command) && slices.Equal(a.Args, b.Args)
+// changesCommand reports whether a container that both subjects have gets another command.
+func changesCommand(from, to *subject) bool {
+	return slices.ContainsFunc(from.containers, func(a corev1.Container) bool {
+		return slices.ContainsFunc(to.containers, func(b corev1.Container) bool {
+			return a.Name == b.Name && (!slices.Equal(a.Command, b.Command) || !slices.Equal(a.Args, b.Args))
+		})
+	})
 }
 
 // Changes names the services, images and variables in which two contents differ. It reveals no value.
@@ -142,7 +147,7 @@ func Changes(from, to Content) (changes []application.Change) {
 		}
 		change := application.Change{Subject: name, Verb: application.Changed}
 		change.Variables = differingKeys(before.variables(previous), after.variables(next))
-		change.Command = !slices.EqualFunc(previous.containers, next.containers, hasSameCommand)
+		change.Command = changesCommand(previous, next)
 		if previous.images() != next.images() {
 			change.Before = previous.images()
 			change.After = next.images()

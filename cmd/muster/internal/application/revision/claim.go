@@ -40,6 +40,8 @@ type Request struct {
 	Restores int
 	// Replans is the revision of the same deployment's previous plan, or 0. The new plan replaces that revision.
 	Replans int
+	// Completed has the workloads that have completed before this deployment, as in application.Revision.
+	Completed map[string]string
 
 	// The remaining fields are for Git sources.
 
@@ -156,6 +158,7 @@ func (c *Claim) write(ctx context.Context, base int, content Content) error {
 		if newest != nil && newest.Number == c.Replans {
 			next.Revisions = next.Revisions[:len(next.Revisions)-1]
 		}
+		next.NoteCompleted(c.Completed)
 		next.Append(s.newRevision(ctx, c.Request, next.Number(), content))
 		contents = s.contentsFor(next, encoded)
 	}
@@ -202,6 +205,9 @@ func (s *Store) newRevision(ctx context.Context, r Request, base int, content Co
 		Commit:   r.Commit,
 		Restores: r.Restores,
 		Images:   images(content),
+	}
+	if restored := s.record.Revision(r.Restores); restored != nil {
+		revision.Completed = restored.Completed
 	}
 	previous, err := s.content(base)
 	if err == nil || base == 0 {
