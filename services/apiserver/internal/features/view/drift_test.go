@@ -97,3 +97,15 @@ func TestDriftFollowsPermissions(t *testing.T) {
 		equal(t, "without ConfigMaps", c.driftOf("operator", ""), "")
 	})
 }
+
+func TestRejectedSourceDoesNotGetTheProject(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		target := gitstatus.Target{Kind: gitstatus.Compose, Namespace: "a", Project: "blog", Digest: "d", State: gitstatus.Deployed}
+		c.putDeployment("a/web", inCompose("blog"), 1, 1)
+		c.putSource("a", "owner", target)
+		target.State = gitstatus.Failed
+		target.Failure = &gitstatus.Failure{Cause: gitstatus.CauseConflict}
+		c.putSource("muster-git", "rival", target)
+		equal(t, "the owner", c.applications("admin", "a").summary(), "git:owner Ready 1/1")
+	})
+}

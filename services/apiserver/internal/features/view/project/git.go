@@ -86,7 +86,9 @@ func (s *Source) Condition() Condition {
 
 // Deploys reports whether the objects of a target belong to the source.
 func (s *Source) Deploys(t gitstatus.Target) bool {
-	if t.State == gitstatus.Vanished {
+	// A target that conflicts within its source has no digest, and keeps its objects.
+	hasLostToRival := t.Digest != "" && t.Failure != nil && t.Failure.Cause == gitstatus.CauseConflict
+	if t.State == gitstatus.Vanished || hasLostToRival {
 		return false
 	}
 	return t.Inventory != "" || s.projectOf(t) != Key{}
