@@ -124,7 +124,8 @@ func (s *driftRules) redeploy(d Drift) (next string, c command) {
 		return "To deploy the commit again, run `muster git sync`. To keep the change, commit it to the repository.",
 			settings.needs("patch", commandLine("muster git sync %s -n %s", owner.Source, owner.Namespace))
 	case d.Kind == application.Manifests:
-		return "Apply the manifests again with `muster apply --prune " + d.Name + "`. To keep the change, make it in the manifests first.", command{}
+		return "Apply the manifests again with `muster apply --prune " + d.Name + "`. To keep the change, make it in the manifests first. " +
+			"If you have removed the application, delete the ConfigMap and the Secret " + d.RecordName() + ".", command{}
 	case owner.Client == application.Dashboard:
 		return "Choose Update on the project's page in the dashboard. To keep the change, make it in the Compose file there.", command{}
 	}
