@@ -2,7 +2,7 @@ package compose
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
@@ -61,7 +61,7 @@ func (d *deployment) launchOnce(ctx context.Context, u *unit.Unit) error {
 	live := now[key]
 	isDone := d.claim.IsDone(key.String())
 	if isDone && live == nil && !d.claim.Repair {
-		return fmt.Errorf("service %s was deleted after its deployment: to create it again, run `muster git sync`", u.Name())
+		return errors.New("it was deleted after its deployment: to create it again, run `muster git sync`")
 	}
 	if isDone && live != nil && !d.repeats(now, u, live) {
 		u.Workload = live

@@ -151,6 +151,9 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.checkOtherProjects(); err != nil { // The other errors would only follow from it.
 		return txn.Unchanged(err)
 	}
+	if err := d.checkRenamedTarget(); err != nil {
+		return txn.Unchanged(err)
+	}
 	if err := d.checkPrefixes(ctx); err != nil {
 		return txn.Unchanged(err)
 	}

@@ -75,6 +75,10 @@ func (j *job) deployProject(ctx context.Context) error {
 	}
 	cluster := j.cluster()
 	cluster.Force = j.Target.Forced
+	cluster.Projects, err = j.snapshot.projectsIn(ctx, j.Target.Namespace)
+	if err != nil {
+		return err
+	}
 	result, err := project.Deploy(ctx, cluster)
 	// The first warnings are the last to be dropped from the status.
 	for _, warning := range result.Warnings {
