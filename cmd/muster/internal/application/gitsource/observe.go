@@ -38,7 +38,11 @@ func (s *Source) describeDrift(state revision.State) (lines []string) {
 		return []string{fmt.Sprintf("revision %d (%s) has replaced the commit: push a change, or run `%s --force`", newest.Number, newest.Origin(), s.command("sync"))}
 	}
 	for _, difference := range state.Drift {
-		lines = append(lines, fmt.Sprintf("%s: to repair it, run `%s`", difference, s.command("sync")))
+		advice := "to repair it, run"
+		if difference.Kind == "PersistentVolumeClaim" {
+			advice = "undo its deletion or restore it, because you get an empty volume from"
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s `%s`", difference, advice, s.command("sync")))
 	}
 	return lines
 }

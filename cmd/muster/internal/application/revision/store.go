@@ -179,6 +179,24 @@ func (s *Store) Forget(ctx context.Context, completed map[string]string, isDelet
 	return nil
 }
 
+// Release notes that a Git source no longer has the application as a target. Its objects are then no drift, and the source
+// applies every step again if the target returns. It changes nothing if another client owns the application.
+func (s *Store) Release(ctx context.Context, source application.Owner) error {
+	err := s.retry(ctx, func() error {
+		if owner := s.record.Owner; owner.Namespace != source.Namespace || owner.Source != source.Source {
+			return nil
+		}
+		next := clone(s.record)
+		next.Objects = nil
+		next.Content = ""
+		return s.writeChanged(ctx, next, nil)
+	})
+	if err != nil {
+		return fmt.Errorf("update configmap/%s: %w", s.ID.RecordName(), err)
+	}
+	return nil
+}
+
 // Objects returns the record's own objects, for their deletion.
 func (s *Store) Objects() (objects []sdk.Object) {
 	if s.stored != nil {

@@ -17,6 +17,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/plan"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/runner"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
+	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
+	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/internal/testing/gitserver"
 	"github.com/musterhq/muster/sdk"
@@ -177,6 +179,31 @@ func TestConvertedProjectIsNotLeftOver(t *testing.T) {
 		advisesCache := strings.Contains(strings.Join(result.Warnings, ""), "delete -n shop deployment/cache`")
 		if result.Failure != nil || result.Remaining != (name == "cache") || advisesCache != result.Remaining {
 			t.Errorf("with %s: got %+v", name, result)
+		}
+	}
+}
+
+func TestVanishedTargetReleasesItsRecord(t *testing.T) {
+	f := newFixture(t, gitserver.Files{"other/a.yaml": configMap("other")})
+	snapshot := f.read(t)
+	id := application.ID{Namespace: "shop", Kind: application.Compose}
+	record := application.Record{
+		Owner:   application.Owner{Client: application.Git, Namespace: "shop", Source: "shop", Path: "a"},
+		Objects: []application.Object{{Kind: "ConfigMap", Namespace: "shop", Name: "a"}},
+		Content: "digest",
+	}
+	for _, source := range []string{"shop", "successor"} {
+		record.Owner.Source = source
+		id.Name = source
+		meta := metav1.ObjectMeta{Namespace: "shop", Name: id.RecordName()}
+		if _, err := sdk.Create(t.Context(), f.Client, &corev1.ConfigMap{ObjectMeta: meta, Data: record.Data()}); err != nil {
+			t.Fatal(err)
+		}
+		snapshot.Run(t.Context(), plan.Job{Action: plan.Survey, Path: "a", Target: gitstatus.Target{Project: id.Name, Namespace: "shop"}}, func(string) {})
+		state, err := revision.Observe(t.Context(), f.Client, id)
+		isReleased := len(state.Record.Objects) == 0 && state.Record.Content == ""
+		if err != nil || state.Record.Owner.Source != source || isReleased != (source == "shop") {
+			t.Errorf("the record of source %s is %+v: %v", source, state.Record, err)
 		}
 	}
 }

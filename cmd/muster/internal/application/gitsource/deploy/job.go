@@ -74,6 +74,11 @@ func (j *job) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer j.api.Close()
+	if j.Action == plan.Survey {
+		if err := j.release(ctx); err != nil {
+			return err
+		}
+	}
 	switch {
 	case j.Action == plan.Inspect:
 		j.inspect(ctx)
@@ -98,6 +103,14 @@ func (j *job) request() revision.Request {
 		RetryFailed: j.Fresh,
 		ImageUpdate: j.Action == plan.UpdateImages,
 	}
+}
+
+// release ends the source's claim on the application of a vanished target.
+func (j *job) release(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, jobTimeout)
+	defer cancel()
+	store, _ := revision.Open(ctx, j.api, application.IDOfTarget(j.snapshot.Namespace, j.Target)) // A damaged record has no owner.
+	return store.Release(ctx, j.request().Client)
 }
 
 // inspect leaves any error to the deployment, which reports it.
