@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/internal/model/application"
@@ -103,24 +102,23 @@ func TestNoRecordBelowFeatureLevel6(t *testing.T) {
 	prints(t, 1, "history app/shop", "feature level 6")
 }
 
+const completedJob = `{"status":{"startTime":"2026-01-01T00:00:00Z","completionTime":"2026-01-01T00:00:01Z","succeeded":1,` +
+	`"conditions":[{"type":"SuccessCriteriaMet","status":"True"},{"type":"Complete","status":"True"}]}}`
+
 // finishJob completes a Job as soon as it exists.
 func (x *tracked) finishJob(ctx context.Context, name string) {
-	const status = `{"status":{"startTime":"2026-01-01T00:00:00Z","completionTime":"2026-01-01T00:00:01Z","succeeded":1,` +
-		`"conditions":[{"type":"SuccessCriteriaMet","status":"True"},{"type":"Complete","status":"True"}]}}`
 	for wait.Sleep(ctx, 20*time.Millisecond) {
-		_, _ = sdk.Patch[*batchv1.Job](ctx, x.Client, "default", name, "status", types.MergePatchType, []byte(status))
+		x.completeJob(name)
 	}
 }
 
 func TestRetryOfManifestsRepeatsNoStep(t *testing.T) {
-	x := startTracked(t)
+	x := startRunner(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { x.finishJob(ctx, "migrate") })
-	x.Wait = true
-	x.Request = revision.Request{Client: application.Owner{Client: application.Git, Namespace: "default", Source: "shop"}, Digest: "a", RetryFailed: true}
 	text := jobYAML("migrate, annotations: {helm.sh/hook: pre-upgrade}") + passwordYAML("one") +
 		objectYAML("v1", "Service", "invalid, annotations: {argocd.argoproj.io/sync-wave: '1'}", "spec: {}")
 	expect := func(password string) {
@@ -137,12 +135,17 @@ func TestRetryOfManifestsRepeatsNoStep(t *testing.T) {
 	expect("repaired")
 	x.Request.Repair = true
 	expect("one")
+	x.Request.Digest = "after a restore"
+	expect("one")
 
 	status := gitStatusWith(gitstatus.Target{State: gitstatus.Failed, Inventory: "shop"})
 	meta := metav1.ObjectMeta{Namespace: "default", Name: gitstatus.StatusName("shop")}
 	x.ok(sdk.Create(t.Context(), x.Client, &corev1.ConfigMap{ObjectMeta: meta, Data: succeeds(status.Data())}))
 	applyRevision(t, passwordYAML("one")+coreYAML("ConfigMap", "extra"))
-	if err := x.try(text); !errors.Is(err, revision.ErrOverruled) {
-		t.Errorf("after a user's apply, the retry returns %v", err)
+	for _, digest := range []string{x.Request.Digest, "after another restore"} {
+		x.Request.Digest = digest
+		if err := x.try(text); !errors.Is(err, revision.ErrOverruled) {
+			t.Errorf("after a user's apply, the retry with the digest %q returns %v", digest, err)
+		}
 	}
 }

@@ -123,7 +123,7 @@ func (cfg Config) applyAtomically(ctx context.Context, p plan) error {
 	}
 	written, err := cfg.commitAndRecord(ctx, p)
 	if err == nil {
-		err = cfg.wait(ctx, written)
+		err = cfg.waiter().Wait(ctx, written)
 	}
 	if err != nil {
 		return cfg.afterFailure(ctx, runs, err)

@@ -66,9 +66,17 @@ func hookOf(m manifest.Manifest) (hook, bool) {
 		if policies := splitList(strings.ToLower(strings.ReplaceAll(values[c.deletion], "-", ""))); len(policies) > 0 {
 			h.deletions = policies
 		}
+		if m.Prefix != "" { // Only an earlier attempt of the same revision has the generated name.
+			h.deletions = append(h.deletions, deletionBefore)
+		}
 		return h, true
 	}
 	return hook{}, false
+}
+
+func isHook(m manifest.Manifest) bool {
+	_, found := hookOf(m)
+	return found
 }
 
 // splitList splits a comma-separated list.
@@ -104,7 +112,7 @@ func nameHooks(manifests []manifest.Manifest) ([]manifest.Manifest, error) {
 		if m.Name != "" {
 			continue
 		}
-		if _, ok := hookOf(*m); !ok {
+		if !isHook(*m) {
 			return nil, fmt.Errorf("%s: %s %s* has no name, and apply does not support generateName: use kubectl create", m.From, m.Kind, m.Prefix)
 		}
 		if err := m.MakeName(); err != nil {

@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
@@ -120,6 +122,9 @@ func RollBack(ctx context.Context, cfg Config, content revision.Content) (invent
 	if err != nil {
 		return nil, err
 	}
+	if err := cfg.checkClaimsExist(ctx, manifests); err != nil {
+		return nil, err
+	}
 	tracked, err := cfg.Inventory.Objects(ctx)
 	if err != nil {
 		return nil, err
@@ -131,6 +136,42 @@ func RollBack(ctx context.Context, cfg Config, content revision.Content) (invent
 		}
 	}
 	return inventory.Declare(manifests, cfg.Namespace).Union(cfg.untouched), Run(ctx, cfg, manifests)
+}
+
+// skipsInRollback reports whether an object may start work. A hook of a custom kind can be a workflow.
+func skipsInRollback(m manifest.Manifest) bool {
+	return isTask(m) || (isHook(m) && sdk.IsCustom(m.GroupVersionKind))
+}
+
+// SkippedTasks returns the names of a revision's tasks, which a rollback does not start.
+func SkippedTasks(content revision.Content) (names []string) {
+	for _, object := range content.Objects {
+		parsed, _ := manifest.Source{}.Parse(object, "revision") // RollBack reports a damaged object.
+		for _, m := range parsed {
+			if skipsInRollback(m) {
+				names = append(names, cmp.Or(m.Name, m.Prefix))
+			}
+		}
+	}
+	return names
+}
+
+func isClaim(m manifest.Manifest) bool { return m.GroupKind().String() == "PersistentVolumeClaim" }
+
+// checkClaimsExist keeps a rollback from starting a workload with an empty volume.
+func (cfg Config) checkClaimsExist(ctx context.Context, manifests []manifest.Manifest) error {
+	var errs []error
+	for _, m := range manifests {
+		if !isClaim(m) || isHook(m) {
+			continue
+		}
+		_, err := sdk.Get[*corev1.PersistentVolumeClaim](ctx, cfg.Client, cmp.Or(m.Namespace, cfg.Namespace), m.Name)
+		if apierrors.IsNotFound(err) {
+			err = fmt.Errorf("%s no longer exists: restore it first; `muster volume trash list` shows the deleted volumes", inNamespace(m))
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
 }
 
 func (cfg Config) manifestsOf(content revision.Content, served []sdk.Kind) (manifests []manifest.Manifest, err error) {

@@ -29,7 +29,7 @@ func (cfg Config) applyTracked(ctx context.Context, given, manifests []manifest.
 	content := cfg.contentOf(given, served)
 	if cfg.restored != nil {
 		content = *cfg.restored
-		manifests = slices.DeleteFunc(manifests, isTask)
+		manifests = slices.DeleteFunc(manifests, skipsInRollback)
 	}
 	cfg.recorder, err = cfg.newRecorder(ctx, content)
 	if err != nil {
@@ -84,6 +84,9 @@ func (cfg Config) recordAndApply(ctx context.Context, manifests []manifest.Manif
 	}
 	if cfg.DryRun {
 		return cfg.applyAll(ctx, manifests, served)
+	}
+	if err := cfg.keepHookNames(ctx, manifests); err != nil {
+		return err
 	}
 	for _, p := range predecessors {
 		if err := cfg.deletePredecessor(ctx, p); err != nil {
@@ -148,15 +151,15 @@ func (cfg Config) beginInventory(ctx context.Context, manifests []manifest.Manif
 // adapt changes the operations of a plan's manifest to suit its existing object.
 func (cfg Config) adapt(ctx context.Context, p *plan, i int, existing *metav1.PartialObjectMetadata) (err error) {
 	m := p.manifests[i]
-	if prune.IsCreateOnly(annotations(m)) {
+	if prune.IsCreateOnly(annotations(m)) || (cfg.restored != nil && isClaim(m)) { // A PVC cannot shrink.
 		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, inventorymeta.Annotation, cfg.Inventory.ID())
 		p.first[i] = nil
 		p.operations[i] = sdk.MetadataOf(cfg.Client, p.types[i]).PatchOp(m.Namespace, m.Name, types.MergePatchType, patch)
 		return nil
 	}
-	h, isHook := hookOf(m)
+	h, _ := hookOf(m)
 	// The real apply deletes such a hook before it gets here.
-	replace := cfg.DryRun && cfg.Wait && isHook && slices.Contains(h.deletions, deletionBefore) && prune.IsStateless(m.GroupKind())
+	replace := cfg.DryRun && cfg.Wait && slices.Contains(h.deletions, deletionBefore) && prune.IsStateless(m.GroupKind())
 	if !replace {
 		replace, err = cfg.adapter.Adapt(ctx, &m)
 	}

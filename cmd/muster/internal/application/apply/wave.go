@@ -131,7 +131,7 @@ func (cfg Config) applyWaves(ctx context.Context, manifests []manifest.Manifest,
 
 // applyAndWait applies what remains of one wave, and waits until the wave is ready.
 func (cfg Config) applyAndWait(ctx context.Context, p part, all []manifest.Manifest, served []sdk.Kind) error {
-	todo, observed, err := cfg.remaining(ctx, p, served)
+	todo, observed, err := cfg.remaining(ctx, p, all, served)
 	if err != nil {
 		return err
 	}
@@ -145,19 +145,16 @@ func (cfg Config) applyAndWait(ctx context.Context, p part, all []manifest.Manif
 	if err := cfg.noteApplied(ctx, p.step(), todo, written); err != nil {
 		return err
 	}
-	awaited := append(written, observed...)
-	err = cfg.wait(ctx, awaited)
-	return errors.Join(err, cfg.noteFinished(ctx, p.manifests, awaited, err))
+	return cfg.waitAndNote(ctx, p.manifests, append(written, observed...))
 }
 
-// wait waits until objects are ready.
-func (cfg Config) wait(ctx context.Context, written []readiness.Object) error {
+func (cfg Config) waiter() *readiness.Waiter {
 	w := &readiness.Waiter{Client: cfg.Client, Logs: cfg.Logs, Out: cfg.Out, Err: cfg.Err, OnStep: cfg.onStep}
 	w.RepairsStatefulSets = cfg.Inventory != nil
 	if cfg.CheckRollouts {
 		w.Observation = rollback.Observation
 	}
-	return w.Wait(ctx, written)
+	return w
 }
 
 func (cfg Config) onStep(phase rollout.Phase) {
@@ -170,8 +167,7 @@ func (cfg Config) onStep(phase rollout.Phase) {
 }
 
 func written(m manifest.Manifest, change apiv1.Change) readiness.Object {
-	_, ends := hookOf(m)
 	return readiness.Object{
-		GroupVersionKind: m.GroupVersionKind, Namespace: m.Namespace, Name: m.Name, Title: inNamespace(m), Fresh: change != apiv1.Change_CHANGE_NONE, Ends: ends,
+		GroupVersionKind: m.GroupVersionKind, Namespace: m.Namespace, Name: m.Name, Title: inNamespace(m), Fresh: change != apiv1.Change_CHANGE_NONE, Ends: isHook(m),
 	}
 }

@@ -60,6 +60,8 @@ type Waiter struct {
 	Out, Err io.Writer
 	// OnStep, if set, is called repeatedly during the steps of a checked rollout, until any object has failed.
 	OnStep func(rollout.Phase)
+	// OnReady, if set, is called once for each object that is ready.
+	OnReady func(Object)
 	// Observation, unless it is 0, is how long the pods of a workload must run without a restart by default.
 	Observation time.Duration
 	// RepairsStatefulSets deletes a broken pod of an earlier template, which would block the update of its StatefulSet.
@@ -116,9 +118,8 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 			switch {
 			case ctx.Err() != nil:
 				still = append(still, a)
-			case state == ready && !a.seen: // ready from the start, as most reapplied objects are
 			case state == ready:
-				_, _ = fmt.Fprintf(w.Out, "%s ready\n", a.Title)
+				w.reportReady(a)
 			case state == terminal:
 				fail(a)
 				if len(left) > 1 { // report it now, because the others may take long
@@ -142,6 +143,15 @@ func (w *Waiter) Wait(ctx context.Context, objects []Object) error {
 			}
 			return unready.summary(len(objects), "were not ready when the wait "+stopReason(ctx))
 		}
+	}
+}
+
+func (w *Waiter) reportReady(a *awaited) {
+	if a.seen { // Most reapplied objects are ready from the start.
+		_, _ = fmt.Fprintf(w.Out, "%s ready\n", a.Title)
+	}
+	if w.OnReady != nil {
+		w.OnReady(a.Object)
 	}
 }
 

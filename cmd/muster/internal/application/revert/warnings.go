@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/rollback"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
@@ -14,18 +15,13 @@ import (
 // warnings says what a rollback does not restore, and what it overwrites.
 func warnings(state revision.State, target application.Revision, from, to revision.Content) (all []string) {
 	before := workloads(from)
-	var tasks []string
 	for _, w := range workloads(to) {
 		i := slices.IndexFunc(before, func(other prune.Object) bool { return other.String() == w.String() })
-		isTask := w.Kind.Kind == "Job"
-		switch {
-		case isTask:
-			tasks = append(tasks, w.GetName()+w.GetGenerateName())
-		case i >= 0 && rollback.Endangers(before[i], w):
+		if i >= 0 && w.Kind.Kind != "Job" && rollback.Endangers(before[i], w) {
 			all = append(all, fmt.Sprintf("%s gets its earlier image, but keeps its present data: if the newer image has migrated the data, restore a backup too", w))
 		}
 	}
-	if len(tasks) > 0 {
+	if tasks := apply.SkippedTasks(to); len(tasks) > 0 {
 		all = append(all, "a rollback starts no task, so these keep their present version, and do not run again: "+strings.Join(tasks, ", "))
 	}
 	if target.Outcome != application.Succeeded {

@@ -1,6 +1,7 @@
 package revision
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -140,16 +141,21 @@ func (s *Store) Claim(ctx context.Context, r Request, content Content) (*Claim, 
 
 func (c *Claim) write(ctx context.Context, base int, content Content) error {
 	s := c.store
-	if err := s.Check(ctx, c.Request); err != nil {
+	encoded := content.encode()
+	checked := c.Request
+	if c.hasNewKey(encoded) {
+		checked.Digest = s.record.Content
+		c.Repair = true
+	}
+	if err := s.Check(ctx, checked); err != nil {
 		return err
 	}
-	encoded := content.encode()
 	next := clone(s.record)
 	newest := next.Newest()
 	isSame := s.isNewest(encoded) && (newest.Client == application.Git) == c.isFromGit() && c.Restores == 0
 	var contents map[string][]byte
 	switch {
-	case isSame && (c.Force || c.Digest != next.Content):
+	case isSame && (c.Force || checked.Digest != next.Content):
 		newest.Done = nil
 	case isSame:
 	case newest != nil && newest.Number != base:
@@ -169,6 +175,19 @@ func (c *Claim) write(ctx context.Context, base int, content Content) error {
 		c.done = slices.Clone(next.Newest().Done)
 	}
 	return s.writeChanged(ctx, next, contents)
+}
+
+// hasNewKey reports whether a source has the content that it has claimed last, but with another digest. The key of the
+// digests changes when a source is restored, or removed and added again, which is no reason to repeat a task.
+func (c *Claim) hasNewKey(encoded []byte) bool {
+	record := &c.store.record
+	claimed := record.Revision(record.ContentRevision)
+	if !c.isFromGit() || claimed == nil || record.Content == "" || record.Content == c.Digest {
+		return false
+	}
+	content, err := c.store.content(claimed.Number)
+	isComplete := content.Omitted == "" || claimed.Commit == c.Commit // Omitted does not cover the values of Secrets.
+	return err == nil && isComplete && bytes.Equal(content.encode(), encoded)
 }
 
 // setOwner leaves an application with its Git source, which deploys the next commit whatever a user does.

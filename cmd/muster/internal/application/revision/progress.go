@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
@@ -38,6 +39,19 @@ type Claim struct {
 
 // IsDone reports whether an earlier attempt of a Git source has done a step. A user's command repeats all steps.
 func (c *Claim) IsDone(step string) bool { return c != nil && slices.Contains(c.done, step) }
+
+// Value returns what follows a prefix in a step of an earlier attempt, or "".
+func (c *Claim) Value(prefix string) string {
+	if c == nil {
+		return ""
+	}
+	for _, step := range c.done {
+		if value, found := strings.CutPrefix(step, prefix); found {
+			return value
+		}
+	}
+	return ""
+}
 
 // Done notes that steps have applied objects. It fails with ErrReplaced after another client's claim.
 func (c *Claim) Done(ctx context.Context, steps []string, applied ...application.Object) error {
