@@ -203,10 +203,9 @@ func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
 	var prerequisites []txn.Step
 	if d.NewNamespace {
 		account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: "default"}}
-		prerequisites = []txn.Step{{
-			Subject: "namespace " + d.Namespace,
-			Ops:     []sdk.Operation{sdk.CreateOp(d.NamespaceObject()), sdk.CreateOp(account)},
-		}}
+		for _, op := range []sdk.Operation{sdk.CreateOp(d.NamespaceObject()), sdk.CreateOp(account)} {
+			prerequisites = append(prerequisites, txn.Step{Subject: "namespace " + d.Namespace, Ops: []sdk.Operation{op}})
+		}
 	}
 	return d.dryRunSteps(ctx, prerequisites, slices.Concat(steps, pods, exempt))
 }
@@ -239,6 +238,9 @@ func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []txn
 		switch {
 		case !named && tx.Len() > 1, ctx.Err() != nil:
 			return nil, err
+		case i < len(prerequisites) && apierrors.IsAlreadyExists(err): // Another project has created the namespace meanwhile.
+			prerequisites = slices.Delete(prerequisites, i, i+1)
+			continue
 		case i < len(prerequisites):
 			return nil, fmt.Errorf("%s: %s: choose an existing namespace with --namespace", rejected.Subject, reason)
 		case !rejected.MayExceedQuota || cause.OfRejection(err).Code != finding.QuotaExceeded:

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revert"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/internal/model/application"
@@ -64,10 +65,20 @@ func (c *cluster) rollBack(number int) error {
 	return plan.Run(c.Context(), revert.Executors{Client: application.CLI, Compose: func(application.ID) *compose.Client { return c.client() }})
 }
 
+// service returns the Deployment of a service, whose name may have a prefix, or nil.
+func (c *cluster) service(name string) *appsv1.Deployment {
+	for _, d := range list[*appsv1.Deployment](c.Context(), c) {
+		if d.Labels[translate.LabelProject] == namespace && d.Labels[translate.LabelService] == name {
+			return d
+		}
+	}
+	return nil
+}
+
 // password returns the value that the database's template refers to.
 func (c *cluster) password() string {
 	c.Helper()
-	container := c.deploymentNamed("db").Spec.Template.Spec.Containers[0]
+	container := c.service("db").Spec.Template.Spec.Containers[0]
 	var name string
 	for _, source := range container.EnvFrom {
 		name = source.SecretRef.Name

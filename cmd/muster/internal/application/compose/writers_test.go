@@ -1,11 +1,13 @@
 package compose_test
 
 import (
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,10 +16,12 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -35,6 +39,8 @@ type writers struct {
 	commitText string
 	// migrations counts the pods of the task, by revision.
 	migrations map[int]int
+	// backup has the Deployments at the time of the last backup.
+	backup []*appsv1.Deployment
 }
 
 // outcome is what an action has done.
@@ -42,8 +48,8 @@ type outcome struct {
 	err error
 	// deploys is true if success means that the cluster has the newest revision.
 	deploys bool
-	// isRetry is true if no user has requested the action.
-	isRetry bool
+	// changesNothing is true for a retry, and for a deployment that could have been rejected.
+	changesNothing bool
 }
 
 func TestAllWritersKeepTheInvariants(t *testing.T) {
@@ -66,6 +72,7 @@ func (w *writers) step() {
 	}{
 		{"CLI", w.upFromCLI}, {"two CLIs", w.upTwice}, {"dashboard", w.paste}, {"commit", w.pushCommit}, {"retry", w.retry},
 		{"sync", w.sync}, {"second source", w.secondSource}, {"undo", w.undo}, {"kubectl", w.kubectl},
+		{"two stacks", w.twoStacks}, {"no node", w.upWithoutNode}, {"restore", w.restore},
 	}
 	action := actions[w.random.IntN(len(actions))]
 	before := w.state().Record
@@ -76,14 +83,47 @@ func (w *writers) step() {
 	w.Logf("%s: revision %d, pods %q: %v", action.name, state.Record.Number(), events, result.err)
 
 	isRejected := errors.Is(result.err, revision.ErrConflict) || errors.Is(result.err, revision.ErrOwned) || errors.Is(result.err, revision.ErrOverruled)
-	if (isRejected || result.isRetry) && (w.workloads() != workloads || state.Record.Number() != before.Number()) {
+	if (isRejected || result.changesNothing) && (w.workloads() != workloads || state.Record.Number() != before.Number()) {
 		w.Errorf("a rejected deployment or a retry has changed the workloads from %s to %s", workloads, w.workloads())
 	}
-	if action.name != "kubectl" {
-		w.checkMigrations(before, state.Record, strings.Count(events, "+migrate"))
-	}
+	w.checkOwners()
+	w.checkMigrations(before, state.Record, strings.Count(events, "+migrate"))
+	w.checkDrift(state)
 	if result.deploys && result.err == nil {
 		w.checkDeployed(state)
+	}
+}
+
+// checkOwners expects that only a PVC's own project mounts it.
+func (w *writers) checkOwners() {
+	owners := map[string]string{}
+	for _, claim := range list[*corev1.PersistentVolumeClaim](w.Context(), w.cluster) {
+		owners[claim.Name] = claim.Labels[translate.LabelProject]
+	}
+	for _, d := range list[*appsv1.Deployment](w.Context(), w.cluster) {
+		for _, volume := range d.Spec.Template.Spec.Volumes {
+			if claim := volume.PersistentVolumeClaim; claim != nil && owners[claim.ClaimName] != d.Labels[translate.LabelProject] {
+				w.Errorf("project %s mounts the PVC %s of project %s", d.Labels[translate.LabelProject], claim.ClaimName, owners[claim.ClaimName])
+			}
+		}
+	}
+}
+
+// checkDrift expects that the form and `compose ls` report the same drift, and that a missing service is drift.
+func (w *writers) checkDrift(state revision.State) {
+	input, err := w.client().Input(w.Context())
+	w.must(err)
+	projects, err := w.client().Projects(w.Context(), true)
+	w.must(err)
+	isListed := slices.ContainsFunc(projects, func(p compose.ListedProject) bool {
+		return p.Name == namespace && strings.Contains(p.Status, "drifted")
+	})
+	if !slices.Equal(input.Drift, state.Drift) || isListed != (len(state.Drift) > 0) {
+		w.Errorf("the drift is %v, but the form has %v, and the list has %v", state.Drift, input.Drift, projects)
+	}
+	newest := state.Record.Newest()
+	if newest != nil && newest.Outcome == application.Succeeded && w.service("web") == nil && len(state.Drift) == 0 {
+		w.Error("the web service is missing, but there is no drift")
 	}
 }
 
@@ -139,7 +179,52 @@ func (w *writers) workloads() (text string) {
 // nextText returns a new version of the project, whose web service may crash.
 func (w *writers) nextText() string {
 	w.version++
-	return migrated(w.version, []string{"runs", "runs", "crashes"}[w.random.IntN(3)])
+	text := migrated(w.version, []string{"runs", "runs", "crashes"}[w.random.IntN(3)])
+	return strings.Replace(text, "db: {image: runs,", "db: {image: serves,", 1)
+}
+
+// upWithoutNode moves a working database to a kind of node that does not exist.
+func (w *writers) upWithoutNode() outcome {
+	db := w.service("db")
+	if db == nil || *db.Spec.Replicas == 0 {
+		return w.upFromCLI()
+	}
+	text := strings.Replace(w.nextText(), "db: {", "db: {deploy: {placement: {constraints: [node.labels.disk == hdd]}}, ", 1)
+	err := w.up(text, options{})
+	w.fails(err, noReplacement)
+	return outcome{err: err, changesNothing: true}
+}
+
+// twoStacks deploys a commit while another project with the same service and volume is deployed.
+func (w *writers) twoStacks() outcome {
+	wiki := w.stack("wiki")
+	file := wiki.load(database)
+	client := w.quietClient("wiki")
+	var running sync.WaitGroup
+	var err error
+	running.Go(func() { _, err = client.Up(w.Context(), *file, options{Wait: true}) })
+	result := w.pushCommit()
+	running.Wait()
+	w.must(err)
+	return result
+}
+
+func (w *writers) quietClient(project string) *compose.Client {
+	return &compose.Client{
+		Scope:     scope.Scope{API: w.api, Project: project, Namespace: namespace},
+		LastLines: func(context.Context, string, string, string, bool) []string { return nil },
+		Report:    report.To(report.Terminal{Out: io.Discard, Err: io.Discard}),
+	}
+}
+
+// restore creates the missing Deployments of the last backup, as a namespace restore does, and makes a new backup.
+func (w *writers) restore() outcome {
+	for _, saved := range w.backup {
+		saved.ObjectMeta = metav1.ObjectMeta{Namespace: namespace, Name: saved.Name, Labels: saved.Labels, Annotations: saved.Annotations}
+		_, _ = sdk.Create(w.Context(), w.api, saved) // It may exist.
+	}
+	w.backup = list[*appsv1.Deployment](w.Context(), w.cluster)
+	return outcome{}
 }
 
 func (w *writers) upFromCLI() outcome {
@@ -152,11 +237,7 @@ func (w *writers) upTwice() outcome {
 	var running sync.WaitGroup
 	for i := range errs {
 		file := w.load(w.nextText())
-		client := &compose.Client{
-			Scope:     scope.Scope{API: w.api, Project: namespace, Namespace: namespace},
-			LastLines: w.client().LastLines,
-			Report:    report.To(report.Terminal{Out: io.Discard, Err: io.Discard}),
-		}
+		client := w.quietClient(namespace)
 		delay := time.Duration(w.random.IntN(4)) * time.Second
 		running.Go(func() {
 			time.Sleep(delay)
@@ -194,7 +275,7 @@ func (w *writers) retry() outcome {
 	if w.commitText == "" {
 		return w.pushCommit()
 	}
-	return outcome{err: w.deployCommit(w.commit, w.commitText), isRetry: true}
+	return outcome{err: w.deployCommit(w.commit, w.commitText), changesNothing: true}
 }
 
 func (w *writers) sync() outcome {
@@ -232,7 +313,7 @@ func (w *writers) kubectl() outcome {
 	case 2:
 		err = w.client().Stop(ctx, compose.Selection{Services: []string{"db"}})
 	default:
-		err = sdk.Delete[*corev1.Service](ctx, w.api, namespace, "db", sdk.DeleteOptions{})
+		err = sdk.Delete[*corev1.Service](ctx, w.api, namespace, "web", sdk.DeleteOptions{})
 	}
 	return outcome{err: err}
 }
