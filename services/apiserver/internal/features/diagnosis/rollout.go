@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/text/clip"
 )
@@ -35,10 +36,38 @@ func (s *podRules) blameRollout(found *problem, p *podGroup) {
 			old = fmt.Sprintf(" Revision %d still runs.", rollout.NumberOf(previous))
 		}
 	}
+	if undo := s.projectRollback(p.workload); undo != "" { // The project's revisions have other numbers.
+		found.explanation += fmt.Sprintf(" The last update, which changed %s, has failed since its rollout.", changed)
+		found.next += fmt.Sprintf(" To roll back the project, run `%s`.", undo)
+		return
+	}
 	found.explanation += fmt.Sprintf(" Revision %d, which changed %s, has failed since its rollout.%s", rollout.NumberOf(current), changed, old)
 	if undo := p.workload.command("kubectl rollout undo"); undo != "" && s.may(p.workload.needs("patch", undo)) {
 		found.next += fmt.Sprintf(" To roll back, run `%s --to-revision %d`.", undo, rollout.NumberOf(previous))
 	}
+}
+
+// projectRollback returns the command that rolls back the Compose project whose newest revision has deployed a workload,
+// or "". A rollback of only the workload would be drift.
+func (s *podRules) projectRollback(workload ref) string {
+	live := lookUp(s.scan, workload)
+	if live == nil {
+		return ""
+	}
+	id, isDeployed := application.IDOf(live)
+	if !isDeployed || id.Kind != application.Compose || lookUp(s.scan, ref{configMaps, id.Namespace, id.RecordName()}) == nil {
+		return ""
+	}
+	for d := range s.source.Drift(id.Namespace) {
+		if slices.ContainsFunc(d.Differences, func(difference Difference) bool { return difference.ref() == workload }) {
+			return ""
+		}
+	}
+	undo := commandLine("muster undo %s -n %s", "application/"+id.Name, id.Namespace)
+	if !s.may(ref{secrets, id.Namespace, id.RecordName()}.needs("update", undo)) {
+		return ""
+	}
+	return undo
 }
 
 // lastRevisions returns the ReplicaSets of a Deployment's last two revisions. It returns nil after a rollback,

@@ -119,6 +119,17 @@ func TestRollouts(t *testing.T) {
 	}
 	source.denied = list{"replicasets.apps"}
 	expect(t, new(diagnosis.Finder).Find(source, nil, now), silent)
+
+	objects := rollout(third, "v2", `v1 ConfigMap shop/muster-application.compose.blog data: {}`)
+	objects[0] = strings.Replace(objects[0], "uid: d,", "uid: d, labels: {app.kubernetes.io/managed-by: muster-compose, app.kubernetes.io/part-of: blog},", 1)
+	project := parse(t, objects...)
+	edited := diagnosis.Drift{Differences: []diagnosis.Difference{difference("Deployment", "deployments.apps", "web", false)}}
+	for _, want := range []string{"`muster undo application/blog -n shop`", "`kubectl rollout undo"} {
+		if next := new(diagnosis.Finder).Find(project, nil, now).GetProblems()[0].GetNextStep(); !strings.Contains(next, want) {
+			t.Errorf("the next step is %q, want %s", next, want)
+		}
+		project.drift = []diagnosis.Drift{edited}
+	}
 }
 
 func TestNumericTargetPorts(t *testing.T) {
