@@ -102,6 +102,8 @@ type Revision struct {
 	// Done has the steps that a retry must not repeat. Only the newest revision has them.
 	Done    []string `json:"done,omitempty"`
 	Outcome Outcome  `json:"outcome,omitempty"`
+	// MayRecover is true if the revision was applied in full, and has failed only because a service did not work yet.
+	MayRecover bool `json:"mayRecover,omitempty"`
 	// Completed has the Deployments and DaemonSets of a Compose project that have run to completion, with the completion.Hash of
 	// each. A workload's own record of its completed work is deleted with the workload.
 	Completed map[string]string `json:"completed,omitempty"`
@@ -166,16 +168,30 @@ func (r *Record) Previous() *Revision {
 	return nil
 }
 
-// NoteCompleted adds to the completed workloads of the newest revision.
-func (r *Record) NoteCompleted(completed map[string]string) {
-	newest := r.Newest()
-	if newest == nil || len(completed) == 0 {
-		return
+// Observation is what a client sees of the newest revision before it replaces or removes the revision's workloads.
+type Observation struct {
+	// Completed is as in Revision.
+	Completed map[string]string
+	// Works is true if all services work.
+	Works bool
+}
+
+// Note adds an observation to the newest revision, and its completed workloads also to the revisions that it restores.
+func (r *Record) Note(o Observation) {
+	at := r.Newest()
+	if at != nil && at.MayRecover && o.Works {
+		at.Outcome = Succeeded
+		at.MayRecover = false
 	}
-	all := map[string]string{}
-	maps.Copy(all, newest.Completed)
-	maps.Copy(all, completed)
-	newest.Completed = all
+	for at != nil && len(o.Completed) > 0 {
+		all := maps.Clone(o.Completed)
+		maps.Copy(all, at.Completed)
+		at.Completed = all
+		if at.Restores >= at.Number { // The record is damaged.
+			return
+		}
+		at = r.Revision(at.Restores)
+	}
 }
 
 // Append adds a revision with the next number, and drops the oldest. The last revision that has succeeded stays, however

@@ -97,7 +97,7 @@ func (d *deployment) claimRevision(ctx context.Context) error {
 func (d *deployment) claimContent(ctx context.Context, content revision.Content) (err error) {
 	d.declared = keysOf(content)
 	request := d.request()
-	request.Completed = d.client.completed(d.Before)
+	request.Before = d.client.observation(d.Before)
 	d.claim, err = d.store.Claim(ctx, request, content)
 	d.remembered.recorded = d.claim != nil
 	return err
@@ -113,15 +113,22 @@ func keysOf(content revision.Content) map[watched.Key]bool {
 	return keys
 }
 
-// completed returns the workloads that are tasks although they are no Jobs, as in application.Revision.
-func (c *Client) completed(s watched.Snapshot) map[string]string {
-	hashes := map[string]string{}
+// observation returns the state of the newest revision's services.
+func (c *Client) observation(s watched.Snapshot) application.Observation {
+	o := application.Observation{Completed: map[string]string{}}
+	working := map[watched.Key]bool{}
 	for _, u := range c.Deployed(s) {
+		key := watched.KeyOf(u.Workload)
 		if template := workload.Template(u.Workload); completion.Finished(u.Workload, template) {
-			hashes[watched.KeyOf(u.Workload).String()] = completion.Hash(template)
+			o.Completed[key.String()] = completion.Hash(template)
 		}
+		working[key] = !slices.ContainsFunc(u.Services, func(svc workload.Service) bool {
+			return !verdict.Of(s, u.Workload, svc, verdict.Working).Done
+		})
 	}
-	return hashes
+	isBroken := func(deployed application.Object) bool { return deployed.Fingerprint != "" && !working[keyOf(deployed)] }
+	o.Works = len(working) > 0 && !slices.ContainsFunc(c.recordIn(s).Objects, isBroken)
+	return o
 }
 
 func compareKeys(a, b watched.Key) int { return strings.Compare(a.String(), b.String()) }
@@ -194,26 +201,26 @@ func manifestOf(raw json.RawMessage) (txn.Manifest, error) {
 func (d *deployment) finishRevision(ctx context.Context, failure error) error {
 	isDeclared := func(o application.Object) bool { return d.declared[keyOf(o)] }
 	if failure == nil && d.leavesFailure() {
-		_ = d.claim.Finish(ctx, errors.New("another service fails"), isDeclared) // The selected services work.
+		_ = d.claim.Finish(ctx, revision.ErrMayRecover, isDeclared) // The command itself has succeeded.
 		return nil
 	}
 	return d.claim.Finish(ctx, failure, isDeclared)
 }
 
-// leavesFailure reports whether `up SERVICE` has left another service of a failed revision broken. A rollback must not
-// choose the result.
+// leavesFailure reports whether an `up` that does not wait for all services leaves a service broken. A rollback must not
+// choose such a revision.
 func (d *deployment) leavesFailure() bool {
-	record := d.client.recordIn(d.Before)
-	if len(d.Services) == 0 || record.Newest() == nil || record.Newest().Outcome == application.Succeeded {
+	if d.Wait && len(d.Services) == 0 {
 		return false
 	}
 	now := d.View.Now()
 	return slices.ContainsFunc(d.Deployed(now), func(u *unit.Unit) bool {
-		if !d.declared[watched.KeyOf(u.Workload)] || u.HasAny(d.targets) || stopped.Is(u.Workload) {
+		if !d.declared[watched.KeyOf(u.Workload)] || stopped.Is(u.Workload) {
 			return false
 		}
 		return slices.ContainsFunc(u.Services, func(svc workload.Service) bool {
-			return verdict.Of(now, u.Workload, svc, verdict.Working).Fault != nil
+			fault := verdict.Of(now, u.Workload, svc, verdict.Working).Fault
+			return fault != nil && (fault.Cause != "" || fault.Timeout == 0) // The other faults are only delays.
 		})
 	})
 }
@@ -231,7 +238,7 @@ func (c *Client) forgetRemoved(ctx context.Context, s watched.Snapshot, r remova
 	for _, o := range slices.Concat(c.disposable(remaining, nil), r.claims) {
 		delete(remaining, watched.KeyOf(o))
 	}
-	return store.Forget(ctx, c.completed(s), func(o application.Object) bool { return remaining[keyOf(o)] == nil })
+	return store.Forget(ctx, c.observation(s), func(o application.Object) bool { return remaining[keyOf(o)] == nil })
 }
 
 // revisionImages returns the images that the revisions need, as text.

@@ -116,6 +116,30 @@ func TestUpOfAnotherServiceIsNoSuccessOfABrokenRevision(t *testing.T) {
 	})
 }
 
+func TestCrashWithoutWaitIsNoSuccessUntilTheServiceRecovers(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const api = "api: {image: recovers, restart: always}"
+		c.must(errorOf(c.client().Up(c.Context(), *c.load(versioned(1, api)), options{})))
+		c.revisions("CLI:Failed")
+		time.Sleep(time.Minute)
+		c.must(c.up(versioned(2, api), options{}))
+		c.revisions("CLI:Succeeded CLI:Succeeded")
+	})
+}
+
+func TestCompletionAfterARollbackCountsForTheRestoredRevision(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const task = "migrate: {image: succeeds, volumes: [data:/data]}\nvolumes: {data: {}}"
+		c.must(c.up(versioned(1, task), options{}))
+		c.must(c.up(versioned(2, task), options{}))
+		c.must(c.rollBack(1))
+		c.noteCompletion("migrate")
+		c.down(nil, compose.DownOptions{})
+		c.must(c.rollBack(1))
+		c.equal(names[*appsv1.Deployment](c), "web")
+	})
+}
+
 func TestNoRecreateKeepsDrift(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		c.must(c.up(versioned(1), options{}))

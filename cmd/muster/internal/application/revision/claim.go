@@ -41,8 +41,8 @@ type Request struct {
 	Restores int
 	// Replans is the revision of the same deployment's previous plan, or 0. The new plan replaces that revision.
 	Replans int
-	// Completed has the workloads that have completed before this deployment, as in application.Revision.
-	Completed map[string]string
+	// Before is the state of the previous revision.
+	Before application.Observation
 
 	// The remaining fields are for Git sources.
 
@@ -164,7 +164,7 @@ func (c *Claim) write(ctx context.Context, base int, content Content) error {
 		if newest != nil && newest.Number == c.Replans {
 			next.Revisions = next.Revisions[:len(next.Revisions)-1]
 		}
-		next.NoteCompleted(c.Completed)
+		next.Note(c.Before)
 		next.Append(s.newRevision(ctx, c.Request, next.Number(), content))
 		contents = s.contentsFor(next, encoded)
 	}

@@ -24,6 +24,9 @@ const (
 // ErrReplaced ends a deployment whose revision is no longer the newest.
 var ErrReplaced = errors.New("a later deployment of the application has replaced this deployment")
 
+// ErrMayRecover is the failure of a deployment that has applied everything, and has not waited for a service that fails.
+var ErrMayRecover = errors.New("a service does not work yet")
+
 // Claim is the deployment of a revision. A nil Claim records nothing, and has no step that is done.
 type Claim struct {
 	Request
@@ -91,6 +94,7 @@ func (c *Claim) Finish(ctx context.Context, failure error, isDeclared func(appli
 		next.Objects = slices.DeleteFunc(next.Objects, func(o application.Object) bool { return !isDeclared(o) })
 		if newest := next.Newest(); outcome != "" {
 			newest.Outcome = outcome
+			newest.MayRecover = errors.Is(failure, ErrMayRecover)
 		}
 	})
 	if failure != nil || errors.Is(err, ErrReplaced) {

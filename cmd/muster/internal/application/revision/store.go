@@ -161,16 +161,16 @@ func (s *Store) retry(ctx context.Context, attempt func() error) error {
 	}
 }
 
-// Forget removes objects that a user has deleted on purpose from the record, so that they are no drift. It notes the
-// completed workloads, as in application.Revision.
-func (s *Store) Forget(ctx context.Context, completed map[string]string, isDeleted func(application.Object) bool) error {
+// Forget removes objects that a user has deleted on purpose from the record, so that they are no drift. It notes their
+// last state.
+func (s *Store) Forget(ctx context.Context, before application.Observation, isDeleted func(application.Object) bool) error {
 	err := s.retry(ctx, func() error {
 		next := clone(s.record)
 		next.Objects = slices.DeleteFunc(next.Objects, isDeleted)
 		if len(next.Objects) == len(s.record.Objects) {
 			return nil
 		}
-		next.NoteCompleted(completed)
+		next.Note(before)
 		return s.write(ctx, next, nil)
 	})
 	if err != nil {
