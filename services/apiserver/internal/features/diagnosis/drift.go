@@ -13,13 +13,15 @@ import (
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
-// Drift is an application whose objects differ from its record.
+// Drift is an application whose objects differ from its record, or from its repository.
 type Drift struct {
 	application.ID
 	Owner application.Owner
 	// Revision is the number of the newest revision.
 	Revision int
-	// Differences is not empty.
+	// Overruled is true if a user's revision has replaced a commit that its Git source reports as deployed.
+	Overruled bool
+	// Differences is not empty, unless Overruled is true.
 	Differences []Difference
 }
 
@@ -88,6 +90,10 @@ func (s *driftRules) problemOf(d Drift) *problem {
 	}
 	p.explanation = fmt.Sprintf("Compared with revision %d, %s", d.Revision, quote(enumerate(slices.Concat(missing, changed))))
 	p.next, p.command = s.repair(d)
+	if len(d.Differences) == 0 {
+		p.title = d.title() + " differs from its repository"
+		p.explanation = fmt.Sprintf("A user has deployed revision %d in place of the commit.", d.Revision)
+	}
 	return p
 }
 
@@ -120,6 +126,9 @@ func (s *driftRules) redeploy(d Drift) (next string, c command) {
 	owner := d.Owner
 	settings := ref{configMaps, owner.Namespace, gitstatus.Name(owner.Source)}
 	switch {
+	case d.Overruled:
+		return "To keep the user's revision, commit it to the repository. To deploy the commit again, run `muster git sync --force`.",
+			settings.needs("patch", commandLine("muster git status %s -n %s", owner.Source, owner.Namespace))
 	case s.hasSource(d):
 		return "To deploy the commit again, run `muster git sync`. To keep the change, commit it to the repository.",
 			settings.needs("patch", commandLine("muster git sync %s -n %s", owner.Source, owner.Namespace))
@@ -160,7 +169,7 @@ func (s *driftRules) merge() {
 		for _, difference := range d.Differences {
 			specific = append(specific, s.problemOfMissing(difference))
 		}
-		if slices.Contains(specific, nil) {
+		if d.Overruled || slices.Contains(specific, nil) {
 			continue
 		}
 		delete(s.found, d.problem.id)

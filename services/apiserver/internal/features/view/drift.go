@@ -61,7 +61,9 @@ func (s *snapshot) drift(namespace string) iter.Seq2[*item, diagnosis.Drift] {
 		for namespace := range namespaces {
 			items := s.records(deployedRecords, namespace)
 			for _, it := range items {
-				if d := f.of(it, items); len(d.Differences) > 0 && !yield(it, d) {
+				d := f.of(it, items)
+				hasDrifted := d.Overruled || len(d.Differences) > 0
+				if hasDrifted && !yield(it, d) {
 					return
 				}
 			}
@@ -77,12 +79,27 @@ func (f *driftFinder) of(it *item, items []*item) diagnosis.Drift {
 	}
 	record := parsed(it, recordOf)
 	index := parsed(findItem(items, id.IndexName()), indexOf)
-	d := diagnosis.Drift{ID: id, Owner: record.Owner, Revision: record.Number()}
+	d := diagnosis.Drift{ID: id, Owner: record.Owner, Revision: record.Number(), Overruled: f.isOverruled(id, record)}
 	for _, difference := range record.Drift(id.Kind, index, func(o appmodel.Object) appmodel.Observed { return f.observe(id, o) }) {
 		resource := f.kindOf(difference.Object).GroupResource().String()
 		d.Differences = append(d.Differences, diagnosis.Difference{Difference: difference, Resource: resource})
 	}
 	return d
+}
+
+// isOverruled is false once the source has noticed the user's revision, because the source's failure is then the problem.
+func (f *driftFinder) isOverruled(id appmodel.ID, record *appmodel.Record) bool {
+	owner := record.Owner
+	isSelected := f.namespace == "" || f.namespace == id.Namespace
+	if !isSelected || !record.IsOverruled() || !gitstatus.Reaches(owner.Namespace, id.Namespace) {
+		return false
+	}
+	status := findItem(f.snap.records(gitRecords, owner.Namespace), gitstatus.StatusName(owner.Source))
+	if status == nil {
+		return false
+	}
+	target := parsed(status, gitstatus.Of).Targets[owner.Path]
+	return target.State == gitstatus.Deployed && target.Failure == nil && appmodel.IDOfTarget(owner.Namespace, target) == id
 }
 
 // observe ignores the objects outside a record's reach. A namespace's users can write a record, and would otherwise learn

@@ -83,6 +83,33 @@ func TestDriftOfAnAdministratorsSource(t *testing.T) {
 	})
 }
 
+func TestRollbackOfASourceIsDrift(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		target := gitstatus.Target{Kind: gitstatus.Compose, Namespace: "a", Project: "blog", Digest: "d", State: gitstatus.Deployed}
+		c.putDeployment("a/web", inCompose("blog"), 1, 1)
+		c.putSource("a", "site", target)
+		id := application.IDOfTarget("a", target)
+		c.putDeployed(id)
+		record := application.Record{
+			Owner:           application.Owner{Client: application.Git, Namespace: "a", Source: "site", Path: "dir0"},
+			ContentRevision: 2,
+			Revisions:       []application.Revision{{Number: 3, Restores: 1, Outcome: application.Succeeded}},
+		}
+		configMap := &corev1.ConfigMap{Data: record.Data()}
+		configMap.Labels = map[string]string{application.Label: string(id.Kind)}
+		c.putObject("configmaps", "a/"+id.RecordName(), configMap)
+		equal(t, "the problem", c.driftOf("admin", "a"), "A user has deployed revision 3 in place of the commit. compose:blog git:site")
+		equal(t, "the source", c.applications("admin", "a").summary(), "git:site Drifted 1/1")
+		search := c.NewSearch()
+		defer search.Close()
+		equal(t, "problems for alerts", len(search.Find(t.Context()).Problems), 1)
+
+		target.State = gitstatus.Pending
+		c.putSource("a", "site", target)
+		equal(t, "after the next commit", c.driftOf("admin", "a"), "")
+	})
+}
+
 func TestDriftFollowsPermissions(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster) {
 		secret := func(namespace, name string) application.Object {

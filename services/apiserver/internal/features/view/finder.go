@@ -102,7 +102,7 @@ type Search struct {
 
 // NewSearch returns a Search, which keeps the summaries of objects in memory until it is closed.
 func (s *Service) NewSearch() *Search {
-	caches, releaseCaches := s.holdCaches(append(diagnosis.Resources(), deployedRecords))
+	caches, releaseCaches := s.holdCaches(append(diagnosis.Resources(), deployedRecords, gitRecords))
 	seeker, releaseSeeker := s.newSeeker("")
 	return &Search{seeker, caches, []func(){releaseCaches, releaseSeeker}}
 }
