@@ -70,6 +70,11 @@ func recordUnchanged(c *applicationCluster, a *applications) {
 		c.undo(updated, "1")
 	}
 	a.expectData(3)
+
+	// The rollback of a Git target is a problem until its source deploys again.
+	c.run("muster git sync --force " + a.source)
+	c.expectUpdate("2", a.stack, a.manifests)
+	c.expectNoProblems()
 }
 
 // updateWithOlderClient takes an application whose revision 1 has version 4.
