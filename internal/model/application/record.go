@@ -99,6 +99,8 @@ type Revision struct {
 	Changes []Change `json:"changes,omitempty"`
 	// Images are the images of all containers and volumes.
 	Images []string `json:"images,omitempty"`
+	// Digests has the digests with which the images without a digest have run, by tag.
+	Digests map[string]string `json:"digests,omitempty"`
 	// Done has the steps that a retry must not repeat. Only the newest revision has them.
 	Done    []string `json:"done,omitempty"`
 	Outcome Outcome  `json:"outcome,omitempty"`
@@ -170,8 +172,8 @@ func (r *Record) Previous() *Revision {
 
 // Observation is what a client sees of the newest revision before it replaces or removes the revision's workloads.
 type Observation struct {
-	// Completed is as in Revision.
-	Completed map[string]string
+	// Completed and Digests are as in Revision.
+	Completed, Digests map[string]string
 	// Works is true if all services work.
 	Works bool
 }
@@ -182,6 +184,9 @@ func (r *Record) Note(o Observation) {
 	if at != nil && at.MayRecover && o.Works {
 		at.Outcome = Succeeded
 		at.MayRecover = false
+	}
+	if at != nil && at.Digests == nil {
+		at.Digests = o.Digests
 	}
 	for at != nil && len(o.Completed) > 0 {
 		all := maps.Clone(o.Completed)
@@ -218,6 +223,7 @@ func (r *Record) Shrink() {
 	for i := 0; i < len(r.Revisions) && isTooLarge(); i++ {
 		r.Revisions[i].Changes = nil
 		r.Revisions[i].Images = nil
+		r.Revisions[i].Digests = nil
 	}
 	for len(r.Objects) > 0 && isTooLarge() {
 		r.Objects = r.Objects[:len(r.Objects)/2]

@@ -200,6 +200,8 @@ func behaviour(pod *corev1.Pod, age time.Duration) corev1.PodStatus {
 		status.Phase, c.State = corev1.PodFailed, exited(3)
 	case image == "crashes" && age > 300*time.Millisecond, image == "recovers" && age < 10*time.Second:
 		c.State, c.LastTerminationState = waiting("CrashLoopBackOff"), exited(2)
+	case image == "tagged":
+		c.ImageID = "tagged@sha256:first"
 	case image == "serves":
 		status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: "True"}}
 	case image == "forbidden":

@@ -113,15 +113,28 @@ func keysOf(content revision.Content) map[watched.Key]bool {
 	return keys
 }
 
+// addDigests adds the digests of the tags that pods run.
+func addDigests(digests map[string]string, pods []*corev1.Pod) {
+	for _, pod := range pods {
+		for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+			_, digest, _ := strings.Cut(workload.Status(pod, c.Name).ImageID, "@")
+			if digest != "" && !strings.Contains(c.Image, "@") {
+				digests[c.Image] = digest
+			}
+		}
+	}
+}
+
 // observation returns the state of the newest revision's services.
 func (c *Client) observation(s watched.Snapshot) application.Observation {
-	o := application.Observation{Completed: map[string]string{}}
+	o := application.Observation{Completed: map[string]string{}, Digests: map[string]string{}}
 	working := map[watched.Key]bool{}
 	for _, u := range c.Deployed(s) {
 		key := watched.KeyOf(u.Workload)
 		if template := workload.Template(u.Workload); completion.Finished(u.Workload, template) {
 			o.Completed[key.String()] = completion.Hash(template)
 		}
+		addDigests(o.Digests, workload.ProgressOf(s, u.Workload).Current)
 		working[key] = !slices.ContainsFunc(u.Services, func(svc workload.Service) bool {
 			return !verdict.Of(s, u.Workload, svc, verdict.Working).Done
 		})

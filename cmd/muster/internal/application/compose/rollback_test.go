@@ -160,3 +160,18 @@ func TestJoiningServiceIsNoChangeOfACommand(t *testing.T) {
 		c.equal([]string{fmt.Sprint(state.Record.Newest().Changes)}, "[web: changed]")
 	})
 }
+
+func TestRollbackReturnsToTheDigestBeforeAPull(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = "services: {web: {image: tagged}, cache: {image: runs}}"
+		images := func(want string) {
+			c.Helper()
+			c.equal([]string{c.service("web").Spec.Template.Spec.Containers[0].Image, c.service("cache").Spec.Template.Spec.Containers[0].Image}, want)
+		}
+		c.must(c.up(file, options{}))
+		c.must(c.up(file, options{Pins: map[string]string{"tagged": "tagged@sha256:second"}}))
+		images("tagged@sha256:second runs")
+		c.must(c.rollBack(0))
+		images("tagged@sha256:first runs")
+	})
+}

@@ -2,6 +2,7 @@
 package revert
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -65,6 +66,7 @@ func Prepare(ctx context.Context, api *sdk.Client, id application.ID, number int
 		return nil, fmt.Errorf("revision %d differs in objects that revisions do not keep, such as roles and objects outside namespace %s: apply its manifests again",
 			p.To, id.Namespace)
 	}
+	pinMovedTags(&p.content, *target, *state.Record.Newest())
 	p.Changes = revision.Changes(current, p.content)
 	if id.Kind == application.Compose {
 		p.Changes = slices.DeleteFunc(p.Changes, isVolumeChange)
@@ -76,6 +78,21 @@ func Prepare(ctx context.Context, api *sdk.Client, id application.ID, number int
 // isVolumeChange reports whether a change is that of a PVC, which the rollback of a Compose project leaves as it is.
 func isVolumeChange(c application.Change) bool {
 	return strings.HasPrefix(c.Subject, "persistentvolumeclaim/")
+}
+
+// pinMovedTags gives a revision the digests with which it has run, for the tags that a later deployment has pulled. Such a tag
+// would otherwise select the later image. Other tags stay, because no registry may have their images.
+func pinMovedTags(content *revision.Content, target, newest application.Revision) {
+	field := func(image string) []byte { return fmt.Appendf(nil, `"image":%q`, image) }
+	for tag, digest := range target.Digests {
+		wasPulled := slices.ContainsFunc(newest.Images, func(image string) bool { return strings.HasPrefix(image, tag+"@") })
+		if !wasPulled {
+			continue
+		}
+		for i, object := range content.Objects {
+			content.Objects[i] = bytes.ReplaceAll(object, field(tag), field(tag+"@"+digest))
+		}
+	}
 }
 
 // choose returns errors that follow the application's name.
