@@ -69,6 +69,8 @@ const (
 const (
 	// Applications have records, which an older server would undo and restore like a user's objects.
 	Applications = 6
+	// Moments cover the sets of trash entries, the restores that keep a volume's identity, and the kept Secrets of deleted data.
+	Moments = 6
 )
 
 // Feature is an entry of the manual's table.
@@ -118,5 +120,6 @@ func Features() []Feature {
 		{DockerBehaviour, "Docker's [restarts, devices, published ports and network names](docker-annotations.md)"},
 		{IngressHeaders, "[headers and redirects](ingress-annotations.md#headers-and-redirects) of Ingresses"},
 		{Applications, "[Revisions of applications](applications.md)"},
+		{Moments, "restoring several volumes to one moment"},
 	}
 }
