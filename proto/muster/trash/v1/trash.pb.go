@@ -39,6 +39,8 @@ const (
 	Reason_REASON_ORPHANED Reason = 3
 	// REASON_SET_ASIDE is a copy that may have writes that its volume lacks, as after a failover. It does not expire.
 	Reason_REASON_SET_ASIDE Reason = 4
+	// REASON_CAPTURED is a copy of a volume that stayed in use, as before an update. It requires feature level 6.
+	Reason_REASON_CAPTURED Reason = 5
 )
 
 // Enum value maps for Reason.
@@ -49,6 +51,7 @@ var (
 		2: "REASON_OVERWRITTEN",
 		3: "REASON_ORPHANED",
 		4: "REASON_SET_ASIDE",
+		5: "REASON_CAPTURED",
 	}
 	Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED": 0,
@@ -56,6 +59,7 @@ var (
 		"REASON_OVERWRITTEN": 2,
 		"REASON_ORPHANED":    3,
 		"REASON_SET_ASIDE":   4,
+		"REASON_CAPTURED":    5,
 	}
 )
 
@@ -112,7 +116,9 @@ type Entry struct {
 	// earlier_namespace means that the PVC's namespace was deleted, and that another namespace has its name.
 	EarlierNamespace bool `protobuf:"varint,11,opt,name=earlier_namespace,json=earlierNamespace,proto3" json:"earlier_namespace,omitempty"`
 	// empty means that the volume had no files.
-	Empty         bool `protobuf:"varint,12,opt,name=empty,proto3" json:"empty,omitempty"`
+	Empty bool `protobuf:"varint,12,opt,name=empty,proto3" json:"empty,omitempty"`
+	// moment is set if one operation has created this entry together with others. It requires feature level 6.
+	Moment        *Moment `protobuf:"bytes,13,opt,name=moment,proto3" json:"moment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -231,6 +237,113 @@ func (x *Entry) GetEmpty() bool {
 	return false
 }
 
+func (x *Entry) GetMoment() *Moment {
+	if x != nil {
+		return x.Moment
+	}
+	return nil
+}
+
+// Moment is the operation that has created a set of entries, which show their volumes at one instant.
+type Moment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id is 8 random characters from a-z and 2-7. All entries of the set have the same.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// description says how the set came about, as in "Before revision 7".
+	Description string `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
+	// application is the application whose revision belongs to the data, as KIND/NAME, or empty.
+	Application string `protobuf:"bytes,3,opt,name=application,proto3" json:"application,omitempty"`
+	// revision is the application's revision that has written the data, or 0.
+	Revision int32 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	// revision_time is the time of that revision. An application that is deployed anew uses its numbers again.
+	RevisionTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=revision_time,json=revisionTime,proto3" json:"revision_time,omitempty"`
+	// claims names all PVCs of the set, so that a missing entry is noticed.
+	Claims []string `protobuf:"bytes,6,rep,name=claims,proto3" json:"claims,omitempty"`
+	// inconsistent means that this entry may show another instant than the entries of other nodes.
+	Inconsistent  bool `protobuf:"varint,7,opt,name=inconsistent,proto3" json:"inconsistent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Moment) Reset() {
+	*x = Moment{}
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Moment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Moment) ProtoMessage() {}
+
+func (x *Moment) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Moment.ProtoReflect.Descriptor instead.
+func (*Moment) Descriptor() ([]byte, []int) {
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Moment) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Moment) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Moment) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
+func (x *Moment) GetRevision() int32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Moment) GetRevisionTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RevisionTime
+	}
+	return nil
+}
+
+func (x *Moment) GetClaims() []string {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+func (x *Moment) GetInconsistent() bool {
+	if x != nil {
+		return x.Inconsistent
+	}
+	return false
+}
+
 // Claim describes a PVC.
 type Claim struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -253,7 +366,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[1]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -265,7 +378,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[1]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -278,7 +391,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{1}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Claim) GetNamespace() string {
@@ -346,7 +459,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[2]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -358,7 +471,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[2]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -371,7 +484,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{2}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Volume) GetHandle() string {
@@ -427,14 +540,16 @@ func (x *Volume) GetPolicy() map[string]string {
 type ListRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// namespace selects the entries of PVCs in namespaces of this name. Empty selects all entries.
-	Namespace     string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// captured includes the entries with REASON_CAPTURED, which an older client would mistake for deleted data.
+	Captured      bool `protobuf:"varint,2,opt,name=captured,proto3" json:"captured,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[3]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -446,7 +561,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[3]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -459,7 +574,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{3}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListRequest) GetNamespace() string {
@@ -467,6 +582,13 @@ func (x *ListRequest) GetNamespace() string {
 		return x.Namespace
 	}
 	return ""
+}
+
+func (x *ListRequest) GetCaptured() bool {
+	if x != nil {
+		return x.Captured
+	}
+	return false
 }
 
 // ListResponse has the entries that the caller may see.
@@ -484,7 +606,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[4]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -496,7 +618,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[4]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -509,7 +631,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{4}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -554,7 +676,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[5]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -566,7 +688,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[5]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -579,7 +701,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{5}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RestoreRequest) GetNode() string {
@@ -635,7 +757,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[6]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -647,7 +769,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[6]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -660,7 +782,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{6}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RestoreResponse) GetVolume() string {
@@ -685,7 +807,7 @@ type PurgeRequest struct {
 
 func (x *PurgeRequest) Reset() {
 	*x = PurgeRequest{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[7]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +819,7 @@ func (x *PurgeRequest) String() string {
 func (*PurgeRequest) ProtoMessage() {}
 
 func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[7]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +832,7 @@ func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeRequest.ProtoReflect.Descriptor instead.
 func (*PurgeRequest) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{7}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PurgeRequest) GetNode() string {
@@ -743,7 +865,7 @@ type PurgeResponse struct {
 
 func (x *PurgeResponse) Reset() {
 	*x = PurgeResponse{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[8]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +877,7 @@ func (x *PurgeResponse) String() string {
 func (*PurgeResponse) ProtoMessage() {}
 
 func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[8]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +890,7 @@ func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeResponse.ProtoReflect.Descriptor instead.
 func (*PurgeResponse) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{8}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{9}
 }
 
 // EntriesRequest selects a node's entries.
@@ -784,7 +906,7 @@ type EntriesRequest struct {
 
 func (x *EntriesRequest) Reset() {
 	*x = EntriesRequest{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[9]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +918,7 @@ func (x *EntriesRequest) String() string {
 func (*EntriesRequest) ProtoMessage() {}
 
 func (x *EntriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[9]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +931,7 @@ func (x *EntriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesRequest.ProtoReflect.Descriptor instead.
 func (*EntriesRequest) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{9}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *EntriesRequest) GetNamespace() string {
@@ -839,7 +961,7 @@ type EntriesResponse struct {
 
 func (x *EntriesResponse) Reset() {
 	*x = EntriesResponse{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[10]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -851,7 +973,7 @@ func (x *EntriesResponse) String() string {
 func (*EntriesResponse) ProtoMessage() {}
 
 func (x *EntriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[10]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -864,7 +986,7 @@ func (x *EntriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesResponse.ProtoReflect.Descriptor instead.
 func (*EntriesResponse) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{10}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *EntriesResponse) GetEntries() []*Entry {
@@ -892,7 +1014,7 @@ type EraseRequest struct {
 
 func (x *EraseRequest) Reset() {
 	*x = EraseRequest{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[11]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +1026,7 @@ func (x *EraseRequest) String() string {
 func (*EraseRequest) ProtoMessage() {}
 
 func (x *EraseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[11]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +1039,7 @@ func (x *EraseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseRequest.ProtoReflect.Descriptor instead.
 func (*EraseRequest) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{11}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *EraseRequest) GetId() string {
@@ -936,7 +1058,7 @@ type EraseResponse struct {
 
 func (x *EraseResponse) Reset() {
 	*x = EraseResponse{}
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[12]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +1070,7 @@ func (x *EraseResponse) String() string {
 func (*EraseResponse) ProtoMessage() {}
 
 func (x *EraseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_trash_v1_trash_proto_msgTypes[12]
+	mi := &file_muster_trash_v1_trash_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,14 +1083,14 @@ func (x *EraseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseResponse.ProtoReflect.Descriptor instead.
 func (*EraseResponse) Descriptor() ([]byte, []int) {
-	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{12}
+	return file_muster_trash_v1_trash_proto_rawDescGZIP(), []int{13}
 }
 
 var File_muster_trash_v1_trash_proto protoreflect.FileDescriptor
 
 const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	"\n" +
-	"\x1bmuster/trash/v1/trash.proto\x12\x0fmuster.trash.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\xa8\x03\n" +
+	"\x1bmuster/trash/v1/trash.proto\x12\x0fmuster.trash.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\xd9\x03\n" +
 	"\x05Entry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
@@ -982,7 +1104,16 @@ const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	"\x06volume\x18\n" +
 	" \x01(\v2\x17.muster.trash.v1.VolumeR\x06volume\x12+\n" +
 	"\x11earlier_namespace\x18\v \x01(\bR\x10earlierNamespace\x12\x14\n" +
-	"\x05empty\x18\f \x01(\bR\x05empty\"\xe9\x02\n" +
+	"\x05empty\x18\f \x01(\bR\x05empty\x12/\n" +
+	"\x06moment\x18\r \x01(\v2\x17.muster.trash.v1.MomentR\x06moment\"\xf5\x01\n" +
+	"\x06Moment\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\x12 \n" +
+	"\vapplication\x18\x03 \x01(\tR\vapplication\x12\x1a\n" +
+	"\brevision\x18\x04 \x01(\x05R\brevision\x12?\n" +
+	"\rrevision_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\frevisionTime\x12\x16\n" +
+	"\x06claims\x18\x06 \x03(\tR\x06claims\x12\"\n" +
+	"\finconsistent\x18\a \x01(\bR\finconsistent\"\xe9\x02\n" +
 	"\x05Claim\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
@@ -1006,9 +1137,10 @@ const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	"\x06policy\x18\a \x03(\v2#.muster.trash.v1.Volume.PolicyEntryR\x06policy\x1a9\n" +
 	"\vPolicyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"+\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"G\n" +
 	"\vListRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\x80\x01\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
+	"\bcaptured\x18\x02 \x01(\bR\bcaptured\"\x80\x01\n" +
 	"\fListResponse\x120\n" +
 	"\aentries\x18\x01 \x03(\v2\x16.muster.trash.v1.EntryR\aentries\x12!\n" +
 	"\fsilent_nodes\x18\x02 \x03(\tR\vsilentNodes\x12\x1b\n" +
@@ -1035,13 +1167,14 @@ const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	"\x04days\x18\x02 \x01(\x05R\x04days\"\x1e\n" +
 	"\fEraseRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x0f\n" +
-	"\rEraseResponse*w\n" +
+	"\rEraseResponse*\x8c\x01\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eREASON_DELETED\x10\x01\x12\x16\n" +
 	"\x12REASON_OVERWRITTEN\x10\x02\x12\x13\n" +
 	"\x0fREASON_ORPHANED\x10\x03\x12\x14\n" +
-	"\x10REASON_SET_ASIDE\x10\x042\x81\x02\n" +
+	"\x10REASON_SET_ASIDE\x10\x04\x12\x13\n" +
+	"\x0fREASON_CAPTURED\x10\x052\x81\x02\n" +
 	"\fTrashService\x12K\n" +
 	"\x04List\x12\x1c.muster.trash.v1.ListRequest\x1a\x1d.muster.trash.v1.ListResponse\"\x06\xba\xeb\x18\x02\x02\a\x12T\n" +
 	"\aRestore\x12\x1f.muster.trash.v1.RestoreRequest\x1a .muster.trash.v1.RestoreResponse\"\x06\xba\xeb\x18\x02\x02\a\x12N\n" +
@@ -1063,53 +1196,56 @@ func file_muster_trash_v1_trash_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_trash_v1_trash_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_trash_v1_trash_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_muster_trash_v1_trash_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_muster_trash_v1_trash_proto_goTypes = []any{
 	(Reason)(0),                   // 0: muster.trash.v1.Reason
 	(*Entry)(nil),                 // 1: muster.trash.v1.Entry
-	(*Claim)(nil),                 // 2: muster.trash.v1.Claim
-	(*Volume)(nil),                // 3: muster.trash.v1.Volume
-	(*ListRequest)(nil),           // 4: muster.trash.v1.ListRequest
-	(*ListResponse)(nil),          // 5: muster.trash.v1.ListResponse
-	(*RestoreRequest)(nil),        // 6: muster.trash.v1.RestoreRequest
-	(*RestoreResponse)(nil),       // 7: muster.trash.v1.RestoreResponse
-	(*PurgeRequest)(nil),          // 8: muster.trash.v1.PurgeRequest
-	(*PurgeResponse)(nil),         // 9: muster.trash.v1.PurgeResponse
-	(*EntriesRequest)(nil),        // 10: muster.trash.v1.EntriesRequest
-	(*EntriesResponse)(nil),       // 11: muster.trash.v1.EntriesResponse
-	(*EraseRequest)(nil),          // 12: muster.trash.v1.EraseRequest
-	(*EraseResponse)(nil),         // 13: muster.trash.v1.EraseResponse
-	nil,                           // 14: muster.trash.v1.Claim.LabelsEntry
-	nil,                           // 15: muster.trash.v1.Claim.AnnotationsEntry
-	nil,                           // 16: muster.trash.v1.Volume.PolicyEntry
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(*Moment)(nil),                // 2: muster.trash.v1.Moment
+	(*Claim)(nil),                 // 3: muster.trash.v1.Claim
+	(*Volume)(nil),                // 4: muster.trash.v1.Volume
+	(*ListRequest)(nil),           // 5: muster.trash.v1.ListRequest
+	(*ListResponse)(nil),          // 6: muster.trash.v1.ListResponse
+	(*RestoreRequest)(nil),        // 7: muster.trash.v1.RestoreRequest
+	(*RestoreResponse)(nil),       // 8: muster.trash.v1.RestoreResponse
+	(*PurgeRequest)(nil),          // 9: muster.trash.v1.PurgeRequest
+	(*PurgeResponse)(nil),         // 10: muster.trash.v1.PurgeResponse
+	(*EntriesRequest)(nil),        // 11: muster.trash.v1.EntriesRequest
+	(*EntriesResponse)(nil),       // 12: muster.trash.v1.EntriesResponse
+	(*EraseRequest)(nil),          // 13: muster.trash.v1.EraseRequest
+	(*EraseResponse)(nil),         // 14: muster.trash.v1.EraseResponse
+	nil,                           // 15: muster.trash.v1.Claim.LabelsEntry
+	nil,                           // 16: muster.trash.v1.Claim.AnnotationsEntry
+	nil,                           // 17: muster.trash.v1.Volume.PolicyEntry
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
 }
 var file_muster_trash_v1_trash_proto_depIdxs = []int32{
 	0,  // 0: muster.trash.v1.Entry.reason:type_name -> muster.trash.v1.Reason
-	17, // 1: muster.trash.v1.Entry.time:type_name -> google.protobuf.Timestamp
-	17, // 2: muster.trash.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	2,  // 3: muster.trash.v1.Entry.claim:type_name -> muster.trash.v1.Claim
-	3,  // 4: muster.trash.v1.Entry.volume:type_name -> muster.trash.v1.Volume
-	14, // 5: muster.trash.v1.Claim.labels:type_name -> muster.trash.v1.Claim.LabelsEntry
-	15, // 6: muster.trash.v1.Claim.annotations:type_name -> muster.trash.v1.Claim.AnnotationsEntry
-	16, // 7: muster.trash.v1.Volume.policy:type_name -> muster.trash.v1.Volume.PolicyEntry
-	1,  // 8: muster.trash.v1.ListResponse.entries:type_name -> muster.trash.v1.Entry
-	1,  // 9: muster.trash.v1.EntriesResponse.entries:type_name -> muster.trash.v1.Entry
-	4,  // 10: muster.trash.v1.TrashService.List:input_type -> muster.trash.v1.ListRequest
-	6,  // 11: muster.trash.v1.TrashService.Restore:input_type -> muster.trash.v1.RestoreRequest
-	8,  // 12: muster.trash.v1.TrashService.Purge:input_type -> muster.trash.v1.PurgeRequest
-	10, // 13: muster.trash.v1.NodeTrashService.Entries:input_type -> muster.trash.v1.EntriesRequest
-	12, // 14: muster.trash.v1.NodeTrashService.Erase:input_type -> muster.trash.v1.EraseRequest
-	5,  // 15: muster.trash.v1.TrashService.List:output_type -> muster.trash.v1.ListResponse
-	7,  // 16: muster.trash.v1.TrashService.Restore:output_type -> muster.trash.v1.RestoreResponse
-	9,  // 17: muster.trash.v1.TrashService.Purge:output_type -> muster.trash.v1.PurgeResponse
-	11, // 18: muster.trash.v1.NodeTrashService.Entries:output_type -> muster.trash.v1.EntriesResponse
-	13, // 19: muster.trash.v1.NodeTrashService.Erase:output_type -> muster.trash.v1.EraseResponse
-	15, // [15:20] is the sub-list for method output_type
-	10, // [10:15] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	18, // 1: muster.trash.v1.Entry.time:type_name -> google.protobuf.Timestamp
+	18, // 2: muster.trash.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	3,  // 3: muster.trash.v1.Entry.claim:type_name -> muster.trash.v1.Claim
+	4,  // 4: muster.trash.v1.Entry.volume:type_name -> muster.trash.v1.Volume
+	2,  // 5: muster.trash.v1.Entry.moment:type_name -> muster.trash.v1.Moment
+	18, // 6: muster.trash.v1.Moment.revision_time:type_name -> google.protobuf.Timestamp
+	15, // 7: muster.trash.v1.Claim.labels:type_name -> muster.trash.v1.Claim.LabelsEntry
+	16, // 8: muster.trash.v1.Claim.annotations:type_name -> muster.trash.v1.Claim.AnnotationsEntry
+	17, // 9: muster.trash.v1.Volume.policy:type_name -> muster.trash.v1.Volume.PolicyEntry
+	1,  // 10: muster.trash.v1.ListResponse.entries:type_name -> muster.trash.v1.Entry
+	1,  // 11: muster.trash.v1.EntriesResponse.entries:type_name -> muster.trash.v1.Entry
+	5,  // 12: muster.trash.v1.TrashService.List:input_type -> muster.trash.v1.ListRequest
+	7,  // 13: muster.trash.v1.TrashService.Restore:input_type -> muster.trash.v1.RestoreRequest
+	9,  // 14: muster.trash.v1.TrashService.Purge:input_type -> muster.trash.v1.PurgeRequest
+	11, // 15: muster.trash.v1.NodeTrashService.Entries:input_type -> muster.trash.v1.EntriesRequest
+	13, // 16: muster.trash.v1.NodeTrashService.Erase:input_type -> muster.trash.v1.EraseRequest
+	6,  // 17: muster.trash.v1.TrashService.List:output_type -> muster.trash.v1.ListResponse
+	8,  // 18: muster.trash.v1.TrashService.Restore:output_type -> muster.trash.v1.RestoreResponse
+	10, // 19: muster.trash.v1.TrashService.Purge:output_type -> muster.trash.v1.PurgeResponse
+	12, // 20: muster.trash.v1.NodeTrashService.Entries:output_type -> muster.trash.v1.EntriesResponse
+	14, // 21: muster.trash.v1.NodeTrashService.Erase:output_type -> muster.trash.v1.EraseResponse
+	17, // [17:22] is the sub-list for method output_type
+	12, // [12:17] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_muster_trash_v1_trash_proto_init() }
@@ -1123,7 +1259,7 @@ func file_muster_trash_v1_trash_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_trash_v1_trash_proto_rawDesc), len(file_muster_trash_v1_trash_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
