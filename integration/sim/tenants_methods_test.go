@@ -142,6 +142,7 @@ func (c tenants) probes(t *testing.T) map[string][]probe {
 		"edit.EditService/Apply": each(`{"dryRun": true, "fieldManager": "test", "namespace": "victim",
 			"objects": ["{\"apiVersion\": \"v1\", \"kind\": \"Secret\", \"metadata\": {\"name\": \"x\"}}"]}`),
 		"edit.EditService/Undo":                each(`{"change": {"namespace": "victim", "object": {"resource": "secrets", "name": "x"}}, "confirm": "no"}`),
+		"undo.UndoService/ListDeletions":       each(`{"namespace": "victim"}`),
 		"undo.UndoService/Plan":                each(`{"namespace": "victim", "object": {"resource": "secrets", "name": "x"}}`),
 		"history.HistoryService/ListChanges":   scoped,
 		"history.HistoryService/ListEvents":    scoped,

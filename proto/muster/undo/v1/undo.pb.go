@@ -159,6 +159,12 @@ type PlanRequest struct {
 	Partial bool `protobuf:"varint,6,opt,name=partial,proto3" json:"partial,omitempty"`
 	// with_manifests sets Note.manifest.
 	WithManifests bool `protobuf:"varint,7,opt,name=with_manifests,json=withManifests,proto3" json:"with_manifests,omitempty"`
+	// secrets_only is for an application that was deployed again. The plan only gives Secrets the
+	// values that they had before the change, and creates those that are missing. It omits Helm's
+	// release Secrets and the records of applications. The values that it replaces are kept, so the
+	// same request with the ID of its transaction puts them back. That ID is the lowest
+	// resourceVersion among the transaction's results.
+	SecretsOnly   bool `protobuf:"varint,8,opt,name=secrets_only,json=secretsOnly,proto3" json:"secrets_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -238,6 +244,13 @@ func (x *PlanRequest) GetPartial() bool {
 func (x *PlanRequest) GetWithManifests() bool {
 	if x != nil {
 		return x.WithManifests
+	}
+	return false
+}
+
+func (x *PlanRequest) GetSecretsOnly() bool {
+	if x != nil {
+		return x.SecretsOnly
 	}
 	return false
 }
@@ -527,6 +540,236 @@ func (x *Note) GetManifest() string {
 	return ""
 }
 
+// ListDeletionsRequest selects deletions.
+type ListDeletionsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// namespace is empty for all namespaces whose history the caller may read.
+	Namespace     string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeletionsRequest) Reset() {
+	*x = ListDeletionsRequest{}
+	mi := &file_muster_undo_v1_undo_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeletionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeletionsRequest) ProtoMessage() {}
+
+func (x *ListDeletionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_undo_v1_undo_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeletionsRequest.ProtoReflect.Descriptor instead.
+func (*ListDeletionsRequest) Descriptor() ([]byte, []int) {
+	return file_muster_undo_v1_undo_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ListDeletionsRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+// ListDeletionsResponse has the most recent deletions.
+type ListDeletionsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// deletions are ordered newest first. The limit is 200.
+	Deletions     []*Deletion `protobuf:"bytes,1,rep,name=deletions,proto3" json:"deletions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeletionsResponse) Reset() {
+	*x = ListDeletionsResponse{}
+	mi := &file_muster_undo_v1_undo_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeletionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeletionsResponse) ProtoMessage() {}
+
+func (x *ListDeletionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_undo_v1_undo_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeletionsResponse.ProtoReflect.Descriptor instead.
+func (*ListDeletionsResponse) Descriptor() ([]byte, []int) {
+	return file_muster_undo_v1_undo_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ListDeletionsResponse) GetDeletions() []*Deletion {
+	if x != nil {
+		return x.Deletions
+	}
+	return nil
+}
+
+// Deletion is what one command deleted in one namespace.
+type Deletion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id is for PlanRequest.id.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// namespace is where the objects were.
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// time is when the command deleted its first object.
+	Time *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
+	// end_time is when the last object was deleted, including the contents of a namespace.
+	EndTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// user is the user who ran the command.
+	User string `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
+	// applications are the names of the Compose projects, manifest sets and Helm releases to which
+	// the objects belonged, in alphabetical order.
+	Applications []string `protobuf:"bytes,6,rep,name=applications,proto3" json:"applications,omitempty"`
+	// workloads have the form "statefulset/db".
+	Workloads []string `protobuf:"bytes,7,rep,name=workloads,proto3" json:"workloads,omitempty"`
+	// claims are the names of the PVCs that the command deleted, or that its workloads used.
+	Claims []string `protobuf:"bytes,8,rep,name=claims,proto3" json:"claims,omitempty"`
+	// namespace_deleted is set if the command deleted the namespace.
+	NamespaceDeleted bool `protobuf:"varint,9,opt,name=namespace_deleted,json=namespaceDeleted,proto3" json:"namespace_deleted,omitempty"`
+	// description names the command, such as "helm uninstall", "muster compose down" or "kubectl
+	// delete".
+	Description string `protobuf:"bytes,10,opt,name=description,proto3" json:"description,omitempty"`
+	// recreated is set if one of the deleted workloads or PVCs exists again.
+	Recreated     bool `protobuf:"varint,11,opt,name=recreated,proto3" json:"recreated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Deletion) Reset() {
+	*x = Deletion{}
+	mi := &file_muster_undo_v1_undo_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Deletion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Deletion) ProtoMessage() {}
+
+func (x *Deletion) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_undo_v1_undo_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Deletion.ProtoReflect.Descriptor instead.
+func (*Deletion) Descriptor() ([]byte, []int) {
+	return file_muster_undo_v1_undo_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Deletion) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Deletion) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Deletion) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *Deletion) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+func (x *Deletion) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Deletion) GetApplications() []string {
+	if x != nil {
+		return x.Applications
+	}
+	return nil
+}
+
+func (x *Deletion) GetWorkloads() []string {
+	if x != nil {
+		return x.Workloads
+	}
+	return nil
+}
+
+func (x *Deletion) GetClaims() []string {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+func (x *Deletion) GetNamespaceDeleted() bool {
+	if x != nil {
+		return x.NamespaceDeleted
+	}
+	return false
+}
+
+func (x *Deletion) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Deletion) GetRecreated() bool {
+	if x != nil {
+		return x.Recreated
+	}
+	return false
+}
+
 var File_muster_undo_v1_undo_proto protoreflect.FileDescriptor
 
 const file_muster_undo_v1_undo_proto_rawDesc = "" +
@@ -534,7 +777,7 @@ const file_muster_undo_v1_undo_proto_rawDesc = "" +
 	"\x19muster/undo/v1/undo.proto\x12\x0emuster.undo.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\x1a\x1amuster/api/v1/object.proto\":\n" +
 	"\bSelector\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\x90\x02\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"\xb3\x02\n" +
 	"\vPlanRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x120\n" +
@@ -542,7 +785,8 @@ const file_muster_undo_v1_undo_proto_rawDesc = "" +
 	"\x04only\x18\x04 \x03(\v2\x18.muster.undo.v1.SelectorR\x04only\x122\n" +
 	"\aexclude\x18\x05 \x03(\v2\x18.muster.undo.v1.SelectorR\aexclude\x12\x18\n" +
 	"\apartial\x18\x06 \x01(\bR\apartial\x12%\n" +
-	"\x0ewith_manifests\x18\a \x01(\bR\rwithManifests\"\x92\x02\n" +
+	"\x0ewith_manifests\x18\a \x01(\bR\rwithManifests\x12!\n" +
+	"\fsecrets_only\x18\b \x01(\bR\vsecretsOnly\"\x92\x02\n" +
 	"\fPlanResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
@@ -568,14 +812,32 @@ const file_muster_undo_v1_undo_proto_rawDesc = "" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12\x18\n" +
 	"\askipped\x18\x05 \x01(\bR\askipped\x12\x1a\n" +
-	"\bmanifest\x18\x06 \x01(\tR\bmanifest*Y\n" +
+	"\bmanifest\x18\x06 \x01(\tR\bmanifest\"4\n" +
+	"\x14ListDeletionsRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"O\n" +
+	"\x15ListDeletionsResponse\x126\n" +
+	"\tdeletions\x18\x01 \x03(\v2\x18.muster.undo.v1.DeletionR\tdeletions\"\xfa\x02\n" +
+	"\bDeletion\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12.\n" +
+	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x125\n" +
+	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x12\n" +
+	"\x04user\x18\x05 \x01(\tR\x04user\x12\"\n" +
+	"\fapplications\x18\x06 \x03(\tR\fapplications\x12\x1c\n" +
+	"\tworkloads\x18\a \x03(\tR\tworkloads\x12\x16\n" +
+	"\x06claims\x18\b \x03(\tR\x06claims\x12+\n" +
+	"\x11namespace_deleted\x18\t \x01(\bR\x10namespaceDeleted\x12 \n" +
+	"\vdescription\x18\n" +
+	" \x01(\tR\vdescription\x12\x1c\n" +
+	"\trecreated\x18\v \x01(\bR\trecreated*Y\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rACTION_CREATE\x10\x01\x12\x11\n" +
 	"\rACTION_UPDATE\x10\x02\x12\x11\n" +
-	"\rACTION_DELETE\x10\x032X\n" +
+	"\rACTION_DELETE\x10\x032\xbe\x01\n" +
 	"\vUndoService\x12I\n" +
-	"\x04Plan\x12\x1b.muster.undo.v1.PlanRequest\x1a\x1c.muster.undo.v1.PlanResponse\"\x06\xba\xeb\x18\x02\x02\aB8Z6github.com/musterhq/muster/proto/muster/undo/v1;undov1b\x06proto3"
+	"\x04Plan\x12\x1b.muster.undo.v1.PlanRequest\x1a\x1c.muster.undo.v1.PlanResponse\"\x06\xba\xeb\x18\x02\x02\a\x12d\n" +
+	"\rListDeletions\x12$.muster.undo.v1.ListDeletionsRequest\x1a%.muster.undo.v1.ListDeletionsResponse\"\x06\xba\xeb\x18\x02\x02\aB8Z6github.com/musterhq/muster/proto/muster/undo/v1;undov1b\x06proto3"
 
 var (
 	file_muster_undo_v1_undo_proto_rawDescOnce sync.Once
@@ -590,7 +852,7 @@ func file_muster_undo_v1_undo_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_undo_v1_undo_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_undo_v1_undo_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_muster_undo_v1_undo_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_muster_undo_v1_undo_proto_goTypes = []any{
 	(Action)(0),                   // 0: muster.undo.v1.Action
 	(*Selector)(nil),              // 1: muster.undo.v1.Selector
@@ -598,25 +860,33 @@ var file_muster_undo_v1_undo_proto_goTypes = []any{
 	(*PlanResponse)(nil),          // 3: muster.undo.v1.PlanResponse
 	(*Step)(nil),                  // 4: muster.undo.v1.Step
 	(*Note)(nil),                  // 5: muster.undo.v1.Note
-	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
-	(*v1.Operation)(nil),          // 7: muster.api.v1.Operation
+	(*ListDeletionsRequest)(nil),  // 6: muster.undo.v1.ListDeletionsRequest
+	(*ListDeletionsResponse)(nil), // 7: muster.undo.v1.ListDeletionsResponse
+	(*Deletion)(nil),              // 8: muster.undo.v1.Deletion
+	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
+	(*v1.Operation)(nil),          // 10: muster.api.v1.Operation
 }
 var file_muster_undo_v1_undo_proto_depIdxs = []int32{
-	1, // 0: muster.undo.v1.PlanRequest.object:type_name -> muster.undo.v1.Selector
-	1, // 1: muster.undo.v1.PlanRequest.only:type_name -> muster.undo.v1.Selector
-	1, // 2: muster.undo.v1.PlanRequest.exclude:type_name -> muster.undo.v1.Selector
-	6, // 3: muster.undo.v1.PlanResponse.time:type_name -> google.protobuf.Timestamp
-	4, // 4: muster.undo.v1.PlanResponse.steps:type_name -> muster.undo.v1.Step
-	7, // 5: muster.undo.v1.PlanResponse.operations:type_name -> muster.api.v1.Operation
-	5, // 6: muster.undo.v1.PlanResponse.notes:type_name -> muster.undo.v1.Note
-	0, // 7: muster.undo.v1.Step.action:type_name -> muster.undo.v1.Action
-	2, // 8: muster.undo.v1.UndoService.Plan:input_type -> muster.undo.v1.PlanRequest
-	3, // 9: muster.undo.v1.UndoService.Plan:output_type -> muster.undo.v1.PlanResponse
-	9, // [9:10] is the sub-list for method output_type
-	8, // [8:9] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	1,  // 0: muster.undo.v1.PlanRequest.object:type_name -> muster.undo.v1.Selector
+	1,  // 1: muster.undo.v1.PlanRequest.only:type_name -> muster.undo.v1.Selector
+	1,  // 2: muster.undo.v1.PlanRequest.exclude:type_name -> muster.undo.v1.Selector
+	9,  // 3: muster.undo.v1.PlanResponse.time:type_name -> google.protobuf.Timestamp
+	4,  // 4: muster.undo.v1.PlanResponse.steps:type_name -> muster.undo.v1.Step
+	10, // 5: muster.undo.v1.PlanResponse.operations:type_name -> muster.api.v1.Operation
+	5,  // 6: muster.undo.v1.PlanResponse.notes:type_name -> muster.undo.v1.Note
+	0,  // 7: muster.undo.v1.Step.action:type_name -> muster.undo.v1.Action
+	8,  // 8: muster.undo.v1.ListDeletionsResponse.deletions:type_name -> muster.undo.v1.Deletion
+	9,  // 9: muster.undo.v1.Deletion.time:type_name -> google.protobuf.Timestamp
+	9,  // 10: muster.undo.v1.Deletion.end_time:type_name -> google.protobuf.Timestamp
+	2,  // 11: muster.undo.v1.UndoService.Plan:input_type -> muster.undo.v1.PlanRequest
+	6,  // 12: muster.undo.v1.UndoService.ListDeletions:input_type -> muster.undo.v1.ListDeletionsRequest
+	3,  // 13: muster.undo.v1.UndoService.Plan:output_type -> muster.undo.v1.PlanResponse
+	7,  // 14: muster.undo.v1.UndoService.ListDeletions:output_type -> muster.undo.v1.ListDeletionsResponse
+	13, // [13:15] is the sub-list for method output_type
+	11, // [11:13] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_muster_undo_v1_undo_proto_init() }
@@ -630,7 +900,7 @@ func file_muster_undo_v1_undo_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_undo_v1_undo_proto_rawDesc), len(file_muster_undo_v1_undo_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   5,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,7 +21,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	UndoService_Plan_FullMethodName = "/muster.undo.v1.UndoService/Plan"
+	UndoService_Plan_FullMethodName          = "/muster.undo.v1.UndoService/Plan"
+	UndoService_ListDeletions_FullMethodName = "/muster.undo.v1.UndoService/ListDeletions"
 )
 
 // UndoServiceClient is the client API for UndoService service.
@@ -35,6 +36,10 @@ type UndoServiceClient interface {
 	// NOT_FOUND if the change is not in the history, and FAILED_PRECONDITION with the reason if the
 	// change cannot be undone.
 	Plan(ctx context.Context, in *PlanRequest, opts ...grpc.CallOption) (*PlanResponse, error)
+	// ListDeletions returns the commands in the history that deleted workloads, PVCs or namespaces,
+	// as far as the caller may read them. It omits the deletions by controllers, and what an update
+	// of an application pruned.
+	ListDeletions(ctx context.Context, in *ListDeletionsRequest, opts ...grpc.CallOption) (*ListDeletionsResponse, error)
 }
 
 type undoServiceClient struct {
@@ -55,6 +60,16 @@ func (c *undoServiceClient) Plan(ctx context.Context, in *PlanRequest, opts ...g
 	return out, nil
 }
 
+func (c *undoServiceClient) ListDeletions(ctx context.Context, in *ListDeletionsRequest, opts ...grpc.CallOption) (*ListDeletionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListDeletionsResponse)
+	err := c.cc.Invoke(ctx, UndoService_ListDeletions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // UndoServiceServer is the server API for UndoService service.
 // All implementations must embed UnimplementedUndoServiceServer
 // for forward compatibility.
@@ -66,6 +81,10 @@ type UndoServiceServer interface {
 	// NOT_FOUND if the change is not in the history, and FAILED_PRECONDITION with the reason if the
 	// change cannot be undone.
 	Plan(context.Context, *PlanRequest) (*PlanResponse, error)
+	// ListDeletions returns the commands in the history that deleted workloads, PVCs or namespaces,
+	// as far as the caller may read them. It omits the deletions by controllers, and what an update
+	// of an application pruned.
+	ListDeletions(context.Context, *ListDeletionsRequest) (*ListDeletionsResponse, error)
 	mustEmbedUnimplementedUndoServiceServer()
 }
 
@@ -78,6 +97,9 @@ type UnimplementedUndoServiceServer struct{}
 
 func (UnimplementedUndoServiceServer) Plan(context.Context, *PlanRequest) (*PlanResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Plan not implemented")
+}
+func (UnimplementedUndoServiceServer) ListDeletions(context.Context, *ListDeletionsRequest) (*ListDeletionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListDeletions not implemented")
 }
 func (UnimplementedUndoServiceServer) mustEmbedUnimplementedUndoServiceServer() {}
 func (UnimplementedUndoServiceServer) testEmbeddedByValue()                     {}
@@ -118,6 +140,24 @@ func _UndoService_Plan_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _UndoService_ListDeletions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListDeletionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(UndoServiceServer).ListDeletions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: UndoService_ListDeletions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(UndoServiceServer).ListDeletions(ctx, req.(*ListDeletionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // UndoService_ServiceDesc is the grpc.ServiceDesc for UndoService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -128,6 +168,10 @@ var UndoService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Plan",
 			Handler:    _UndoService_Plan_Handler,
+		},
+		{
+			MethodName: "ListDeletions",
+			Handler:    _UndoService_ListDeletions_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
