@@ -1,0 +1,140 @@
+// Package appdata decides which PVCs belong to an application.
+//
+// Editors of a namespace control all of its inputs, so a result never replaces the authorization of each PVC.
+package appdata
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/application"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
+)
+
+const claimKind = "PersistentVolumeClaim"
+
+// Claims returns the PVCs of an application, ordered by namespace and name: those that it has deployed, those that its
+// workloads mount, and those from its StatefulSets' templates. They need not be bound, and several applications may
+// share one. Manifests can have PVCs outside the application's namespace.
+func Claims(view state.View, id application.ID) (claims []*corev1.PersistentVolumeClaim) {
+	record := recordOf(view, id)
+	for _, namespace := range namespacesOf(id, record) {
+		users := slices.DeleteFunc(usersIn(view, namespace), func(u user) bool { return u.id != id })
+		for claim := range stored.List[corev1.PersistentVolumeClaim](view, "persistentvolumeclaims", namespace) {
+			owner, isDeployed := application.IDOf(claim)
+			isOwn := isDeployed && owner == id
+			isListed := !isDeployed && namespace == id.Namespace && lists(record, claim)
+			isUsed := slices.ContainsFunc(users, func(u user) bool { return u.uses(claim.Name) })
+			if isOwn || isListed || isUsed {
+				claims = append(claims, claim)
+			}
+		}
+	}
+	return claims
+}
+
+// Of returns the application of a PVC, or false. For a shared PVC, it prefers the application that has deployed the PVC.
+func Of(view state.View, claim *corev1.PersistentVolumeClaim) (application.ID, bool) {
+	if id, isDeployed := application.IDOf(claim); isDeployed {
+		return id, true
+	}
+	for _, u := range usersIn(view, claim.Namespace) {
+		if u.uses(claim.Name) {
+			return u.id, true
+		}
+	}
+	for e := range view.List("configmaps", claim.Namespace) {
+		id, isRecord := application.IDOfRecord(claim.Namespace, e.Key.Name)
+		if isRecord && lists(recordOf(view, id), claim) {
+			return id, true
+		}
+	}
+	return application.ID{}, false
+}
+
+// recordOf returns an empty record if the application's record is missing or damaged.
+func recordOf(view state.View, id application.ID) application.Record {
+	configMap := stored.Get[corev1.ConfigMap](view, "configmaps", id.Namespace, id.RecordName())
+	if configMap == nil {
+		return application.Record{}
+	}
+	record, _ := application.Of(configMap)
+	return record
+}
+
+func namespacesOf(id application.ID, record application.Record) []string {
+	namespaces := []string{id.Namespace}
+	for _, o := range record.Objects {
+		if o.Namespace != "" {
+			namespaces = append(namespaces, o.Namespace)
+		}
+	}
+	slices.Sort(namespaces)
+	return slices.Compact(namespaces)
+}
+
+func lists(record application.Record, claim *corev1.PersistentVolumeClaim) bool {
+	return slices.Contains(record.Objects, application.Object{Kind: claimKind, Namespace: claim.Namespace, Name: claim.Name})
+}
+
+// user is a workload of an application.
+type user struct {
+	id      application.ID
+	volumes []corev1.Volume
+	// prefixes are followed by an ordinal in the names of a StatefulSet's PVCs.
+	prefixes []string
+}
+
+func (u user) uses(claim string) bool {
+	for _, v := range u.volumes {
+		if v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim {
+			return true
+		}
+	}
+	return slices.ContainsFunc(u.prefixes, func(prefix string) bool {
+		ordinal, hasPrefix := strings.CutPrefix(claim, prefix)
+		_, err := strconv.ParseUint(ordinal, 10, 32)
+		return hasPrefix && err == nil
+	})
+}
+
+// usersIn returns the workloads in a namespace that applications have deployed.
+func usersIn(view state.View, namespace string) (users []user) {
+	add := func(o metav1.Object, spec *corev1.PodSpec, prefixes ...string) {
+		if id, isDeployed := application.IDOf(o); isDeployed {
+			users = append(users, user{id: id, volumes: spec.Volumes, prefixes: prefixes})
+		}
+	}
+	for o := range stored.List[appsv1.StatefulSet](view, "statefulsets.apps", namespace) {
+		var prefixes []string
+		for _, template := range o.Spec.VolumeClaimTemplates {
+			prefixes = append(prefixes, template.Name+"-"+o.Name+"-")
+		}
+		add(o, &o.Spec.Template.Spec, prefixes...)
+	}
+	for o := range stored.List[appsv1.Deployment](view, "deployments.apps", namespace) {
+		add(o, &o.Spec.Template.Spec)
+	}
+	for o := range stored.List[appsv1.DaemonSet](view, "daemonsets.apps", namespace) {
+		add(o, &o.Spec.Template.Spec)
+	}
+	for o := range stored.List[batchv1.CronJob](view, "cronjobs.batch", namespace) {
+		add(o, &o.Spec.JobTemplate.Spec.Template.Spec)
+	}
+	for o := range stored.List[batchv1.Job](view, "jobs.batch", namespace) {
+		add(o, &o.Spec.Template.Spec)
+	}
+	for o := range stored.List[corev1.Pod](view, "pods", namespace) {
+		if metav1.GetControllerOf(o) == nil {
+			add(o, &o.Spec)
+		}
+	}
+	return users
+}
