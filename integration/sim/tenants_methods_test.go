@@ -62,7 +62,7 @@ trash.NodeTrashService: Entries Erase
 volume.NodeBackupService: Transfer HasData
 volume.ReplicaService: Status Seal Fence Activate Retire
 volume.RestoreService: RestoreNamespace PreviewRestore RestoreHostPath
-volume.SnapshotService: CreateSnapshots ListSnapshots DeleteSnapshot`
+volume.SnapshotService: CreateSnapshots ListSnapshots DeleteSnapshot Synchronize`
 
 // untargetedMethods concern only the caller or the cluster as a whole: a request cannot name another's object.
 const untargetedMethods = `

@@ -31,7 +31,7 @@ func TestOneBackupAndOneRestoreAtATime(t *testing.T) {
 			Fill: func(context.Context, string, int64, func(context.Context, string) error) error {
 				return take(&restores)
 			},
-			Capture: func(context.Context, []string, map[string]snapshot.HostDir) ([]snapshot.Tree, func(), error) {
+			Capture: func(context.Context, []string, snapshot.Options) ([]snapshot.Tree, func(), error) {
 				return nil, nil, take(&backups)
 			},
 		}))

@@ -25,7 +25,7 @@ type Config struct {
 	Local directory.Driver
 	Host  Host
 	// Capture is snapshot.Manager.CaptureWith.
-	Capture func(ctx context.Context, handles []string, hostDirs map[string]snapshot.HostDir) ([]snapshot.Tree, func(), error)
+	Capture func(ctx context.Context, handles []string, options snapshot.Options) ([]snapshot.Tree, func(), error)
 	// Fill is space.Keeper's method.
 	Fill func(ctx context.Context, handle string, size int64, fill func(ctx context.Context, dir string) error) error
 	// Intact, if set, returns a driver.ErrLost for a volume whose directory exists, but is not its data.
@@ -74,7 +74,7 @@ func (s *Service) Transfer(stream volumev1.NodeBackupService_TransferServer) err
 		if request.GetRestore() != nil {
 			return statusOf(s.restore(ctx, session, request.GetRestore()))
 		}
-		return statusOf(s.backUp(ctx, session, volumes))
+		return statusOf(s.backUp(ctx, session, volumes, request.GetBackup().GetBarrier()))
 	})
 }
 
@@ -115,7 +115,7 @@ func (s *Service) lost(handle string) bool {
 	return s.cfg.Intact != nil && errors.Is(s.cfg.Intact(handle), driver.ErrLost)
 }
 
-func (s *Service) backUp(ctx context.Context, session *remote.Session, volumes []*volumev1.TransferVolume) error {
+func (s *Service) backUp(ctx context.Context, session *remote.Session, volumes []*volumev1.TransferVolume, barrier string) error {
 	// A volume without a directory is not stored as empty: the node may have lost the data, and an empty snapshot
 	// would displace the good snapshots.
 	hostDirs, err := s.cfg.Host.sources(volumes)
@@ -131,8 +131,8 @@ func (s *Service) backUp(ctx context.Context, session *remote.Session, volumes [
 		}
 	}
 	captured := map[string]snapshot.Tree{}
-	if len(handles) > 0 {
-		trees, release, err := s.cfg.Capture(ctx, handles, hostDirs)
+	if len(handles) > 0 || barrier != "" { // The other nodes wait for this one.
+		trees, release, err := s.cfg.Capture(ctx, handles, snapshot.Options{HostDirs: hostDirs, Barrier: barrier})
 		if err != nil {
 			return err
 		}

@@ -74,10 +74,10 @@ func newNode(t testing.TB) *node {
 			}
 			return nil
 		},
-		Capture: func(_ context.Context, handles []string, hostDirs map[string]snapshot.HostDir) (trees []snapshot.Tree, release func(), err error) {
+		Capture: func(_ context.Context, handles []string, options snapshot.Options) (trees []snapshot.Tree, release func(), err error) {
 			time.Sleep(n.captureTime)
 			for _, handle := range handles {
-				trees = append(trees, snapshot.Tree{Handle: handle, Dir: cmp.Or(hostDirs[handle].Resolved, n.local.Path(handle))})
+				trees = append(trees, snapshot.Tree{Handle: handle, Dir: cmp.Or(options.HostDirs[handle].Resolved, n.local.Path(handle))})
 			}
 			return trees, func() { n.released <- struct{}{} }, nil
 		},

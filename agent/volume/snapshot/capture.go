@@ -3,6 +3,8 @@ package snapshot
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,7 +37,7 @@ type Tree struct {
 // release is called, unless Tree.Verify fails, and do not block other captures. ctx must last until then. Capture
 // does not take the volumes' locks, so the caller may hold them.
 func (m *Manager) Capture(ctx context.Context, handles []string) (trees []Tree, release func(), err error) {
-	return m.CaptureWith(ctx, handles, nil)
+	return m.CaptureWith(ctx, handles, Options{})
 }
 
 // HostDir is a directory outside the volumes directory.
@@ -44,8 +46,19 @@ type HostDir struct {
 	Path, Resolved string
 }
 
-// CaptureWith is Capture, but the handles in hostDirs stand for those directories.
-func (m *Manager) CaptureWith(ctx context.Context, handles []string, hostDirs map[string]HostDir) (trees []Tree, release func(), err error) {
+// Options extend a capture.
+type Options struct {
+	// HostDirs has the handles that stand for directories of the host.
+	HostDirs map[string]HostDir
+	// Barrier names the call of Synchronize that aligns the capture with those of other nodes. If there is no
+	// such call, the node captures alone.
+	Barrier string
+}
+
+// CaptureWith is Capture with options.
+func (m *Manager) CaptureWith(ctx context.Context, handles []string, options Options) (trees []Tree, release func(), err error) {
+	b, leave := m.barriers.join(options.Barrier)
+	defer leave()
 	for _, handle := range handles {
 		if err := directory.CheckHandle(handle); err != nil {
 			return nil, nil, err
@@ -53,14 +66,14 @@ func (m *Manager) CaptureWith(ctx context.Context, handles []string, hostDirs ma
 	}
 	shadows, targets := make([]*shadow, len(handles)), make([]*target, len(handles))
 	for i, handle := range handles {
-		if dir, ok := hostDirs[handle]; ok {
+		if dir, ok := options.HostDirs[handle]; ok {
 			shadows[i] = m.hold(m.newHostTarget(handle, dir))
 		} else {
 			shadows[i] = m.hold(m.newTarget(handle, m.scratch()))
 		}
 		targets[i] = shadows[i].target
 	}
-	lease, err := m.update(ctx, shadows, targets)
+	lease, err := m.update(ctx, shadows, targets, b)
 	m.measure(shadows)
 	if err != nil {
 		// The next attempt continues with a partial copy, if there is space for it.
@@ -84,12 +97,38 @@ func (m *Manager) CaptureWith(ctx context.Context, handles []string, hostDirs ma
 	}), nil
 }
 
-func (m *Manager) update(ctx context.Context, shadows []*shadow, targets []*target) (*space.Lease, error) {
+func (m *Manager) update(ctx context.Context, shadows []*shadow, targets []*target, b *barrier) (*space.Lease, error) {
 	for _, s := range shadows {
 		s.mirroring.Lock()
 		defer s.mirroring.Unlock()
 	}
-	return m.take(ctx, targets, space.Request{Kind: space.Capture})
+	return m.take(ctx, targets, space.Request{Kind: space.Capture}, b)
+}
+
+// CaptureInto copies volumes at one instant to the caller's directories, and makes the copies durable. dirs maps the
+// volumes' handles to paths on the volumes' disk that do not exist yet. The trees are ordered by handle, and stay until the
+// caller deletes them with directory.Remove, which it must also do after an error. barrier is as in Options.
+func (m *Manager) CaptureInto(ctx context.Context, dirs map[string]string, kind space.Kind, barrier string) ([]Tree, error) {
+	b, leave := m.barriers.join(barrier)
+	defer leave()
+	var targets []*target
+	for _, handle := range slices.Sorted(maps.Keys(dirs)) {
+		if err := directory.CheckHandle(handle); err != nil {
+			return nil, err
+		}
+		targets = append(targets, m.newTarget(handle, dirs[handle]))
+	}
+	if err := m.takeLasting(ctx, targets, space.Request{Kind: kind}, b); err != nil {
+		return nil, err
+	}
+	var trees []Tree
+	for _, t := range targets {
+		if err := directory.Sync(t.Dir); err != nil {
+			return nil, err
+		}
+		trees = append(trees, t.Tree)
+	}
+	return trees, nil
 }
 
 // Unchanged reports whether a volume still equals a tree, which may have been released. It pauses no pod and

@@ -32,7 +32,7 @@ func (m *Manager) clone(ctx context.Context, handle, dir string, request space.R
 	}
 	t := m.newTarget(handle, dir)
 	if !t.subvolume {
-		return m.takeLasting(ctx, []*target{t}, request)
+		return m.takeLasting(ctx, []*target{t}, request, nil)
 	}
 	trees, release, err := m.Capture(ctx, []string{handle})
 	if err != nil {

@@ -20,7 +20,7 @@ func TestHostDirIsCapturedWithVolumes(t *testing.T) {
 	for _, content := range []string{"first", "after the symlink has changed"} {
 		dir := t.TempDir()
 		r.must(os.WriteFile(filepath.Join(dir, "file"), []byte(content), 0o600))
-		trees, release, err := r.CaptureWith(t.Context(), []string{"a", "host"}, map[string]snapshot.HostDir{"host": {Path: "/srv", Resolved: dir}})
+		trees, release, err := r.CaptureWith(t.Context(), []string{"a", "host"}, snapshot.Options{HostDirs: map[string]snapshot.HostDir{"host": {Path: "/srv", Resolved: dir}}})
 		r.must(err)
 		r.must(os.Remove(filepath.Join(dir, "file")))
 		r.expect(trees[0].Dir, "volume")

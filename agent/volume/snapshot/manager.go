@@ -71,6 +71,7 @@ type Manager struct {
 	publishing sync.Mutex
 	emptying   sync.Mutex
 	rests      rests
+	barriers   barriers
 
 	mu       sync.Mutex
 	shadows  map[string]*shadow // by volume

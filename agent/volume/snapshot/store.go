@@ -106,7 +106,7 @@ func (m *Manager) create(ctx context.Context, volumes map[string]string) (map[st
 	for i, handle := range missing {
 		targets[i] = m.newTarget(volumes[handle], filepath.Join(batch, handle, dataName))
 	}
-	if err := m.takeLasting(ctx, targets, space.Request{Kind: space.Snapshot}); err != nil {
+	if err := m.takeLasting(ctx, targets, space.Request{Kind: space.Snapshot}, nil); err != nil {
 		return nil, err
 	}
 	for i, t := range targets {

@@ -28,8 +28,8 @@ const (
 var errNewWriter = errors.New("a new pod, or a process outside its pods, used the volume while it was captured; try again")
 
 // take makes the targets show their volumes at one instant. It completes the request for their space, and returns
-// the lease, which the caller ends.
-func (m *Manager) take(ctx context.Context, targets []*target, request space.Request) (_ *space.Lease, err error) {
+// the lease, which the caller ends. b may be nil.
+func (m *Manager) take(ctx context.Context, targets []*target, request space.Request, b *barrier) (_ *space.Lease, err error) {
 	defer func() { m.noteResult(targets, err) }()
 	roots := make([]fs.FileInfo, len(targets))
 	for i, t := range targets {
@@ -51,7 +51,10 @@ func (m *Manager) take(ctx context.Context, targets []*target, request space.Req
 	err = lease.Do(func(ctx context.Context) error {
 		ctx, cancel := budget.WithTime(ctx, request.Bytes)
 		defer cancel()
-		err := m.converge(ctx, targets)
+		done, err := m.follow(ctx, targets, b)
+		if err == nil && !done {
+			err = m.converge(ctx, targets)
+		}
 		if err == nil {
 			err = finishAll(ctx, targets, roots)
 		}
@@ -78,8 +81,8 @@ func (m *Manager) root(t *target) (fs.FileInfo, error) {
 }
 
 // takeLasting is take for targets that stay.
-func (m *Manager) takeLasting(ctx context.Context, targets []*target, request space.Request) error {
-	lease, err := m.take(ctx, targets, request)
+func (m *Manager) takeLasting(ctx context.Context, targets []*target, request space.Request, b *barrier) error {
+	lease, err := m.take(ctx, targets, request, b)
 	if err != nil {
 		return err
 	}
@@ -106,46 +109,72 @@ func (m *Manager) converge(ctx context.Context, targets []*target) error {
 	if len(targets) == 1 && targets[0].subvolume {
 		return cutAll(ctx, targets)
 	}
-	var last time.Duration
-	limit, pauses := m.cfg.PauseLimit, 0
-	for pass := 1; ; pass++ {
-		// If nothing has changed since a pass that ended before now, the copies show the volumes as they are now.
-		now := time.Now()
-		if !slices.ContainsFunc(targets, func(t *target) bool { return !t.unchanged(ctx) }) {
-			for _, t := range targets {
-				t.Time, t.Pause = now, 0
-			}
-			return nil
-		}
-		now = time.Now()
-		for _, t := range targets {
-			if err := t.advance(ctx); err != nil {
-				return &remote.VolumeError{Handle: t.Handle, Err: fmt.Errorf("copy volume %s: %w", t.Handle, err)}
-			}
-		}
-		took := time.Since(now)
-		shrinks := pass == 1 || took < last*3/4
-		last = took
-		if took > limit/10 && shrinks && pass < maxPasses {
-			continue
+	var done passes
+	for pauses := 0; ; {
+		if idle, err := m.approach(ctx, targets, &done); idle || err != nil {
+			return err
 		}
 		pods, err := m.writers(ctx, targets)
 		if err != nil {
 			return err
 		}
-		// A pause that is likely to fail would only disturb the pods.
-		if err = errPauseLimit; took < limit || len(pods) == 0 {
+		if err = errPauseLimit; m.mayPause(done, pods) {
 			pauses++
-			err = m.cutPaused(ctx, targets, pods)
+			err = m.cutPaused(ctx, targets, pods, func(ctx context.Context) error { return cutAll(ctx, targets) })
 		}
 		switch busy := errors.Is(err, errPauseLimit); {
-		case (busy || errors.Is(err, errNewWriter)) && pauses < maxPauses && pass < maxPasses:
+		case (busy || errors.Is(err, errNewWriter)) && pauses < maxPauses && done.count < maxPasses:
 		case busy:
-			return m.tooBusy(took)
+			return m.tooBusy(done.last)
 		default:
 			return err
 		}
 	}
+}
+
+// passes describes the copies of changes so far.
+type passes struct {
+	count int
+	last  time.Duration
+}
+
+// approach copies changes while the pods run, until a pass is short or no longer shrinks. With idle, the copies are complete.
+func (m *Manager) approach(ctx context.Context, targets []*target, done *passes) (idle bool, err error) {
+	for {
+		if confirmUnchanged(ctx, targets) {
+			return true, nil
+		}
+		begin := time.Now()
+		for _, t := range targets {
+			if err := t.advance(ctx); err != nil {
+				return false, &remote.VolumeError{Handle: t.Handle, Err: fmt.Errorf("copy volume %s: %w", t.Handle, err)}
+			}
+		}
+		took := time.Since(begin)
+		shrinks := done.count == 0 || took < done.last*3/4
+		done.count++
+		done.last = took
+		if took <= m.cfg.PauseLimit/10 || !shrinks || done.count >= maxPasses {
+			return false, nil
+		}
+	}
+}
+
+// confirmUnchanged reports whether nothing has changed since the last pass. The copies then show the volumes as they are now.
+func confirmUnchanged(ctx context.Context, targets []*target) bool {
+	now := time.Now()
+	if slices.ContainsFunc(targets, func(t *target) bool { return !t.unchanged(ctx) }) {
+		return false
+	}
+	for _, t := range targets {
+		t.Time, t.Pause = now, 0
+	}
+	return true
+}
+
+// mayPause is false if a pause is likely to fail, and would only disturb the pods.
+func (m *Manager) mayPause(done passes, pods freezers) bool {
+	return done.last < m.cfg.PauseLimit || len(pods) == 0
 }
 
 func cutAll(ctx context.Context, targets []*target) error {
@@ -159,8 +188,9 @@ func cutAll(ctx context.Context, targets []*target) error {
 	return nil
 }
 
-func (m *Manager) cutPaused(ctx context.Context, targets []*target, pods freezers) error {
-	pause, err := m.paused(ctx, pods, func(ctx context.Context) error { return cutAll(ctx, targets) })
+// cutPaused calls cut during a pause, and checks that the pause has covered all writers.
+func (m *Manager) cutPaused(ctx context.Context, targets []*target, pods freezers, cut func(context.Context) error) error {
+	pause, err := m.paused(ctx, pods, cut)
 	if errors.Is(err, filetree.ErrChanged) {
 		return errNewWriter
 	}

@@ -410,7 +410,9 @@ func (*TransferResponse_Result) isTransferResponse_Message() {}
 type TransferBackup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// volumes are the volumes of one group.
-	Volumes       []*TransferVolume `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Volumes []*TransferVolume `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// barrier, if set, names an open call of SnapshotService.Synchronize, which the capture follows.
+	Barrier       string `protobuf:"bytes,2,opt,name=barrier,proto3" json:"barrier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -450,6 +452,13 @@ func (x *TransferBackup) GetVolumes() []*TransferVolume {
 		return x.Volumes
 	}
 	return nil
+}
+
+func (x *TransferBackup) GetBarrier() string {
+	if x != nil {
+		return x.Barrier
+	}
+	return ""
 }
 
 // TransferRestore creates a volume from a backup.
@@ -921,9 +930,10 @@ const file_muster_volume_v1_nodebackup_proto_rawDesc = "" +
 	"\toperation\x18\x02 \x01(\v2#.muster.volume.v1.TransferOperationH\x00R\toperation\x12@\n" +
 	"\bprogress\x18\x03 \x01(\v2\".muster.volume.v1.TransferProgressH\x00R\bprogress\x12:\n" +
 	"\x06result\x18\x04 \x01(\v2 .muster.volume.v1.TransferResultH\x00R\x06resultB\t\n" +
-	"\amessage\"L\n" +
+	"\amessage\"f\n" +
 	"\x0eTransferBackup\x12:\n" +
-	"\avolumes\x18\x01 \x03(\v2 .muster.volume.v1.TransferVolumeR\avolumes\"\x83\x01\n" +
+	"\avolumes\x18\x01 \x03(\v2 .muster.volume.v1.TransferVolumeR\avolumes\x12\x18\n" +
+	"\abarrier\x18\x02 \x01(\tR\abarrier\"\x83\x01\n" +
 	"\x0fTransferRestore\x128\n" +
 	"\x06volume\x18\x01 \x01(\v2 .muster.volume.v1.TransferVolumeR\x06volume\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\"\n" +

@@ -24,6 +24,64 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// BarrierStep is a step of a capture. The three steps are requested in order, and may be repeated.
+type BarrierStep int32
+
+const (
+	// BARRIER_STEP_UNSPECIFIED fails.
+	BarrierStep_BARRIER_STEP_UNSPECIFIED BarrierStep = 0
+	// BARRIER_STEP_PREPARE copies the volumes until few changes remain.
+	BarrierStep_BARRIER_STEP_PREPARE BarrierStep = 1
+	// BARRIER_STEP_FREEZE pauses the volumes' pods, for at most 2 seconds. The final pass follows the response.
+	BarrierStep_BARRIER_STEP_FREEZE BarrierStep = 2
+	// BARRIER_STEP_THAW resumes the pods after the final pass. It succeeds if the copies equal the volumes
+	// throughout the time from the response to BARRIER_STEP_FREEZE until this request.
+	BarrierStep_BARRIER_STEP_THAW BarrierStep = 3
+)
+
+// Enum value maps for BarrierStep.
+var (
+	BarrierStep_name = map[int32]string{
+		0: "BARRIER_STEP_UNSPECIFIED",
+		1: "BARRIER_STEP_PREPARE",
+		2: "BARRIER_STEP_FREEZE",
+		3: "BARRIER_STEP_THAW",
+	}
+	BarrierStep_value = map[string]int32{
+		"BARRIER_STEP_UNSPECIFIED": 0,
+		"BARRIER_STEP_PREPARE":     1,
+		"BARRIER_STEP_FREEZE":      2,
+		"BARRIER_STEP_THAW":        3,
+	}
+)
+
+func (x BarrierStep) Enum() *BarrierStep {
+	p := new(BarrierStep)
+	*p = x
+	return p
+}
+
+func (x BarrierStep) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (BarrierStep) Descriptor() protoreflect.EnumDescriptor {
+	return file_muster_volume_v1_snapshot_proto_enumTypes[0].Descriptor()
+}
+
+func (BarrierStep) Type() protoreflect.EnumType {
+	return &file_muster_volume_v1_snapshot_proto_enumTypes[0]
+}
+
+func (x BarrierStep) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use BarrierStep.Descriptor instead.
+func (BarrierStep) EnumDescriptor() ([]byte, []int) {
+	return file_muster_volume_v1_snapshot_proto_rawDescGZIP(), []int{0}
+}
+
 // CreateSnapshotsRequest names the snapshots to take together.
 type CreateSnapshotsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -419,6 +477,107 @@ func (*DeleteSnapshotResponse) Descriptor() ([]byte, []int) {
 	return file_muster_volume_v1_snapshot_proto_rawDescGZIP(), []int{7}
 }
 
+// SynchronizeRequest opens a barrier, or requests a step.
+type SynchronizeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// barrier is a random ID, in the first request only. The capture must name it after the first response.
+	Barrier string `protobuf:"bytes,1,opt,name=barrier,proto3" json:"barrier,omitempty"`
+	// step is set in the other requests.
+	Step          BarrierStep `protobuf:"varint,2,opt,name=step,proto3,enum=muster.volume.v1.BarrierStep" json:"step,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SynchronizeRequest) Reset() {
+	*x = SynchronizeRequest{}
+	mi := &file_muster_volume_v1_snapshot_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SynchronizeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SynchronizeRequest) ProtoMessage() {}
+
+func (x *SynchronizeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_volume_v1_snapshot_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SynchronizeRequest.ProtoReflect.Descriptor instead.
+func (*SynchronizeRequest) Descriptor() ([]byte, []int) {
+	return file_muster_volume_v1_snapshot_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SynchronizeRequest) GetBarrier() string {
+	if x != nil {
+		return x.Barrier
+	}
+	return ""
+}
+
+func (x *SynchronizeRequest) GetStep() BarrierStep {
+	if x != nil {
+		return x.Step
+	}
+	return BarrierStep_BARRIER_STEP_UNSPECIFIED
+}
+
+// SynchronizeResponse is the result of a request.
+type SynchronizeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ok is true if the step has succeeded.
+	Ok            bool `protobuf:"varint,1,opt,name=ok,proto3" json:"ok,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SynchronizeResponse) Reset() {
+	*x = SynchronizeResponse{}
+	mi := &file_muster_volume_v1_snapshot_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SynchronizeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SynchronizeResponse) ProtoMessage() {}
+
+func (x *SynchronizeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_volume_v1_snapshot_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SynchronizeResponse.ProtoReflect.Descriptor instead.
+func (*SynchronizeResponse) Descriptor() ([]byte, []int) {
+	return file_muster_volume_v1_snapshot_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *SynchronizeResponse) GetOk() bool {
+	if x != nil {
+		return x.Ok
+	}
+	return false
+}
+
 var File_muster_volume_v1_snapshot_proto protoreflect.FileDescriptor
 
 const file_muster_volume_v1_snapshot_proto_rawDesc = "" +
@@ -443,11 +602,22 @@ const file_muster_volume_v1_snapshot_proto_rawDesc = "" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\"/\n" +
 	"\x15DeleteSnapshotRequest\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\tR\x06handle\"\x18\n" +
-	"\x16DeleteSnapshotResponse2\xd5\x02\n" +
+	"\x16DeleteSnapshotResponse\"a\n" +
+	"\x12SynchronizeRequest\x12\x18\n" +
+	"\abarrier\x18\x01 \x01(\tR\abarrier\x121\n" +
+	"\x04step\x18\x02 \x01(\x0e2\x1d.muster.volume.v1.BarrierStepR\x04step\"%\n" +
+	"\x13SynchronizeResponse\x12\x0e\n" +
+	"\x02ok\x18\x01 \x01(\bR\x02ok*u\n" +
+	"\vBarrierStep\x12\x1c\n" +
+	"\x18BARRIER_STEP_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14BARRIER_STEP_PREPARE\x10\x01\x12\x17\n" +
+	"\x13BARRIER_STEP_FREEZE\x10\x02\x12\x15\n" +
+	"\x11BARRIER_STEP_THAW\x10\x032\xbc\x03\n" +
 	"\x0fSnapshotService\x12m\n" +
 	"\x0fCreateSnapshots\x12(.muster.volume.v1.CreateSnapshotsRequest\x1a).muster.volume.v1.CreateSnapshotsResponse\"\x05\xba\xeb\x18\x01\x05\x12g\n" +
 	"\rListSnapshots\x12&.muster.volume.v1.ListSnapshotsRequest\x1a'.muster.volume.v1.ListSnapshotsResponse\"\x05\xba\xeb\x18\x01\x05\x12j\n" +
-	"\x0eDeleteSnapshot\x12'.muster.volume.v1.DeleteSnapshotRequest\x1a(.muster.volume.v1.DeleteSnapshotResponse\"\x05\xba\xeb\x18\x01\x05B<Z:github.com/musterhq/muster/proto/muster/volume/v1;volumev1b\x06proto3"
+	"\x0eDeleteSnapshot\x12'.muster.volume.v1.DeleteSnapshotRequest\x1a(.muster.volume.v1.DeleteSnapshotResponse\"\x05\xba\xeb\x18\x01\x05\x12e\n" +
+	"\vSynchronize\x12$.muster.volume.v1.SynchronizeRequest\x1a%.muster.volume.v1.SynchronizeResponse\"\x05\xba\xeb\x18\x01\x03(\x010\x01B<Z:github.com/musterhq/muster/proto/muster/volume/v1;volumev1b\x06proto3"
 
 var (
 	file_muster_volume_v1_snapshot_proto_rawDescOnce sync.Once
@@ -461,35 +631,42 @@ func file_muster_volume_v1_snapshot_proto_rawDescGZIP() []byte {
 	return file_muster_volume_v1_snapshot_proto_rawDescData
 }
 
-var file_muster_volume_v1_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_muster_volume_v1_snapshot_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_muster_volume_v1_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_muster_volume_v1_snapshot_proto_goTypes = []any{
-	(*CreateSnapshotsRequest)(nil),  // 0: muster.volume.v1.CreateSnapshotsRequest
-	(*SnapshotSpec)(nil),            // 1: muster.volume.v1.SnapshotSpec
-	(*CreateSnapshotsResponse)(nil), // 2: muster.volume.v1.CreateSnapshotsResponse
-	(*SnapshotInfo)(nil),            // 3: muster.volume.v1.SnapshotInfo
-	(*ListSnapshotsRequest)(nil),    // 4: muster.volume.v1.ListSnapshotsRequest
-	(*ListSnapshotsResponse)(nil),   // 5: muster.volume.v1.ListSnapshotsResponse
-	(*DeleteSnapshotRequest)(nil),   // 6: muster.volume.v1.DeleteSnapshotRequest
-	(*DeleteSnapshotResponse)(nil),  // 7: muster.volume.v1.DeleteSnapshotResponse
-	(*timestamppb.Timestamp)(nil),   // 8: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 9: google.protobuf.Duration
+	(BarrierStep)(0),                // 0: muster.volume.v1.BarrierStep
+	(*CreateSnapshotsRequest)(nil),  // 1: muster.volume.v1.CreateSnapshotsRequest
+	(*SnapshotSpec)(nil),            // 2: muster.volume.v1.SnapshotSpec
+	(*CreateSnapshotsResponse)(nil), // 3: muster.volume.v1.CreateSnapshotsResponse
+	(*SnapshotInfo)(nil),            // 4: muster.volume.v1.SnapshotInfo
+	(*ListSnapshotsRequest)(nil),    // 5: muster.volume.v1.ListSnapshotsRequest
+	(*ListSnapshotsResponse)(nil),   // 6: muster.volume.v1.ListSnapshotsResponse
+	(*DeleteSnapshotRequest)(nil),   // 7: muster.volume.v1.DeleteSnapshotRequest
+	(*DeleteSnapshotResponse)(nil),  // 8: muster.volume.v1.DeleteSnapshotResponse
+	(*SynchronizeRequest)(nil),      // 9: muster.volume.v1.SynchronizeRequest
+	(*SynchronizeResponse)(nil),     // 10: muster.volume.v1.SynchronizeResponse
+	(*timestamppb.Timestamp)(nil),   // 11: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 12: google.protobuf.Duration
 }
 var file_muster_volume_v1_snapshot_proto_depIdxs = []int32{
-	1, // 0: muster.volume.v1.CreateSnapshotsRequest.snapshots:type_name -> muster.volume.v1.SnapshotSpec
-	3, // 1: muster.volume.v1.CreateSnapshotsResponse.snapshots:type_name -> muster.volume.v1.SnapshotInfo
-	8, // 2: muster.volume.v1.SnapshotInfo.time:type_name -> google.protobuf.Timestamp
-	9, // 3: muster.volume.v1.SnapshotInfo.pause:type_name -> google.protobuf.Duration
-	0, // 4: muster.volume.v1.SnapshotService.CreateSnapshots:input_type -> muster.volume.v1.CreateSnapshotsRequest
-	4, // 5: muster.volume.v1.SnapshotService.ListSnapshots:input_type -> muster.volume.v1.ListSnapshotsRequest
-	6, // 6: muster.volume.v1.SnapshotService.DeleteSnapshot:input_type -> muster.volume.v1.DeleteSnapshotRequest
-	2, // 7: muster.volume.v1.SnapshotService.CreateSnapshots:output_type -> muster.volume.v1.CreateSnapshotsResponse
-	5, // 8: muster.volume.v1.SnapshotService.ListSnapshots:output_type -> muster.volume.v1.ListSnapshotsResponse
-	7, // 9: muster.volume.v1.SnapshotService.DeleteSnapshot:output_type -> muster.volume.v1.DeleteSnapshotResponse
-	7, // [7:10] is the sub-list for method output_type
-	4, // [4:7] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	2,  // 0: muster.volume.v1.CreateSnapshotsRequest.snapshots:type_name -> muster.volume.v1.SnapshotSpec
+	4,  // 1: muster.volume.v1.CreateSnapshotsResponse.snapshots:type_name -> muster.volume.v1.SnapshotInfo
+	11, // 2: muster.volume.v1.SnapshotInfo.time:type_name -> google.protobuf.Timestamp
+	12, // 3: muster.volume.v1.SnapshotInfo.pause:type_name -> google.protobuf.Duration
+	0,  // 4: muster.volume.v1.SynchronizeRequest.step:type_name -> muster.volume.v1.BarrierStep
+	1,  // 5: muster.volume.v1.SnapshotService.CreateSnapshots:input_type -> muster.volume.v1.CreateSnapshotsRequest
+	5,  // 6: muster.volume.v1.SnapshotService.ListSnapshots:input_type -> muster.volume.v1.ListSnapshotsRequest
+	7,  // 7: muster.volume.v1.SnapshotService.DeleteSnapshot:input_type -> muster.volume.v1.DeleteSnapshotRequest
+	9,  // 8: muster.volume.v1.SnapshotService.Synchronize:input_type -> muster.volume.v1.SynchronizeRequest
+	3,  // 9: muster.volume.v1.SnapshotService.CreateSnapshots:output_type -> muster.volume.v1.CreateSnapshotsResponse
+	6,  // 10: muster.volume.v1.SnapshotService.ListSnapshots:output_type -> muster.volume.v1.ListSnapshotsResponse
+	8,  // 11: muster.volume.v1.SnapshotService.DeleteSnapshot:output_type -> muster.volume.v1.DeleteSnapshotResponse
+	10, // 12: muster.volume.v1.SnapshotService.Synchronize:output_type -> muster.volume.v1.SynchronizeResponse
+	9,  // [9:13] is the sub-list for method output_type
+	5,  // [5:9] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_muster_volume_v1_snapshot_proto_init() }
@@ -502,13 +679,14 @@ func file_muster_volume_v1_snapshot_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_volume_v1_snapshot_proto_rawDesc), len(file_muster_volume_v1_snapshot_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   8,
+			NumEnums:      1,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_muster_volume_v1_snapshot_proto_goTypes,
 		DependencyIndexes: file_muster_volume_v1_snapshot_proto_depIdxs,
+		EnumInfos:         file_muster_volume_v1_snapshot_proto_enumTypes,
 		MessageInfos:      file_muster_volume_v1_snapshot_proto_msgTypes,
 	}.Build()
 	File_muster_volume_v1_snapshot_proto = out.File

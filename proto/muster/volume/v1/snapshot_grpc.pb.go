@@ -22,6 +22,7 @@ const (
 	SnapshotService_CreateSnapshots_FullMethodName = "/muster.volume.v1.SnapshotService/CreateSnapshots"
 	SnapshotService_ListSnapshots_FullMethodName   = "/muster.volume.v1.SnapshotService/ListSnapshots"
 	SnapshotService_DeleteSnapshot_FullMethodName  = "/muster.volume.v1.SnapshotService/DeleteSnapshot"
+	SnapshotService_Synchronize_FullMethodName     = "/muster.volume.v1.SnapshotService/Synchronize"
 )
 
 // SnapshotServiceClient is the client API for SnapshotService service.
@@ -42,6 +43,10 @@ type SnapshotServiceClient interface {
 	// DeleteSnapshot deletes a snapshot, and succeeds if there is none. It fails with
 	// FAILED_PRECONDITION while a volume is waiting for the snapshot's data.
 	DeleteSnapshot(ctx context.Context, in *DeleteSnapshotRequest, opts ...grpc.CallOption) (*DeleteSnapshotResponse, error)
+	// Synchronize opens a barrier, through which the caller steps one capture on this node together with captures
+	// on other nodes. Each request gets one response. Once the caller closes its side, the capture finishes
+	// alone, and then the stream ends. It requires the declared feature MusterLevel6.
+	Synchronize(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[SynchronizeRequest, SynchronizeResponse], error)
 }
 
 type snapshotServiceClient struct {
@@ -82,6 +87,19 @@ func (c *snapshotServiceClient) DeleteSnapshot(ctx context.Context, in *DeleteSn
 	return out, nil
 }
 
+func (c *snapshotServiceClient) Synchronize(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[SynchronizeRequest, SynchronizeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &SnapshotService_ServiceDesc.Streams[0], SnapshotService_Synchronize_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[SynchronizeRequest, SynchronizeResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type SnapshotService_SynchronizeClient = grpc.BidiStreamingClient[SynchronizeRequest, SynchronizeResponse]
+
 // SnapshotServiceServer is the server API for SnapshotService service.
 // All implementations must embed UnimplementedSnapshotServiceServer
 // for forward compatibility.
@@ -100,6 +118,10 @@ type SnapshotServiceServer interface {
 	// DeleteSnapshot deletes a snapshot, and succeeds if there is none. It fails with
 	// FAILED_PRECONDITION while a volume is waiting for the snapshot's data.
 	DeleteSnapshot(context.Context, *DeleteSnapshotRequest) (*DeleteSnapshotResponse, error)
+	// Synchronize opens a barrier, through which the caller steps one capture on this node together with captures
+	// on other nodes. Each request gets one response. Once the caller closes its side, the capture finishes
+	// alone, and then the stream ends. It requires the declared feature MusterLevel6.
+	Synchronize(grpc.BidiStreamingServer[SynchronizeRequest, SynchronizeResponse]) error
 	mustEmbedUnimplementedSnapshotServiceServer()
 }
 
@@ -118,6 +140,9 @@ func (UnimplementedSnapshotServiceServer) ListSnapshots(context.Context, *ListSn
 }
 func (UnimplementedSnapshotServiceServer) DeleteSnapshot(context.Context, *DeleteSnapshotRequest) (*DeleteSnapshotResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteSnapshot not implemented")
+}
+func (UnimplementedSnapshotServiceServer) Synchronize(grpc.BidiStreamingServer[SynchronizeRequest, SynchronizeResponse]) error {
+	return status.Error(codes.Unimplemented, "method Synchronize not implemented")
 }
 func (UnimplementedSnapshotServiceServer) mustEmbedUnimplementedSnapshotServiceServer() {}
 func (UnimplementedSnapshotServiceServer) testEmbeddedByValue()                         {}
@@ -194,6 +219,13 @@ func _SnapshotService_DeleteSnapshot_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SnapshotService_Synchronize_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(SnapshotServiceServer).Synchronize(&grpc.GenericServerStream[SynchronizeRequest, SynchronizeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type SnapshotService_SynchronizeServer = grpc.BidiStreamingServer[SynchronizeRequest, SynchronizeResponse]
+
 // SnapshotService_ServiceDesc is the grpc.ServiceDesc for SnapshotService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -214,6 +246,13 @@ var SnapshotService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _SnapshotService_DeleteSnapshot_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Synchronize",
+			Handler:       _SnapshotService_Synchronize_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+	},
 	Metadata: "muster/volume/v1/snapshot.proto",
 }
