@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/autobackup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/instant"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
@@ -31,6 +32,7 @@ func (s *Server) wireBackups() (err error) {
 		Members:  s.memberNames,
 		Data: autobackup.Volumes{
 			Backup:      volumeAgents{s.agents}.backUp,
+			Capture:     instant.Coordinator{Agents: s.agents, Logger: s.config.Logger.With("component", "backup")}.Capture,
 			Pinned:      restore.Pinned,
 			ImagesDir:   filepath.Join(s.config.DataDir, "images"),
 			FetchImages: func(ctx context.Context) error { return s.features.images.FetchMissing(ctx) },

@@ -13,6 +13,9 @@ import (
 // DefaultTimeout is Velero's limit for a hook without a valid timeout.
 const DefaultTimeout = 30 * time.Second
 
+// Domain is a part of every annotation's name.
+const Domain = "hook.backup.velero.io"
+
 // Phase says when a hook runs.
 type Phase string
 
@@ -23,7 +26,7 @@ const (
 )
 
 // Key returns the name of one of the phase's annotations.
-func (p Phase) Key(field string) string { return string(p) + ".hook.backup.velero.io/" + field }
+func (p Phase) Key(field string) string { return string(p) + "." + Domain + "/" + field }
 
 // Hook is a command in a container. No shell interprets it.
 type Hook struct {

@@ -39,6 +39,8 @@ type Volume struct {
 	// Hostname and Tags are recorded in a new snapshot.
 	Hostname string
 	Tags     []string
+	// Barrier, if set, aligns the capture with those of other nodes. It is the same for all volumes of a backup.
+	Barrier string
 }
 
 func (v Volume) message(tree restic.ID) *volumev1.TransferVolume {
@@ -95,6 +97,7 @@ func (b *groupBackup) run(ctx context.Context) {
 		if result.Err != nil {
 			continue
 		}
+		request.Barrier = v.Barrier
 		request.Volumes = append(request.Volumes, v.message(parent.Tree))
 		transfers = append(transfers, &transfer{
 			backend: v.Repository.Backend(), writable: true,

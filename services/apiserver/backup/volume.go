@@ -35,6 +35,9 @@ type Volume struct {
 	// Taken is when that backup started, and Size the total size of its files in bytes.
 	Taken time.Time `json:"taken,omitzero"`
 	Size  int64     `json:"size,omitempty"`
+	// Inconsistent is true if other volumes of the same application or Helm release were captured at another instant than
+	// Snapshot. It is never set below level.Moments, where only the volumes of one pod share an instant.
+	Inconsistent bool `json:"inconsistent,omitempty"`
 	// Error is why the latest attempt failed. Snapshot is then from an earlier attempt.
 	Error string `json:"error,omitempty"`
 }

@@ -106,6 +106,7 @@ var keyRules = []keyRule{
 var extensionKeys = map[string][]string{
 	"":                 {"issuer", "standby", "standby_interval", "failover"},
 	"volumes":          {"size", "storage_class", "standby", "standby_interval", "failover"},
+	"services":         {"pre_backup", "post_backup", "backup_timeout"},
 	"services.volumes": {"size", "storage_class", "standby", "standby_interval", "failover"},
 }
 
@@ -208,7 +209,7 @@ func (c keyChecker) report(key string, at project.Path, rule keyRule) {
 
 func (c keyChecker) checkExtension(key string, at project.Path, value any) {
 	const usage = "x-muster can have issuer at the top level, size and storage_class in a volume, " +
-		"and standby, standby_interval and failover in both"
+		"standby, standby_interval and failover in both, and pre_backup, post_backup and backup_timeout in a service"
 	settings, isMap := value.(map[string]any)
 	if value != nil && !isMap {
 		c.reject(at, "x-muster must be a mapping; %s", usage)

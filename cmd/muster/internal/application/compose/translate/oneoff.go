@@ -1,13 +1,16 @@
 package translate
 
 import (
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+	"github.com/musterhq/muster/internal/model/backuphook"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 )
@@ -78,6 +81,7 @@ func (t *translator) isolateOneOff() {
 	}
 	s := t.byName[o.Config.Name]
 	p := s.pod
+	maps.DeleteFunc(p.Annotations, func(key, _ string) bool { return strings.Contains(key, backuphook.Domain) })
 	if !o.UseAliases {
 		delete(p.Annotations, dockercompat.HostNames)
 	}

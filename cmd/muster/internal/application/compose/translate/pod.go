@@ -159,6 +159,7 @@ func (t *translator) buildPod(p *pod) {
 		c.Stdin = s.StdinOpen
 		c.setHealthcheck()
 		c.setLifecycle()
+		c.setBackupHooks()
 		c.setRestart()
 		c.publishPorts()
 		c.warnOfUnreadImage()

@@ -200,23 +200,32 @@ func groupsIn(view state.View, volumes []volume) [][]volume {
 	if len(volumes) == 0 {
 		return nil
 	}
-	volumeOf := map[string]string{} // by the namespace and name of a PVC
-	each(view, "persistentvolumeclaims", func(c *corev1.PersistentVolumeClaim) {
-		volumeOf[c.Namespace+"/"+c.Name] = c.Spec.VolumeName
-	})
+	volumeOf := boundVolumes(view)
 	users := usersIn(view, volumeOf)
 	return localvolume.Partition(volumes, func(v volume) (links []string) {
-		for _, pod := range users[v.handle] {
+		for _, pod := range v.usersAmong(users, volumeOf) {
 			links = append(links, v.host+"/"+pod)
-		}
-		// Both sides must agree: a released volume still names its former PVC, and a PVC may name any volume.
-		if claim := v.namespace + "/" + v.claim; volumeOf[claim] == v.name {
-			for _, pod := range users[claim] {
-				links = append(links, v.host+"/"+pod)
-			}
 		}
 		return links
 	})
+}
+
+// boundVolumes returns the volume that each PVC names, by the PVC's namespace and name.
+func boundVolumes(view state.View) map[string]string {
+	volumeOf := map[string]string{}
+	each(view, "persistentvolumeclaims", func(c *corev1.PersistentVolumeClaim) {
+		volumeOf[c.Namespace+"/"+c.Name] = c.Spec.VolumeName
+	})
+	return volumeOf
+}
+
+// usersAmong selects the volume's pods from the result of usersIn.
+func (v volume) usersAmong(users map[string][]string, volumeOf map[string]string) []string {
+	// Both sides must agree: a released volume still names its former PVC, and a PVC may name any volume.
+	if claim := v.namespace + "/" + v.claim; volumeOf[claim] == v.name {
+		return slices.Concat(users[v.handle], users[claim])
+	}
+	return users[v.handle]
 }
 
 // usersIn returns the pods that have not terminated, by the namespace and name of each of their PVCs, and by the handle

@@ -7,30 +7,35 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/instant"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// backUpGroup records new snapshots for all volumes of a group or for none, so that the records are of one instant.
-func (r *volumeRun) backUpGroup(ctx, work context.Context, group []volume) error {
+// backUpBatch records new snapshots for all volumes of a batch or for none, so that the records are of one instant.
+func (r *volumeRun) backUpBatch(ctx, work context.Context, b batch) error {
+	group := b.volumes
 	view := r.config.Replica.Store().View() // A restore may have found damage since the pass began.
 	records := make([]volumeRecord, len(group))
 	for i, v := range group {
 		records[i] = r.recordOf(view, v)
 	}
-	work, cancel := r.timeSlice(work)
+	work, cancel := r.timeSlice(work, b)
 	defer cancel()
 	work, stop := r.whileExists(work, group)
 	defer stop()
 	began := time.Now()
-	results, failure := r.transfer(work, group, records)
+	results, together, failure := r.transfer(work, b, records)
 	if errors.Is(failure, storage.ErrStalled) {
 		r.abort(failure)
 	}
@@ -57,6 +62,7 @@ func (r *volumeRun) backUpGroup(ctx, work context.Context, group []volume) error
 		if failure == nil && results[i].Err == nil {
 			v.Snapshot = results[i].Snapshot.ID.String()
 			v.Taken = began
+			v.Inconsistent = b.partial || !together
 			v.Size = results[i].Total.Bytes
 		}
 		put := record[volumeRecord]{key: v.Key(), value: v.storable(view)}.put()
@@ -100,32 +106,29 @@ func (r *volumeRun) whileExists(ctx context.Context, group []volume) (_ context.
 
 // transfer takes and checks a snapshot of each volume. It adds the repositories' passwords to the records. A volume
 // that has never had data does not fail its group, and its result keeps remote.ErrNoData.
-func (r *volumeRun) transfer(ctx context.Context, group []volume, records []volumeRecord) ([]remote.Result, error) {
+func (r *volumeRun) transfer(ctx context.Context, b batch, records []volumeRecord) (results []remote.Result, together bool, failure error) {
+	group := b.volumes
 	for i := range records {
 		if records[i].Damage == nil {
 			continue
 		}
 		if err := r.repair(ctx, &records[i]); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
 	registry := group[0].handle == backup.RegistryHandle
 	if err := group[0].unreachable(); err != nil && !registry {
-		return nil, err
+		return nil, false, err
 	}
 	targets, err := r.open(ctx, group, records)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	var results []remote.Result
 	if registry {
-		results = []remote.Result{r.backUpImages(ctx, targets[0])}
-	} else {
-		results = r.config.Data.Backup(ctx, group[0].node, targets, func(handle string, p restic.Progress) {
-			r.update(func() { r.bytes[handle] = p.Bytes })
-		})
+		results, together = []remote.Result{r.backUpImages(ctx, targets[0])}, true
+	} else if results, together, err = r.capture(ctx, b, targets); err != nil {
+		return nil, false, err
 	}
-	var failure error
 	for i, target := range targets {
 		err := accept(ctx, group[i], records[i].Volume, target.Repository, results[i])
 		if err != nil && len(group) > 1 {
@@ -136,7 +139,36 @@ func (r *volumeRun) transfer(ctx context.Context, group []volume, records []volu
 			failure = err
 		}
 	}
-	return results, failure
+	return results, together, failure
+}
+
+// capture backs up the volumes on all nodes of a batch, and returns a result for each target. An error is that of a hook.
+func (r *volumeRun) capture(ctx context.Context, b batch, targets []remote.Volume) (_ []remote.Result, together bool, err error) {
+	hosts := b.hosts()
+	nodes := make([]*corev1.Node, len(hosts))
+	positions := make([][]int, len(hosts)) // of each node's volumes
+	for i, v := range b.volumes {
+		node := slices.Index(hosts, v.host)
+		nodes[node] = v.node
+		positions[node] = append(positions[node], i)
+	}
+	results := make([]remote.Result, len(targets))
+	progress := func(handle string, p restic.Progress) { r.update(func() { r.bytes[handle] = p.Bytes }) }
+	together, err = r.config.Data.Capture(ctx, instant.Request{
+		Nodes: nodes,
+		Pods:  podsWithHooks(r.config.Replica.Store().View(), b.volumes),
+		Capture: func(ctx context.Context, node int, barrier string) {
+			var own []remote.Volume
+			for _, i := range positions[node] {
+				targets[i].Barrier = barrier
+				own = append(own, targets[i])
+			}
+			for j, result := range r.config.Data.Backup(ctx, nodes[node], own, progress) {
+				results[positions[node][j]] = result
+			}
+		},
+	})
+	return results, together, err
 }
 
 // failedVolume returns the volume that has caused the error of group[i].

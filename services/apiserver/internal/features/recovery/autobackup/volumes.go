@@ -18,13 +18,14 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/instant"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
 const (
 	// minVolumesTimeout is how long the volumes may take, unless the interval is longer.
 	minVolumesTimeout = 12 * time.Hour
-	// parallelNodes is how many nodes send data at a time.
+	// parallelNodes is how many nodes send data at a time, unless one batch has more.
 	parallelNodes = 2
 )
 
@@ -32,6 +33,8 @@ const (
 type Volumes struct {
 	// Backup runs remote.Backup on a node.
 	Backup func(ctx context.Context, node *corev1.Node, volumes []remote.Volume, progress func(handle string, p restic.Progress)) []remote.Result
+	// Capture is instant.Coordinator's method.
+	Capture func(context.Context, instant.Request) (together bool, err error)
 	// ImagesDir is the built-in registry's directory. FetchImages adds the images that only other servers have.
 	ImagesDir   string
 	FetchImages func(context.Context) error
@@ -52,7 +55,7 @@ type volumeRun struct {
 	done  map[string]bool
 	bytes map[string]int64
 	total int
-	// waiting is how many groups of the pass have not started.
+	// waiting is how many batches of the pass have not started.
 	waiting int
 	// full is set once a volume has failed for lack of space in the destination.
 	full bool
@@ -90,7 +93,7 @@ func (s *Service) backUpVolumes(ctx context.Context) error {
 	if errors.Is(unverified, storage.ErrStalled) {
 		abort(unverified)
 	}
-	// The second pass retries failures, and finds the volumes that were created or moved during the first.
+	// The second pass retries failures group by group, and finds the volumes that were created or moved during the first.
 	for range 2 {
 		var view state.View
 		view, err = s.latest(ctx)
@@ -107,34 +110,25 @@ func (s *Service) backUpVolumes(ctx context.Context) error {
 	return cmp.Or(volumeFailures(s.config.Replica.Store().View(), s.own.Place), unverified)
 }
 
-// pass backs up the groups that are not done. work limits the transfers, and ctx the recording of their results.
+// pass backs up the batches that are not done. work limits the transfers, and ctx the recording of their results.
 func (r *volumeRun) pass(ctx, work context.Context, view state.View) error {
-	groups := groupsIn(view, volumesIn(view))
-	if r.hasImages(view) {
-		groups = append(groups, []volume{{name: registryTitle, handle: backup.RegistryHandle}})
-	}
-	slices.SortStableFunc(groups, func(a, b []volume) int {
-		return compareUrgency(r.recordOf(view, a[0]).Volume, r.recordOf(view, b[0]).Volume)
-	})
 	var hosts []string
-	byHost := map[string][][]volume{}
-	r.total = 0
-	r.waiting = 0
-	for _, g := range groups {
-		r.total += len(g)
-		unfinished := slices.ContainsFunc(g, func(v volume) bool { return !r.done[v.handle] })
-		if !unfinished {
+	var spanning []batch
+	byHost := map[string][]batch{}
+	batches := r.unfinished(view)
+	for _, b := range batches {
+		if len(b.hosts()) > 1 {
+			spanning = append(spanning, b)
 			continue
 		}
-		host := g[0].host
+		host := b.volumes[0].host
 		if byHost[host] == nil {
 			hosts = append(hosts, host)
 		}
-		byHost[host] = append(byHost[host], g)
-		r.waiting++
+		byHost[host] = append(byHost[host], b)
 	}
-	r.update(func() {})
-	if r.waiting == 0 {
+	r.update(func() { r.waiting = len(batches) })
+	if len(batches) == 0 {
 		return nil
 	}
 	var nodes errgroup.Group
@@ -144,17 +138,44 @@ func (r *volumeRun) pass(ctx, work context.Context, view state.View) error {
 		nodes.SetLimit(1)
 	}
 	r.repositories.Admit = r.reserveForVolumes(view)
+	// An agent admits one backup at a time, so a batch on several nodes must have them to itself.
+	if err := r.backUpEach(ctx, work, spanning); err != nil {
+		return err
+	}
 	for _, host := range hosts {
-		nodes.Go(func() error {
-			for _, g := range byHost[host] {
-				if err := r.backUpGroup(ctx, work, g); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+		nodes.Go(func() error { return r.backUpEach(ctx, work, byHost[host]) })
 	}
 	return nodes.Wait()
+}
+
+// unfinished counts the volumes, and returns the batches that need a backup, the most urgent first.
+func (r *volumeRun) unfinished(view state.View) []batch {
+	batches := batchesIn(view, groupsIn(view, volumesIn(view)), func(v volume) bool {
+		done, tried := r.done[v.handle]
+		return tried && !done
+	})
+	if r.hasImages(view) {
+		batches = append(batches, batch{volumes: []volume{{name: registryTitle, handle: backup.RegistryHandle}}})
+	}
+	r.total = 0
+	for _, b := range batches {
+		r.total += len(b.volumes)
+	}
+	slices.SortStableFunc(batches, func(a, b batch) int {
+		return compareUrgency(r.recordOf(view, a.volumes[0]).Volume, r.recordOf(view, b.volumes[0]).Volume)
+	})
+	return slices.DeleteFunc(batches, func(b batch) bool {
+		return !slices.ContainsFunc(b.volumes, func(v volume) bool { return !r.done[v.handle] })
+	})
+}
+
+func (r *volumeRun) backUpEach(ctx, work context.Context, batches []batch) error {
+	for _, b := range batches {
+		if err := r.backUpBatch(ctx, work, b); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // compareUrgency orders volumes by their records. Those whose last backup succeeded go first, because they need the least
@@ -172,13 +193,13 @@ func compareUrgency(a, b backup.Volume) int {
 	return cmp.Or(rank(a)-rank(b), a.Taken.Compare(b.Taken))
 }
 
-// timeSlice starts a group. While other groups are waiting, the group gets half of the remaining time, so that it cannot
-// crowd them out. Its next attempt reuses what it has uploaded.
-func (r *volumeRun) timeSlice(work context.Context) (context.Context, context.CancelFunc) {
+// timeSlice starts a batch. While other batches are waiting, or its groups may be retried separately, the batch gets half
+// of the remaining time, so that it cannot crowd them out. Its next attempt reuses what it has uploaded.
+func (r *volumeRun) timeSlice(work context.Context, b batch) (context.Context, context.CancelFunc) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.waiting--
-	if r.waiting == 0 {
+	if r.waiting == 0 && !b.divisible {
 		return context.WithCancel(work)
 	}
 	end, _ := work.Deadline()

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +28,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/instant"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -39,6 +42,8 @@ type volumeWorld struct {
 	groups []string
 	// delay is how long a group takes.
 	delay time.Duration
+	// capturing lets one node at a time run backUp.
+	capturing sync.Mutex
 }
 
 func inVolumeWorld(t *testing.T, level uint32, test func(t *testing.T, w *volumeWorld)) {
@@ -47,7 +52,8 @@ func inVolumeWorld(t *testing.T, level uint32, test func(t *testing.T, w *volume
 		w := &volumeWorld{world: newWorld(t, level), disk: t.TempDir(), broken: map[string]error{}, pinned: map[string]bool{}}
 		w.data = Volumes{
 			Backup: w.backUp, ImagesDir: t.TempDir(), FetchImages: func(context.Context) error { return nil },
-			Pinned: func(state.View) map[string]bool { return w.pinned },
+			Capture: instant.Coordinator{Logger: slog.New(slog.DiscardHandler)}.Capture,
+			Pinned:  func(state.View) map[string]bool { return w.pinned },
 		}
 		w.addNode("n", nodefeatures.VolumeData)
 		test(t, w)
