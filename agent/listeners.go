@@ -40,6 +40,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	volumev1.RegisterReplicaServiceServer(both.GRPC, a.replicas.Node)
 	transferv1.RegisterNodeTransferServiceServer(both.GRPC, a.transfers)
 	trashv1.RegisterNodeTrashServiceServer(both.GRPC, a.trash)
+	trashv1.RegisterNodeCaptureServiceServer(both.GRPC, a.newCaptures())
 	logsv1.RegisterNodeLogServiceServer(polled, a.archive)
 	if a.history != nil {
 		seriesv1.RegisterSeriesServiceServer(polled, timeseries.NewService(a.history))

@@ -58,6 +58,7 @@ summary.SummaryService: Summarize
 support.RelayService: Relay
 support.SupportService: Report
 transfer.NodeTransferService: Unpack Pack
+trash.NodeCaptureService: CaptureVolumes ConfirmInstant
 trash.NodeTrashService: Entries Erase
 volume.NodeBackupService: Transfer HasData
 volume.ReplicaService: Status Seal Fence Activate Retire
@@ -149,6 +150,7 @@ func (c tenants) probes(t *testing.T) map[string][]probe {
 		"history.HistoryService/Forget":        each(`{"namespace": "victim", "resource": "configmaps", "name": "gone"}`),
 		"logs.LogService/Search":               each(`{"query": {"namespace": "victim"}}`),
 		"scheduler.SchedulerService/Explain":   each(`{"namespace": "victim", "name": "x"}`),
+		"recovery.CaptureService/Capture":      each(`{"namespace": "victim", "application": "compose/x", "revision": 1}`),
 		"recovery.RecoveryService/ListPoints":  each(`{"namespace": "victim", "claim": "x"}`),
 		"recovery.RecoveryService/Restore":     each(`{"namespace": "victim", "claim": "x"}`),
 		"recovery.RecoveryService/GetProgress": each(`{"namespace": "victim", "claim": "x"}`),

@@ -33,6 +33,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/promapi"
 	"github.com/musterhq/muster/services/apiserver/internal/features/projectactions"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/autobackup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/capture"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/points"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/transfer"
@@ -121,6 +122,9 @@ func (s *Server) registerFeatures() {
 		IsClusterAdmin: s.authorizer.IsClusterAdmin, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "recovery"),
 	}
 	recoveryv1.RegisterRecoveryServiceServer(s.grpc, f.recovery)
+	recoveryv1.RegisterCaptureServiceServer(s.grpc, capture.New(capture.Config{
+		Replica: s.replica, Objects: s.objects, Agents: s.agents, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "capture"),
+	}))
 	undov1.RegisterUndoServiceServer(s.grpc, undo.New(f.journal, s.objects, f.trash))
 	if f.metricsHistory != nil { // The other servers query this server's series.
 		seriesv1.RegisterSeriesServiceServer(s.grpc, timeseries.NewService(f.metricsHistory.Own()))

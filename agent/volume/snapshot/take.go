@@ -30,7 +30,9 @@ var errNewWriter = errors.New("a new pod, or a process outside its pods, used th
 // take makes the targets show their volumes at one instant. It completes the request for their space, and returns
 // the lease, which the caller ends. b may be nil.
 func (m *Manager) take(ctx context.Context, targets []*target, request space.Request, b *barrier) (_ *space.Lease, err error) {
-	defer func() { m.noteResult(targets, err) }()
+	if request.Kind != space.Spare { // Its failure says nothing about backups, which may use more space.
+		defer func() { m.noteResult(targets, err) }()
+	}
 	roots := make([]fs.FileInfo, len(targets))
 	for i, t := range targets {
 		if roots[i], err = m.root(t); err != nil {

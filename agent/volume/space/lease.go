@@ -73,7 +73,7 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 	l := &Lease{keeper: k, request: r, reserve: k.cfg.Reserve(ctx, disk)}
 	grants, known := k.grants()
 	free := disk.Available + k.yielding() - l.reserve
-	l.ownOnly = r.Kind != Capture && !k.fit(ctx, grants, free)
+	l.ownOnly = r.Kind != Capture && r.Kind != Spare && !k.fit(ctx, grants, free)
 	grants = l.counted(grants)
 	switch r.Kind {
 	case Journal:
@@ -81,6 +81,8 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 		l.strict = l.ownOnly && k.fit(ctx, grants, free)
 	case Capture:
 		l.floor = captureFloor(disk.Available, disk.Capacity, l.reserve, r.Bytes)
+	case Spare:
+		l.floor = diskpolicy.SpareFloor(disk.Capacity, l.reserve)
 	case Snapshot:
 		if !known {
 			return nil, ErrStarting
@@ -105,6 +107,14 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 	return l, nil
 }
 
+// trash returns the part of the trash that gives way to the lease.
+func (l *Lease) trash() Trash {
+	if l.request.Kind == Spare {
+		return noCache{}
+	}
+	return l.keeper.cfg.Trash
+}
+
 func (l *Lease) counted(grants []Grant) []Grant {
 	return slices.DeleteFunc(slices.Clone(grants), func(g Grant) bool { return g.isCopy && l.ownOnly })
 }
@@ -122,8 +132,8 @@ func (l *Lease) Ensure(need int64) (spare int64, err error) {
 		_ = l.keeper.cache.Release() // The next balance shows the result.
 		b, err = l.balance(need, true)
 	}
-	if err == nil && b.missing() > 0 && b.missing() <= l.keeper.cfg.Trash.Size() {
-		l.keeper.cfg.Trash.Free(l.ctx, b.missing())
+	if err == nil && b.missing() > 0 && b.missing() <= l.trash().Size() {
+		l.trash().Free(l.ctx, b.missing())
 		b, err = l.balance(need, true)
 	}
 	return -b.missing(), cmp.Or(err, l.ctx.Err(), b.err())
@@ -215,7 +225,7 @@ func (l *Lease) watch() {
 			left, err = l.left()
 		}
 		if err == nil && left < 0 {
-			l.keeper.cfg.Trash.Free(l.ctx, -left)
+			l.trash().Free(l.ctx, -left)
 			left, err = l.left()
 		}
 		if err == nil && left < 0 {

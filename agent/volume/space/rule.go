@@ -33,6 +33,8 @@ const (
 	Volume
 	// Copy is the first copy of another node's volume. It is like Volume, but was granted nothing on this node.
 	Copy
+	// Spare data enters the trash. It evicts nothing from the trash, and stays above the floor at which the trash gives way.
+	Spare
 )
 
 // Request describes data that is about to be written.

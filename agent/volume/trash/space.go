@@ -82,16 +82,17 @@ func (t *Trash) yieldToGrants(ctx context.Context) {
 	}
 }
 
-// expire drops the entries whose retention has ended, and returns the others.
+// expire drops the entries whose retention has ended and the surplus of captures, and returns the others.
 func (t *Trash) expire() (left []*trashv1.Entry, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	entries, err := t.scan()
 	awaited, _ := t.cfg.Awaited()
+	isSurplus := surplus(entries)
 	for _, e := range entries {
 		since := e.GetTime().AsTime()
 		expired := t.cfg.Days == 0 || t.clock.Left(since, e.GetExpires().AsTime().Sub(since)) <= 0
-		if expired && !slices.Contains(awaited, e.GetId()) {
+		if (expired || isSurplus[e.GetId()]) && !slices.Contains(awaited, e.GetId()) {
 			err = errors.Join(err, t.drop(e.GetId()))
 		} else {
 			left = append(left, e)
@@ -149,7 +150,7 @@ func short(disk runtime.Disk, reserve int64) bool {
 func (t *Trash) GiveWay(ctx context.Context) { t.evictForDisk(ctx) }
 
 func (t *Trash) evictForDisk(ctx context.Context) (evicted bool) {
-	return t.evictWhile(ctx, "the disk was short of space", func() bool {
+	return t.evictWhile(ctx, "the disk was short of space", anyEntry, func() bool {
 		disk, err := t.cfg.Disk(t.cfg.Local.Dir)
 		return err == nil && short(disk, t.cfg.Reserve(ctx, disk))
 	})
@@ -161,22 +162,28 @@ func (t *Trash) Size() int64 { return t.size.Load() }
 // Free implements space.Trash.
 func (t *Trash) Free(ctx context.Context, bytes int64) {
 	if goal := t.Size() - bytes; bytes > 0 && goal >= 0 {
-		t.evictWhile(ctx, "other volumes or their copies needed the space", func() bool { return t.Size() > goal })
+		t.evictWhile(ctx, "other volumes or their copies needed the space", anyEntry, func() bool { return t.Size() > goal })
 	}
 }
 
-// evictWhile evicts one entry after another, oldest first.
-func (t *Trash) evictWhile(ctx context.Context, why string, needed func() bool) (evicted bool) {
+func anyEntry(*trashv1.Entry) bool { return true }
+
+// evictWhile evicts the selected entries one after another.
+func (t *Trash) evictWhile(ctx context.Context, why string, selected func(*trashv1.Entry) bool, needed func() bool) (evicted bool) {
 	t.freeing.Lock()
 	defer t.freeing.Unlock()
 	for ctx.Err() == nil && t.hasData.Load() && needed() {
-		e, err := t.evictOldest()
+		e, err := t.evictNext(selected)
 		if e == nil {
 			t.logFailure(ctx, err)
 			break
 		}
 		evicted = true
-		t.warn(e, why)
+		if isCaptured(e) { // The volume still has its data.
+			t.cfg.Logger.Info("a captured copy of a volume was deleted early", "volume", e.GetVolume().GetHandle(), "id", e.GetId(), "reason", why)
+		} else {
+			t.warn(e, why)
+		}
 		t.logFailure(ctx, t.finishDeletions(ctx))
 		if needed() {
 			_ = directory.Sync(t.cfg.Local.Dir) // Some file systems report the space only after a commit.
@@ -185,14 +192,16 @@ func (t *Trash) evictWhile(ctx context.Context, why string, needed func() bool) 
 	return evicted
 }
 
-// evictOldest returns nil if no entry can be evicted.
-func (t *Trash) evictOldest() (*trashv1.Entry, error) {
+// evictNext evicts the oldest captured entry, or else the oldest entry. It returns nil if no selected entry can be evicted.
+func (t *Trash) evictNext(selected func(*trashv1.Entry) bool) (*trashv1.Entry, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	entries, err := t.scan()
 	awaited, _ := t.cfg.Awaited()
-	for _, e := range entries {
-		if e.GetEvicted() || slices.Contains(awaited, e.GetId()) {
+	captured := slices.DeleteFunc(slices.Clone(entries), func(e *trashv1.Entry) bool { return !isCaptured(e) })
+	others := slices.DeleteFunc(slices.Clone(entries), isCaptured)
+	for _, e := range slices.Concat(captured, others) {
+		if e.GetEvicted() || !selected(e) || slices.Contains(awaited, e.GetId()) {
 			continue
 		}
 		if failure := t.evict(e.GetId()); failure != nil {

@@ -134,15 +134,14 @@ func (t *Trash) scan() (entries []*trashv1.Entry, _ error) {
 
 // account gives the entries their sizes, and updates the totals.
 func (t *Trash) account(entries []*trashv1.Entry) {
-	kept, size := map[string]bool{}, int64(0)
+	kept := map[string]bool{}
 	for _, e := range entries {
 		if !e.GetEvicted() {
 			kept[e.GetId()], e.Bytes = true, t.sizes[e.GetId()]
-			size += e.GetBytes()
 		}
 	}
 	maps.DeleteFunc(t.sizes, func(id string, _ int64) bool { return !kept[id] })
-	t.size.Store(size)
+	t.size.Store(t.yield(entries))
 	t.hasData.Store(len(kept) > 0)
 }
 

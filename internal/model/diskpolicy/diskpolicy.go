@@ -83,6 +83,12 @@ func TrashFloor(capacity, threshold int64) int64 {
 	return threshold + capacity/100*marginPercent + min(capacity/10, 1<<30)
 }
 
+// SpareFloor returns what a new copy for the trash leaves free. It exceeds TrashFloor, so that a copy that is still being
+// written is deleted before any entry.
+func SpareFloor(capacity, threshold int64) int64 {
+	return TrashFloor(capacity, threshold) + VolumeCopyFloor(capacity)
+}
+
 // TrashGrantFloor is the free space below which the trash gives way to a new volume in advance. With more, there is
 // time to wait until the volume is written to, and most volumes never reach their size.
 const TrashGrantFloor = 4 << 30

@@ -12,8 +12,10 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/application"
+	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -38,6 +40,24 @@ func Claims(view state.View, id application.ID) (claims []*corev1.PersistentVolu
 		}
 	}
 	return claims
+}
+
+// Writable is Claims without the PVCs that the application's workloads mount only for reading.
+func Writable(view state.View, id application.ID) []*corev1.PersistentVolumeClaim {
+	writes := map[types.NamespacedName]bool{}
+	for _, namespace := range namespacesOf(id, recordOf(view, id)) {
+		for _, u := range usersIn(view, namespace) {
+			for _, l := range u.locations {
+				if key := (types.NamespacedName{Namespace: namespace, Name: l.Name}); u.id == id && l.Kind == poddata.Claim {
+					writes[key] = writes[key] || l.Writable
+				}
+			}
+		}
+	}
+	return slices.DeleteFunc(Claims(view, id), func(claim *corev1.PersistentVolumeClaim) bool {
+		isWritten, isMounted := writes[types.NamespacedName{Namespace: claim.Namespace, Name: claim.Name}]
+		return isMounted && !isWritten
+	})
 }
 
 // Of returns the application of a PVC, or false. For a shared PVC, it prefers the application that has deployed the PVC.
@@ -86,15 +106,15 @@ func lists(record application.Record, claim *corev1.PersistentVolumeClaim) bool 
 
 // user is a workload of an application.
 type user struct {
-	id      application.ID
-	volumes []corev1.Volume
+	id        application.ID
+	locations []poddata.Location
 	// prefixes are followed by an ordinal in the names of a StatefulSet's PVCs.
 	prefixes []string
 }
 
 func (u user) uses(claim string) bool {
-	for _, v := range u.volumes {
-		if v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim {
+	for _, l := range u.locations {
+		if l.Kind == poddata.Claim && l.Name == claim {
 			return true
 		}
 	}
@@ -109,7 +129,7 @@ func (u user) uses(claim string) bool {
 func usersIn(view state.View, namespace string) (users []user) {
 	add := func(o metav1.Object, spec *corev1.PodSpec, prefixes ...string) {
 		if id, isDeployed := application.IDOf(o); isDeployed {
-			users = append(users, user{id: id, volumes: spec.Volumes, prefixes: prefixes})
+			users = append(users, user{id: id, locations: poddata.Of(spec), prefixes: prefixes})
 		}
 	}
 	for o := range stored.List[appsv1.StatefulSet](view, "statefulsets.apps", namespace) {

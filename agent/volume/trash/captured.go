@@ -1,0 +1,107 @@
+package trash
+
+import (
+	"errors"
+	"os"
+	"slices"
+
+	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/process/wait"
+	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
+)
+
+// maxCaptured is the number of captured entries that a PVC keeps.
+const maxCaptured = 5
+
+func isCaptured(e *trashv1.Entry) bool { return e.GetReason() == trashv1.Reason_REASON_CAPTURED }
+
+func sameClaim(a, b *trashv1.Entry) bool { return a.GetClaim().GetUid() == b.GetClaim().GetUid() }
+
+// addCopies makes complete and synced directories, by handle, the data of entries. After an error, none of the entries exists.
+func (t *Trash) addCopies(entries []*trashv1.Entry, dirs map[string]string) error {
+	defer wait.Notify(t.changed)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i, e := range entries {
+		if err := t.addCopy(e, dirs[e.GetVolume().GetHandle()]); err != nil {
+			for _, added := range entries[:i+1] {
+				err = errors.Join(err, t.drop(added.GetId()))
+			}
+			return err
+		}
+	}
+	t.hasData.Store(true)
+	wait.Notify(t.filled)
+	return nil
+}
+
+// addCopy needs no pending record, because a scan drops a record without data.
+func (t *Trash) addCopy(e *trashv1.Entry, dir string) error {
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	e.Empty = len(files) == 0
+	t.cfg.Local.CopyClaim(e.GetVolume().GetHandle(), dir)
+	if err := t.writeRecord(t.path(e.GetId(), keptRecord), e); err != nil {
+		return err
+	}
+	return durable.Rename(dir, t.path(e.GetId(), DataDir))
+}
+
+// confirmInstant notes that a captured entry shows the same instant as those of other nodes. The caller holds t.mu.
+func (t *Trash) confirmInstant(e *trashv1.Entry) error {
+	if !isCaptured(e) || e.GetEvicted() || e.GetMoment() == nil {
+		return errNotFound
+	}
+	e.Moment.Inconsistent = false
+	return t.writeRecord(t.path(e.GetId(), keptRecord), e)
+}
+
+// surplus returns the IDs of the captured entries beyond maxCaptured for each PVC. entries are ordered oldest first.
+func surplus(entries []*trashv1.Entry) map[string]bool {
+	byClaim := map[string][]*trashv1.Entry{}
+	for _, e := range entries {
+		if uid := e.GetClaim().GetUid(); isCaptured(e) {
+			byClaim[uid] = append(byClaim[uid], e)
+		}
+	}
+	ids := map[string]bool{}
+	for _, captured := range byClaim {
+		for len(captured) > maxCaptured {
+			i := leastUseful(captured)
+			ids[captured[i].GetId()] = true
+			captured = slices.Delete(captured, i, i+1)
+		}
+	}
+	return ids
+}
+
+// leastUseful prefers an entry whose revision was captured again, so that the attempts of one update do not displace the
+// moments before other updates. Otherwise it returns the oldest.
+func leastUseful(captured []*trashv1.Entry) int {
+	for i, e := range captured[:len(captured)-1] {
+		this, next := e.GetMoment(), captured[i+1].GetMoment()
+		if this.GetRevision() != 0 && this.GetRevision() == next.GetRevision() && this.GetApplication() == next.GetApplication() {
+			return i
+		}
+	}
+	return 0
+}
+
+// yield returns how many bytes the eviction of entries would free. The captures of a volume count once if they share blocks.
+func (t *Trash) yield(entries []*trashv1.Entry) (sum int64) {
+	sharesBlocks := slices.ContainsFunc(entries, isCaptured) && t.cfg.Local.SharesBlocks()
+	largest := map[string]int64{}
+	for _, e := range entries {
+		switch handle := e.GetVolume().GetHandle(); {
+		case e.GetEvicted():
+		case sharesBlocks && isCaptured(e):
+			sum += max(0, e.GetBytes()-largest[handle])
+			largest[handle] = max(largest[handle], e.GetBytes())
+		default:
+			sum += e.GetBytes()
+		}
+	}
+	return sum
+}
