@@ -96,6 +96,8 @@ func workloadKeys() []Key {
 		annotation("muster.io/large-pods-limit", namespace, "A quantity, such as `1Gi`", "The memory that large pods may take on a server",
 			"reference/api-limits.md#large-pods"),
 		annotation("muster.io/prune", nil, "`disabled`", "Keep the object when its manifest is removed", "how-to/apply-manifests.md#keep-an-object"),
+		annotation("muster.io/capture-on-update", nil, "`auto`, `always` or `never`", "Capture the application's volumes before an update",
+			"reference/applications.md#the-moment-before-an-update"),
 		annotation("muster.io/alert-rules", []string{"ConfigMap", "PrometheusRule.monitoring.coreos.com"}, "`true` or `false`",
 			"Evaluate the object's alerting rules", "how-to/alerts.md#add-custom-rules").asLabel(),
 	}

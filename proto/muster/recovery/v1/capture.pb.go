@@ -171,7 +171,9 @@ type CaptureResponse struct {
 	// detail explains skipped to users.
 	Detail string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
 	// warnings describe the defects of the moment, such as a failed hook.
-	Warnings      []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// omitted names the application's PVCs with data that the moment lacks, because they are not local, or have no trash.
+	Omitted       []string `protobuf:"bytes,7,rep,name=omitted,proto3" json:"omitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -248,6 +250,13 @@ func (x *CaptureResponse) GetWarnings() []string {
 	return nil
 }
 
+func (x *CaptureResponse) GetOmitted() []string {
+	if x != nil {
+		return x.Omitted
+	}
+	return nil
+}
+
 var File_muster_recovery_v1_capture_proto protoreflect.FileDescriptor
 
 const file_muster_recovery_v1_capture_proto_rawDesc = "" +
@@ -257,14 +266,15 @@ const file_muster_recovery_v1_capture_proto_rawDesc = "" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x05R\brevision\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05force\"\xde\x01\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\"\xf8\x01\n" +
 	"\x0fCaptureResponse\x12\x16\n" +
 	"\x06moment\x18\x01 \x01(\tR\x06moment\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x05R\brevision\x12/\n" +
 	"\x05pause\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05pause\x122\n" +
 	"\askipped\x18\x04 \x01(\x0e2\x18.muster.recovery.v1.SkipR\askipped\x12\x16\n" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x1a\n" +
-	"\bwarnings\x18\x06 \x03(\tR\bwarnings*m\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12\x18\n" +
+	"\aomitted\x18\a \x03(\tR\aomitted*m\n" +
 	"\x04Skip\x12\x14\n" +
 	"\x10SKIP_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13SKIP_NOT_APPLICABLE\x10\x01\x12\x12\n" +

@@ -27,6 +27,9 @@ func (cfg Config) applyTracked(ctx context.Context, given, manifests []manifest.
 		return fmt.Errorf("%s is the inventory: remove it from the manifests", cfg.Inventory.ConfigMap())
 	}
 	content := cfg.contentOf(given, served)
+	if content.Capture, err = captureMode(given); err != nil {
+		return fmt.Errorf("nothing was applied: %w", err)
+	}
 	if cfg.restored != nil {
 		content = *cfg.restored
 		manifests = slices.DeleteFunc(manifests, skipsInRollback)
@@ -65,6 +68,7 @@ func (cfg Config) applyTracked(ctx context.Context, given, manifests []manifest.
 	if err != nil {
 		return fmt.Errorf("nothing was applied: %w%s", err, serviceHint(obsolete))
 	}
+	cfg.captureData(ctx, manifests)
 	err = cfg.recordAndApply(ctx, manifests, declared, predecessors)
 	if err := cfg.finishRevision(ctx, declared, err); err != nil {
 		return fmt.Errorf("%w%s", err, serviceHint(obsolete))

@@ -83,7 +83,7 @@ func (d *deployment) claimRevision(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	content := revision.Content{Domains: d.remembered.Domains, Skip: d.Skip}
+	content := revision.Content{Domains: d.remembered.Domains, Skip: d.Skip, Capture: d.Plan.Capture}
 	if d.Paste != nil {
 		content.Input = d.Paste.Input
 		content.Unset = d.Paste.Unset
@@ -98,9 +98,22 @@ func (d *deployment) claimContent(ctx context.Context, content revision.Content)
 	d.declared = keysOf(content)
 	request := d.request()
 	request.Before = d.client.observation(d.Before)
+	d.captureData(ctx, request, content)
 	d.claim, err = d.store.Claim(ctx, request, content)
 	d.remembered.recorded = d.claim != nil
 	return err
+}
+
+// captureData takes the moment before the update.
+func (d *deployment) captureData(ctx context.Context, request revision.Request, content revision.Content) {
+	repeatsTasks := !d.NoStart && slices.ContainsFunc(d.Units, func(u *unit.Unit) bool { return isTask(u.Workload) })
+	captured := d.store.Capture(ctx, request, content, repeatsTasks)
+	if captured.Note != "" {
+		d.Report.Note(captured.Note)
+	}
+	for _, warning := range captured.Warnings {
+		d.Report.Warnf("%s", warning)
+	}
 }
 
 func keysOf(content revision.Content) map[watched.Key]bool {

@@ -71,7 +71,7 @@ func Prepare(ctx context.Context, api *sdk.Client, id application.ID, number int
 	if id.Kind == application.Compose {
 		p.Changes = slices.DeleteFunc(p.Changes, isVolumeChange)
 	}
-	p.Warnings = warnings(state, *target, current, p.content)
+	p.Warnings = warnings(id, state, *target, current, p.content)
 	return p, nil
 }
 
@@ -150,12 +150,14 @@ type Executors struct {
 	Out io.Writer
 	// DryRun only checks the rollback.
 	DryRun bool
+	// SkipCapture is that of revision.Request.
+	SkipCapture bool
 }
 
 // Run deploys the revision, and waits until it works. It fails with revision.ErrConflict if the application has changed
 // since Prepare.
 func (p *Plan) Run(ctx context.Context, e Executors) error {
-	request := revision.Request{Client: application.Owner{Client: e.Client}, Base: p.From, Restores: p.To}
+	request := revision.Request{Client: application.Owner{Client: e.Client}, Base: p.From, Restores: p.To, SkipCapture: e.SkipCapture}
 	if p.id.Kind == application.Manifests {
 		return p.applyManifests(ctx, request, e)
 	}

@@ -13,12 +13,13 @@ import (
 )
 
 // warnings says what a rollback does not restore, and what it overwrites.
-func warnings(state revision.State, target application.Revision, from, to revision.Content) (all []string) {
+func warnings(id application.ID, state revision.State, target application.Revision, from, to revision.Content) (all []string) {
 	before := workloads(from)
 	for _, w := range workloads(to) {
 		i := slices.IndexFunc(before, func(other prune.Object) bool { return other.String() == w.String() })
 		if i >= 0 && w.Kind.Kind != "Job" && rollback.Endangers(before[i], w) {
-			all = append(all, fmt.Sprintf("%s gets its earlier image, but keeps its present data: if the newer image has migrated the data, restore a backup too", w))
+			all = append(all, fmt.Sprintf("%s gets its earlier image, but keeps its present data: if the newer image has migrated the data, "+
+				"run `muster restore %s --at revision/%d -n %s` instead", w, id.Name, target.Number, id.Namespace))
 		}
 	}
 	if tasks := apply.SkippedTasks(to); len(tasks) > 0 {

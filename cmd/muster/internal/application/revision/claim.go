@@ -43,6 +43,8 @@ type Request struct {
 	Replans int
 	// Before is the state of the previous revision.
 	Before application.Observation
+	// SkipCapture takes no moment before the update, because the caller keeps the present data itself.
+	SkipCapture bool
 
 	// The remaining fields are for Git sources.
 

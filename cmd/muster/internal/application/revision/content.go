@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/capture"
 	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/application"
 )
@@ -40,6 +41,8 @@ type Content struct {
 	// Input has the files that a user has pasted into the dashboard. Unset has the variables that they lacked.
 	Input []byte   `json:"input,omitempty"`
 	Unset []string `json:"unset,omitempty"`
+	// Capture says whether the data is captured before the update to this content, or a rollback from it.
+	Capture capture.Mode `json:"capture,omitempty"`
 	// Omitted is the digest of the objects that the users of the record's namespace must not read or change, if there are any.
 	Omitted string `json:"omitted,omitempty"`
 }

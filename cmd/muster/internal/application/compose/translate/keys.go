@@ -10,6 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/capture"
 )
 
 // support is what happens to a key. The values are the words in docs/reference/compose.md.
@@ -104,7 +105,7 @@ var keyRules = []keyRule{
 
 // extensionKeys are the keys of x-muster, by the key that it is in.
 var extensionKeys = map[string][]string{
-	"":                 {"issuer", "standby", "standby_interval", "failover"},
+	"":                 {"issuer", "capture_on_update", "standby", "standby_interval", "failover"},
 	"volumes":          {"size", "storage_class", "standby", "standby_interval", "failover"},
 	"services":         {"pre_backup", "post_backup", "backup_timeout"},
 	"services.volumes": {"size", "storage_class", "standby", "standby_interval", "failover"},
@@ -114,6 +115,15 @@ var extensionKeys = map[string][]string{
 func extension(extensions types.Extensions, key string) string {
 	settings, _ := extensions["x-muster"].(map[string]any)
 	return fmt.Sprint(cmp.Or[any](settings[key], ""))
+}
+
+func (t *translator) readCaptureMode() {
+	const key = "capture_on_update"
+	mode, isValid := capture.ParseMode(extension(t.project.Extensions, key))
+	if !isValid {
+		t.reject(project.Path{}.At("x-muster", key), "x-muster.%s must be %s", key, capture.Values)
+	}
+	t.plan.Capture = mode
 }
 
 func join(parent, key string) string { return strings.Trim(parent+"."+key, ".") }
@@ -208,7 +218,7 @@ func (c keyChecker) report(key string, at project.Path, rule keyRule) {
 }
 
 func (c keyChecker) checkExtension(key string, at project.Path, value any) {
-	const usage = "x-muster can have issuer at the top level, size and storage_class in a volume, " +
+	const usage = "x-muster can have issuer and capture_on_update at the top level, size and storage_class in a volume, " +
 		"standby, standby_interval and failover in both, and pre_backup, post_backup and backup_timeout in a service"
 	settings, isMap := value.(map[string]any)
 	if value != nil && !isMap {

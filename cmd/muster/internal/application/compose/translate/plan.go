@@ -5,6 +5,7 @@ package translate
 import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/capture"
 	"github.com/musterhq/muster/internal/model/composemeta"
 	"github.com/musterhq/muster/internal/model/metakey"
 )
@@ -89,6 +90,8 @@ type Plan struct {
 	DatabaseMounts []string
 	// Pinned is true if the objects depend on Options.Node.
 	Pinned bool
+	// Capture is x-muster.capture_on_update.
+	Capture capture.Mode
 	// BelowLevel5 is that of the Options.
 	BelowLevel5 bool
 }

@@ -66,6 +66,7 @@ func Translate(p *project.Project, options Options) (*Plan, error) {
 	t.listServices()
 	t.substituteOneOff()
 	t.checkKeys()
+	t.readCaptureMode()
 	t.checkImageSources()
 	t.listVolumes()
 	pods := t.groupPods()

@@ -32,19 +32,21 @@ type volume struct {
 	pv    *corev1.PersistentVolume
 }
 
-// volumesOf returns the volumes that an update could change, and whose data the trash may keep.
-func volumesOf(view state.View, id application.ID) (volumes []volume) {
+// volumesOf returns the volumes that an update could change, and whose data the trash may keep. omitted names the others.
+func volumesOf(view state.View, id application.ID) (volumes []volume, omitted []string) {
 	for _, claim := range appdata.Writable(view, id) {
 		pv := stored.BoundVolume(view, claim)
-		if pv == nil || volumebinding.LocalHost(pv) == "" || localvolume.TrashDays(pv.Annotations, 1) == 0 {
-			continue
-		}
 		owner := metav1.GetControllerOf(claim)
-		if isEphemeral := owner != nil && owner.Kind == "Pod"; !isEphemeral {
+		isEphemeral := owner != nil && owner.Kind == "Pod"
+		switch {
+		case pv == nil, isEphemeral:
+		case volumebinding.LocalHost(pv) == "", localvolume.TrashDays(pv.Annotations, 1) == 0:
+			omitted = append(omitted, claim.Name)
+		default:
 			volumes = append(volumes, volume{claim, pv})
 		}
 	}
-	return volumes
+	return volumes, omitted
 }
 
 // podsOf returns the pods whose hooks run: those that mount one of the volumes.

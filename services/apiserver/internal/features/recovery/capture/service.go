@@ -81,7 +81,7 @@ func (s *Service) capture(ctx context.Context, r *recoveryv1.CaptureRequest) (*r
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	volumes := volumesOf(view, id)
+	volumes, omitted := volumesOf(view, id)
 	if view.Level() < level.Moments || len(volumes) == 0 {
 		return &recoveryv1.CaptureResponse{Skipped: recoveryv1.Skip_SKIP_NOT_APPLICABLE}, nil
 	}
@@ -99,7 +99,9 @@ func (s *Service) capture(ctx context.Context, r *recoveryv1.CaptureRequest) (*r
 		return skipped, nil
 	}
 	c := &capture{Config: s.cfg, parts: parts, pods: podsOf(view, volumes), force: r.GetForce()}
-	return c.run(ctx, moment), nil
+	response := c.run(ctx, moment)
+	response.Omitted = omitted
+	return response, nil
 }
 
 func (s *Service) authorize(ctx context.Context, verb, resource, namespace, name string) error {

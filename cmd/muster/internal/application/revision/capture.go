@@ -1,0 +1,124 @@
+package revision
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/capture"
+	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/internal/model/application"
+	"github.com/musterhq/muster/internal/text/printable"
+	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
+)
+
+// An update waits for a capture for at most captureTimeout, or forcedTimeout with capture.Always.
+const (
+	captureTimeout = 5 * time.Minute
+	forcedTimeout  = time.Hour
+)
+
+// Captured is what the user must learn about the moment before an update. It is empty if no moment was due.
+type Captured struct {
+	Note     string
+	Warnings []string
+}
+
+// Capture takes the moment before a content replaces the newest revision, if policy/capture calls for one. Call it before
+// Claim: a retry then finds its content claimed, and does not capture what the first attempt has changed. A failure is only
+// a warning. repeatsTasks is as in capture.Update.
+func (s *Store) Capture(ctx context.Context, r Request, content Content, repeatsTasks bool) Captured {
+	number, mode, isDue := s.planCapture(r, content, repeatsTasks)
+	if !isDue {
+		return Captured{}
+	}
+	timeout := captureTimeout
+	if mode == capture.Always {
+		timeout = forcedTimeout
+	}
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	response, err := recoveryv1.NewCaptureServiceClient(s.API.Conn()).Capture(limited, &recoveryv1.CaptureRequest{
+		Namespace: s.ID.Namespace, Application: string(s.ID.Kind) + "/" + s.ID.Name, Revision: int32(number), Force: mode == capture.Always,
+	})
+	switch code := status.Code(err); {
+	case err == nil:
+		return s.describeCapture(response)
+	case ctx.Err() != nil, code == codes.Unimplemented, code == codes.Aborted: // Claim reports an interruption or a conflict.
+		return Captured{}
+	}
+	return s.describeCapture(&recoveryv1.CaptureResponse{Skipped: recoveryv1.Skip_SKIP_FAILED, Detail: status.Convert(err).Message()})
+}
+
+func (s *Store) planCapture(r Request, content Content, repeatsTasks bool) (number int, mode capture.Mode, isDue bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	number = s.record.Number()
+	if number == 0 || r.SkipCapture || r.Replans != 0 || s.isNewest(content.encode()) {
+		return number, mode, false
+	}
+	previous, err := s.content(number) // Without it, all workloads count as new.
+	mode = content.Capture
+	if r.Restores != 0 && err == nil { // The user's latest choice applies.
+		mode = previous.Capture
+	}
+	if mode == capture.Never {
+		return number, mode, false
+	}
+	update := capture.Update{
+		Before:         decodeAll(previous),
+		After:          decodeAll(content),
+		RepeatsTasks:   repeatsTasks,
+		SkipsTasks:     r.Restores != 0,
+		ChangesUnknown: content.Omitted != previous.Omitted,
+	}
+	return number, mode, update.Endangers()
+}
+
+func decodeAll(content Content) (objects []prune.Object) {
+	for _, manifest := range content.Objects {
+		if o, err := prune.Decode(manifest); err == nil { // The server reports an invalid manifest.
+			objects = append(objects, o)
+		}
+	}
+	return objects
+}
+
+func (s *Store) describeCapture(r *recoveryv1.CaptureResponse) (c Captured) {
+	skipped := "the data is not captured before this update: " + printable.Escape(r.GetDetail())
+	switch r.GetSkipped() {
+	case recoveryv1.Skip_SKIP_UNSPECIFIED:
+		c.Note = s.describeMoment(r)
+	case recoveryv1.Skip_SKIP_NOT_APPLICABLE:
+	case recoveryv1.Skip_SKIP_EXPENSIVE:
+		setting := "the annotation " + capture.Annotation
+		if s.ID.Kind == application.Compose {
+			setting = "x-muster.capture_on_update"
+		}
+		c.Note = fmt.Sprintf("%s; set %s to always or never", skipped, setting)
+	case recoveryv1.Skip_SKIP_DISABLED:
+		c.Note = skipped
+	default:
+		c.Warnings = []string{skipped}
+	}
+	for _, warning := range r.GetWarnings() {
+		c.Warnings = append(c.Warnings, "the captured data may be inconsistent: "+printable.Escape(warning))
+	}
+	return c
+}
+
+func (s *Store) describeMoment(r *recoveryv1.CaptureResponse) string {
+	at := r.GetMoment()
+	if r.GetRevision() != 0 {
+		at = fmt.Sprintf("revision/%d", r.GetRevision())
+	}
+	text := "the data is captured"
+	if omitted := r.GetOmitted(); len(omitted) > 0 {
+		text += ", except for PVC " + strings.Join(omitted, ", ")
+	}
+	return printable.Escape(fmt.Sprintf("%s; `muster restore %s --at %s -n %s` returns to it", text, s.ID.Name, at, s.ID.Namespace))
+}
