@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -17,7 +18,7 @@ func HelmReleaseOf(view state.View, claim *corev1.PersistentVolumeClaim) string 
 		return release
 	}
 	for o := range stored.List[appsv1.StatefulSet](view, "statefulsets.apps", claim.Namespace) {
-		u := user{volumes: o.Spec.Template.Spec.Volumes}
+		u := user{locations: poddata.Of(&o.Spec.Template.Spec)}
 		for _, template := range o.Spec.VolumeClaimTemplates {
 			u.prefixes = append(u.prefixes, template.Name+"-"+o.Name+"-")
 		}
@@ -26,7 +27,7 @@ func HelmReleaseOf(view state.View, claim *corev1.PersistentVolumeClaim) string 
 		}
 	}
 	for o := range stored.List[appsv1.Deployment](view, "deployments.apps", claim.Namespace) {
-		u := user{volumes: o.Spec.Template.Spec.Volumes}
+		u := user{locations: poddata.Of(&o.Spec.Template.Spec)}
 		if release := annotatedRelease(o); release != "" && u.uses(claim.Name) {
 			return release
 		}
