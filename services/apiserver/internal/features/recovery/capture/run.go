@@ -2,7 +2,6 @@ package capture
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -126,17 +125,17 @@ func (c *capture) erase(ctx context.Context, p *part) {
 func (c *capture) confirmInstant(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
-	var failures error
 	for _, p := range c.parts {
-		failures = errors.Join(failures, c.call(p, func(conn *grpc.ClientConn) error {
+		err := c.call(p, func(conn *grpc.ClientConn) error {
 			_, err := trashv1.NewNodeCaptureServiceClient(conn).ConfirmInstant(ctx, &trashv1.ConfirmInstantRequest{Ids: p.response.GetIds()})
 			return err
-		}))
+		})
+		if err != nil {
+			c.Logger.Warn("confirming the instant of a capture failed", "node", p.node.Name, "error", err)
+			return false
+		}
 	}
-	if failures != nil {
-		c.Logger.Warn("confirming the instant of a capture failed", "error", failures)
-	}
-	return failures == nil
+	return true
 }
 
 func (c *capture) each(do func(*part)) {
