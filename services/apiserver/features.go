@@ -34,6 +34,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/projectactions"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/autobackup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/capture"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/kept"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/points"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/transfer"
@@ -56,6 +57,7 @@ type features struct {
 	restores  *restore.Service
 	images    *imageregistry.Registry
 	journal   *journal.Journal
+	kept      *kept.Secrets
 	meter     *resourcemetrics.Meter
 	trash     *transfer.Trash
 	recovery  *points.Service
@@ -68,7 +70,10 @@ type features struct {
 }
 
 // extendObjects adds the features' kinds and admission plugins to the object service.
-func (f *features) extendObjects(config *objects.Config) {
+func (f *features) extendObjects(config *objects.Config, history HistoryConfig) {
+	if history.Enabled() { // Only an undo reads the kept Secrets.
+		config.Witness = kept.Witness{}
+	}
 	config.Measures = f.measurers()
 	config.Admission.Hooks = append(config.Admission.Hooks, restore.Guard{})
 	config.Admission.Checks = append(config.Admission.Checks, f.alertsCheck())
@@ -86,6 +91,7 @@ func (s *Server) wireFeatures(builtIn *registry.Table) error {
 		return err
 	}
 	s.wireRestores()
+	s.features.kept = &kept.Secrets{Replica: s.replica, Authorizer: s.authorizer, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "recovery")}
 	s.wireMetricsHistory()
 	s.wireAlerts()
 	if err := s.openJournal(builtIn); err != nil {
@@ -116,6 +122,7 @@ func (s *Server) registerFeatures() {
 	transfers := &transfer.Service{Name: s.config.Name, Objects: s.objects, Connect: s.agents.ConnectNode, Audit: s.beginAudit}
 	transferv1.RegisterTransferServiceServer(s.grpc, transfers)
 	f.trash = transfer.NewTrash(transfers)
+	f.trash.Purged = f.kept.Purge
 	trashv1.RegisterTrashServiceServer(s.grpc, f.trash)
 	f.recovery = &points.Service{
 		Name: s.config.Name, Replica: s.replica, IsLeader: s.replica.IsLeader, Objects: s.objects, Trash: f.trash, Backups: f.restores,
@@ -125,7 +132,7 @@ func (s *Server) registerFeatures() {
 	recoveryv1.RegisterCaptureServiceServer(s.grpc, capture.New(capture.Config{
 		Replica: s.replica, Objects: s.objects, Agents: s.agents, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "capture"),
 	}))
-	undov1.RegisterUndoServiceServer(s.grpc, undo.New(f.journal, s.objects, f.trash))
+	undov1.RegisterUndoServiceServer(s.grpc, undo.New(f.journal, s.objects, f.trash, f.kept))
 	if f.metricsHistory != nil { // The other servers query this server's series.
 		seriesv1.RegisterSeriesServiceServer(s.grpc, timeseries.NewService(f.metricsHistory.Own()))
 	}
@@ -137,7 +144,7 @@ func (s *Server) registerFeatures() {
 func (s *Server) featureLoops() []loop {
 	f := &s.features
 	loops := []loop{s.serveDashboard, f.images.Run, f.images.CatchUp, f.backups.Run, f.restores.Run, f.metricsHistory.Run, f.meter.Run}
-	loops = append(loops, s.agents.Run, f.recovery.Run, f.projects.Run)
+	loops = append(loops, s.agents.Run, f.recovery.Run, f.projects.Run, f.kept.Run)
 	loops = append(loops, s.config.Hold.after(f.views.Run), s.config.Hold.after(f.alerts.Run))
 	if f.customMetrics != nil {
 		loops = append(loops, f.customMetrics.Run)
@@ -177,7 +184,7 @@ func (s *Server) openJournal(builtIn *registry.Table) (err error) {
 	s.features.journal, err = journal.New(journal.Config{
 		Settings: s.config.History, Name: s.config.Name, Dir: filepath.Join(s.config.DataDir, "raft", "journal"), Keys: keys,
 		Replica: s.replica, Kinds: builtIn, Authorizer: s.authorizer, Audit: s.audit, Logger: s.config.Logger,
-		Eviction: s.config.Eviction,
+		Eviction: s.config.Eviction, Forgotten: s.features.kept.Forget,
 	})
 	if err == nil && s.config.History.Enabled() {
 		s.replica.Attach(s.features.journal)

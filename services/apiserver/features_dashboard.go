@@ -169,7 +169,7 @@ func (s *Server) dashboardURLs() (urls []string) {
 
 // registerDashboard registers the services that were built for the dashboard.
 func (s *Server) registerDashboard() {
-	editv1.RegisterEditServiceServer(s.grpc, edit.New(s.objects, s.rpc, undo.New(s.features.journal, s.objects, s.features.trash)))
+	editv1.RegisterEditServiceServer(s.grpc, edit.New(s.objects, s.rpc, undo.New(s.features.journal, s.objects, s.features.trash, s.features.kept)))
 	sessionv1.RegisterSessionServiceServer(s.grpc, login.New(login.Config{
 		Authenticator: s.authn, Tokens: s.tokens, Issuers: s.issuers, URLs: s.dashboardURLs, Started: s.features.dashboard.opened,
 		Logger: s.config.Logger,

@@ -102,7 +102,7 @@ func (s *Server) wireObjects(kinds *registry.Table) error {
 			DashboardPort: admission.DashboardPort(s.config.DashboardPort), Selection: s.config.TestCluster.Plugins,
 		},
 	}
-	s.features.extendObjects(&config)
+	s.features.extendObjects(&config, s.config.History)
 	s.objects, err = objects.New(config)
 	return err
 }

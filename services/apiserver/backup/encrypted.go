@@ -10,6 +10,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 	"github.com/musterhq/muster/services/apiserver/internal/store/snapshotfile"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -57,7 +58,7 @@ func Write(to io.Writer, key Key, from Origin, view state.View) error {
 	if err := from.Identity.write(out); err != nil {
 		return err
 	}
-	image := view.Image()
+	image := view.Image().Without(cluster.KeptSecretsTable)
 	header := snapshotfile.Header{
 		Cluster: from.Cluster, Server: from.Server, Revision: image.Revision(), Index: image.Index(), Entries: image.Entries(), Time: from.Time.UTC(),
 	}

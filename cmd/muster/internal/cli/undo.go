@@ -38,7 +38,7 @@ succeeded, with its Secrets. It starts no task, and changes no volume's data.
 
 Unless you specify an object, an undo covers all changes of the same run of kubectl or
 muster. Promoting a rollout does not count as a change. To revert a Helm command, use
-helm rollback.
+helm rollback. You can undo helm uninstall if the release had local volumes.
 
 The command shows a diff and what it cannot restore, and asks for confirmation. It then
 commits one transaction, with your permissions and the usual admission checks. The undo
@@ -48,9 +48,10 @@ Only the fields that the change touched are reverted. If one of them has changed
 the undo is rejected. Undoing the deletion of a namespace or a CRD restores its
 contents too.
 
-A deleted PVC gets its data from its retained volume, or from the trash. An undo cannot
-restore Secrets or other data: ` + "`muster backup restore`" + ` gets them from a backup. A workload
-whose data is gone is restored with 0 replicas or suspended, or is skipped. Finished Jobs are skipped.`,
+A deleted PVC gets its data from its retained volume, or from the trash. A Secret returns if
+it was deleted together with a local volume or its workload. Other Secrets and data need
+a backup. A workload whose data is gone is restored with 0 replicas or suspended, or is
+skipped. Finished Jobs are skipped.`,
 		Example: `  muster undo 4711
   muster undo deploy/web -n shop
 
@@ -137,7 +138,7 @@ func (f *undoFlags) undoPart(c *cobra.Command, client history.Client, request *u
 		}
 		return 0, nil
 	}
-	if err := f.output.Print(c.OutOrStdout(), plan, func(out io.Writer) error { return history.PrintPlan(out, plan) }); err != nil {
+	if err := f.output.Print(c.OutOrStdout(), history.Printable(plan), func(out io.Writer) error { return history.PrintPlan(out, plan) }); err != nil {
 		return 0, err
 	}
 	if len(plan.GetSteps()) == 0 && len(f.only)+len(f.exclude) > 0 {

@@ -33,6 +33,8 @@ const (
 	// RestorePasswordsTable holds the repository passwords of pending restores. Unencrypted backups omit it, but
 	// every restore keeps it.
 	RestorePasswordsTable = "_restorepasswords"
+	// KeptSecretsTable holds the values of deleted Secrets. Every backup omits it, as it omits the history that leads to them.
+	KeptSecretsTable = "_keptsecrets"
 )
 
 // KeyTables returns the tables with the cluster's own keys. Unencrypted backups omit them, and a restore
@@ -53,7 +55,7 @@ func (s *Service) SaveSnapshot(_ *clusterv1.SaveSnapshotRequest, stream grpc.Ser
 	if err != nil {
 		return status.Errorf(codes.Unavailable, "save snapshot: %v", err)
 	}
-	image := view.Image().Without(append(KeyTables(), RestorePasswordsTable)...)
+	image := view.Image().Without(append(KeyTables(), RestorePasswordsTable, KeptSecretsTable)...)
 	header := snapshotfile.Header{
 		Cluster: s.config.ClusterID, Server: s.config.Name,
 		Revision: image.Revision(), Index: image.Index(), Entries: image.Entries(), Time: time.Now().UTC(),

@@ -31,6 +31,7 @@ type committer struct {
 	fields      *fieldmanager.Tracker
 	now         func() time.Time
 	log         *slog.Logger // of panics; may be nil
+	witness     Witness      // may be nil
 	quotaQueues quotaQueues
 }
 

@@ -23,6 +23,7 @@ type plan struct {
 	log      *slog.Logger // of panics; may be nil
 	kinds    *registry.Table
 	fields   *fieldmanager.Tracker
+	witness  Witness // may be nil
 	now      time.Time
 	dryRun   bool
 	ledger   ledger                    // nil unless a namespace with quotas is changed
@@ -31,7 +32,7 @@ type plan struct {
 }
 
 func (c *committer) newPlan(view state.View, now time.Time) *plan {
-	return &plan{Draft: transaction.Draft{View: view}, log: c.log, kinds: c.kinds.at(view), fields: c.fields, now: now}
+	return &plan{Draft: transaction.Draft{View: view}, log: c.log, kinds: c.kinds.at(view), fields: c.fields, witness: c.witness, now: now}
 }
 
 // take plans a step. Steps of several callers are planned together, so a panic fails only its own step.

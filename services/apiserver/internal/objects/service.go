@@ -64,6 +64,8 @@ type Config struct {
 	Measures map[string]Measurer
 	// Admission configures admission.
 	Admission admission.Options
+	// Witness may be nil.
+	Witness Witness
 	// Fields tracks managed fields; nil creates a new tracker.
 	Fields *fieldmanager.Tracker
 	// Accounts are charged for large objects; nil creates accounts with the default limits.
@@ -121,7 +123,7 @@ func New(cfg Config) (*Service, error) {
 		log: cfg.Logger, kinds: served, replica: cfg.Replica, virtualHandlers: cfg.VirtualHandlers, measurers: cfg.Measures, now: cfg.Now, json: &jsonCache{},
 		auth: cfg.Authorizer, admission: admission.New(cfg.Kinds, cfg.Admission), hooks: cfg.Admission.Hooks, deletionPause: cfg.DeletionPause,
 		fields: cfg.Fields, accounts: cfg.Accounts, views: reads,
-		committer: &committer{replica: cfg.Replica, views: reads, kinds: served, fields: cfg.Fields, now: cfg.Now, log: cfg.Logger},
+		committer: &committer{replica: cfg.Replica, views: reads, kinds: served, fields: cfg.Fields, now: cfg.Now, log: cfg.Logger, witness: cfg.Witness},
 	}, nil
 }
 

@@ -289,6 +289,7 @@ func (p *plan) store(ctx context.Context, t Target, was Stored, old, obj registr
 		return Outcome{}, err
 	}
 	op, err := p.Replace(was.entry, p.put(t.Kind, obj, kept))
+	p.witnessStore(ctx, was, old, obj)
 	return Outcome{Object: storedValue(t.Kind, seen, was.Revision), Effect: Updated, operation: op}, err
 }
 
@@ -301,5 +302,8 @@ func (p *plan) planRemove(t Target, was Stored, obj registry.Object, value []byt
 		return Outcome{}, err
 	}
 	op, err := p.Remove(was.entry)
+	if p.witness != nil {
+		p.witness.Removed(&p.Draft, was.entry, obj, p.now)
+	}
 	return Outcome{Object: storedValue(t.Kind, value, was.Revision), Gone: true, Effect: Deleted, operation: op}, err
 }

@@ -92,6 +92,25 @@ func commitError(plan *undov1.PlanResponse, s *status.Status, dryRun bool) error
 	return fmt.Errorf("nothing was changed: %s", message)
 }
 
+// Printable returns a plan without the operations that write Secrets, which contain the values, and without the creations,
+// whose objects have no JSON form. Their steps remain.
+func Printable(plan *undov1.PlanResponse) *undov1.PlanResponse {
+	plan = proto.CloneOf(plan)
+	rest := plan.GetOperations()
+	plan.Operations = nil
+	for _, s := range plan.GetSteps() {
+		own := rest[:min(int(s.GetOperations()), len(rest))]
+		rest = rest[len(own):]
+		updatesSecret := s.GetAction() == undov1.Action_ACTION_UPDATE && strings.HasPrefix(s.GetObject(), "secret/")
+		if updatesSecret || s.GetAction() == undov1.Action_ACTION_CREATE {
+			s.Operations = 0
+		} else {
+			plan.Operations = append(plan.Operations, own...)
+		}
+	}
+	return plan
+}
+
 // PrintPlan writes the diffs, then the list of objects, and last what the user must know.
 func PrintPlan(out io.Writer, plan *undov1.PlanResponse) error {
 	var diffs, steps, warnings, missing strings.Builder

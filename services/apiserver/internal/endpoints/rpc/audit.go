@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/clientinfo"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
@@ -106,7 +107,8 @@ func (s *Service) begin(ctx context.Context, method string, request any) *audit.
 		call.Version = k.GVK.Version
 	}
 	e := s.log.BeginRPC(ctx, call)
-	if e.WantsRequest() {
+	// No policy logs the kept values that an undo restores.
+	if e.WantsRequest() && (call.Resource.String() != "secrets" || !clientinfo.From(ctx).Undo) {
 		switch r := request.(type) {
 		case *apiv1.PatchRequest:
 			e.Request(r.GetPatch())

@@ -42,6 +42,11 @@ func (j *Journal) Forget(ctx context.Context, r *historyv1.ForgetRequest) (*hist
 			return err
 		}
 		stone.From, stone.Kind = c.first, record.KindOf(stone.Resource, j.config.Kinds, c.view)
+		if erase := j.config.Forgotten; erase != nil {
+			if err := erase(ctx, stone.Namespace, stone.Resource, stone.Name, stone.From); err != nil {
+				return status.Errorf(codes.Unavailable, "the request may not have been stored; repeat it: %v", err)
+			}
+		}
 		revision, err := j.storeTombstone(ctx, c, stone)
 		if err != nil {
 			return status.Errorf(codes.Unavailable, "the request may not have been stored; repeat it: %v", err)

@@ -68,6 +68,8 @@ type Config struct {
 	// Kinds are the built-in kinds.
 	Kinds      *registry.Table
 	Authorizer *auth.Authorizer
+	// Forgotten erases what else is kept of an object since a revision. Forget calls it. It may be nil.
+	Forgotten func(ctx context.Context, namespace, resource, name string, from uint64) error
 	// Audit may be nil.
 	Audit *audit.Log
 	// Disk returns the free and total bytes of the file system; nil measures that of Dir's parent.

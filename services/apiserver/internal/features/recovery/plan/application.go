@@ -8,17 +8,33 @@ import (
 	"github.com/musterhq/muster/internal/model/application"
 )
 
-// isRecord reports whether an object is a part of an application's record. An undo never changes a record: revisions only
-// grow, and the history lacks the values of the record's Secret.
+// isRecord reports whether an object is a part of an application's record. An undo never changes an existing record,
+// because revisions only grow.
 func isRecord(o *Object) bool {
 	kind := KeyOf(o).Kind
 	return (kind == "ConfigMap" || kind == secretKind) && application.IsRecord(o)
 }
 
-// withoutRecords returns a change without its writes of records.
+// withoutRecords returns a change without its creations and updates of records.
 func withoutRecords(c Change) Change {
-	c.Objects = slices.DeleteFunc(slices.Clone(c.Objects), func(d Delta) bool { return isRecord(d.object()) })
+	c.Objects = slices.DeleteFunc(slices.Clone(c.Objects), func(d Delta) bool { return isRecord(d.object()) && !d.Deletes() })
 	return c
+}
+
+// omitIncompleteRecords drops the deleted records that cannot return with their revisions, or whose application has a new record.
+func (p *planner) omitIncompleteRecords() {
+	p.deleted.all = slices.DeleteFunc(p.deleted.all, func(o *Object) bool { return isRecord(o) && !p.recordReturns(KeyOf(o)) })
+}
+
+func (p *planner) recordReturns(key Key) bool {
+	for _, kind := range []string{"ConfigMap", secretKind} {
+		key.Kind = kind
+		was := p.deleted.byKey[key]
+		if was == nil || !p.wanted(was) || p.get(key, "v1") != nil {
+			return false
+		}
+	}
+	return p.keptSecret(p.deleted.byKey[key]) != nil
 }
 
 // omitRecords drops the saved records that would not describe the restored namespace. The record of a copy would name

@@ -15,6 +15,7 @@ const collectionTime = 10 * time.Minute
 
 // collectDeleted finds the objects that the change deleted, and those that controllers deleted as a result.
 func (p *planner) collectDeleted() {
+	p.deleted.end = p.Change.End
 	dependentsIn := map[string]bool{}
 	for _, d := range p.Change.Objects {
 		if !d.Deletes() {
@@ -31,36 +32,52 @@ func (p *planner) collectDeleted() {
 		}
 	}
 	for _, namespace := range slices.Sorted(maps.Keys(dependentsIn)) {
-		for _, o := range p.deletions(Query{Key: Key{Namespace: namespace}, Until: p.Change.Time.Add(collectionTime)}) {
-			if p.deleted.hasOwnerOf(o) {
-				p.deleted.add(o)
-			}
+		p.collectLater(Query{Key: Key{Namespace: namespace}, Until: p.Change.Time.Add(collectionTime)}, p.deleted.hasOwnerOf)
+	}
+}
+
+// collectLater adds the matching objects that later changes deleted, oldest first.
+func (p *planner) collectLater(q Query, matches func(*Object) bool) {
+	var found []*Object
+	times := map[*Object]time.Time{}
+	q.Deletions = true
+	p.later(q, func(c Change, d Delta) bool {
+		if !d.Terminating() {
+			found = append(found, d.Before)
+			times[d.Before] = c.Time
+		}
+		return true
+	})
+	for _, o := range slices.Backward(found) {
+		if !matches(o) {
+			continue
+		}
+		p.deleted.add(o)
+		if times[o].After(p.deleted.end) {
+			p.deleted.end = times[o]
 		}
 	}
 }
 
-// deletions returns the objects that later changes deleted, oldest first.
-func (p *planner) deletions(q Query) (out []*Object) {
-	q.Deletions = true
-	p.later(q, func(_ Change, d Delta) bool {
-		if !d.Terminating() {
-			out = append(out, d.Before)
+// requireDeletedContainers rejects the undo of a Namespace or CRD that is still terminating.
+func (p *planner) requireDeletedContainers() {
+	for _, d := range p.Change.Objects {
+		if _, isContainer := contents(d.object()); !isContainer || !d.Deletes() {
+			continue
 		}
-		return true
-	})
-	slices.Reverse(out)
-	return out
+		key := d.Key()
+		if d.Terminating() {
+			p.reject("this change only completed the deletion of %s: run `muster undo %[1]s`", key)
+		}
+		if live := p.get(key, "v1"); live != nil && live.GetUID() == d.Before.GetUID() {
+			p.rejectTerminating(live)
+		}
+	}
 }
 
 // collectContents adds what was deleted while a Namespace or CRD was terminating.
 func (p *planner) collectContents(container Delta, pattern Key) {
 	key, uid := container.Key(), container.Before.GetUID()
-	if container.Terminating() {
-		p.reject("this change only completed the deletion of %s: run `muster undo %[1]s`", key)
-	}
-	if live := p.get(key, "v1"); live != nil && live.GetUID() == uid {
-		p.rejectTerminating(live)
-	}
 	if container.After == nil {
 		return // It was removed immediately, so it was empty.
 	}
@@ -75,11 +92,7 @@ func (p *planner) collectContents(container Delta, pattern Key) {
 	if !complete {
 		p.missing(key, "The history does not contain the end of this deletion, so some of the contents may not be restored.")
 	}
-	for _, o := range p.deletions(period) {
-		if contains(container.Before, KeyOf(o)) && !isRecord(o) {
-			p.deleted.add(o)
-		}
-	}
+	p.collectLater(period, func(o *Object) bool { return contains(container.Before, KeyOf(o)) })
 }
 
 // deletedSet holds what a change deleted, directly or not, or what the backups have. It answers questions about
@@ -88,6 +101,7 @@ type deletedSet struct {
 	all   []*Object
 	byUID map[types.UID]*Object
 	byKey map[Key]*Object
+	end   time.Time // of the last deletion
 
 	claimsBelow map[*Object][]Key // by top owner; computed on first use
 }

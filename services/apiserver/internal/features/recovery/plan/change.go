@@ -68,6 +68,10 @@ type Change struct {
 	// GitSource, as NAMESPACE/NAME, and GitCommit are set if the runner of a Git source made the change.
 	GitSource, GitCommit string
 	Objects              []Delta
+	// End is the time of the command's last change. Combine sets it.
+	End time.Time
+	// Uninstall means that the changes are those of one `helm uninstall`.
+	Uninstall bool
 }
 
 func (c Change) String() string { return fmt.Sprintf("change %d by %s", c.ID, c.User) }
@@ -142,6 +146,8 @@ type Step struct {
 	Action Action
 	// Before is the current object, and After the desired one. Neither has the values of a Secret.
 	Before, After *Object
+	// WithValues is what is written instead of After, if the step creates a Secret from its kept values. It must not be shown.
+	WithValues *Object
 	// Manager is the field manager of the write.
 	Manager string
 	// Patches are applied in order, after the creation if there is one.

@@ -4,22 +4,20 @@ import (
 	"cmp"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/rollout"
 )
 
-const helmNameAnnotation = "meta.helm.sh/release-name"
-
 // Combine returns the net effect of the changes of one command, which are ordered oldest first. An object has one
-// Delta, or a deletion and then a creation if the command replaced it. The records of applications have none.
+// Delta, or a deletion and then a creation if the command replaced it. The record of an application has only its deletion.
 func Combine(changes []Change) Change {
-	if len(changes) == 1 {
-		return withoutRecords(changes[0])
-	}
 	out := changes[0]
+	out.End = changes[len(changes)-1].Time
+	if len(changes) == 1 {
+		return withoutRecords(out)
+	}
 	out.Objects = nil
 	type instance struct {
 		Key
@@ -91,7 +89,7 @@ func (p *planner) checkCommand() {
 	if c.IsUndo() {
 		p.warn(Key{}, "This change is itself an undo. Reverting it repeats the original change.")
 	}
-	if !c.byHelm() {
+	if c.Uninstall || !c.byHelm() {
 		return
 	}
 	// A rollback would create these objects empty.
@@ -101,35 +99,5 @@ func (p *planner) checkCommand() {
 	}
 	release := helmRelease(cmp.Or(d.After, d.Before))
 	p.reject("it is part of a Helm command, and Helm would not know of the undo: run `helm rollback %s`. "+
-		"After a first `helm install`, run `helm uninstall %[1]s`. After `helm uninstall`, install the chart again", release)
-}
-
-// byHelm reports whether Helm, or a program that embeds it, wrote a change.
-func (c Change) byHelm() bool {
-	if len(c.Objects) == 0 {
-		return false
-	}
-	client := strings.ToLower(c.Client)
-	inRelease := c.Objects[0].object().GetAnnotations()[helmNameAnnotation] != ""
-	onlyRecords := !slices.ContainsFunc(c.Objects, func(d Delta) bool { return !helmRecord(d.object()) })
-	return client == "helm" || inRelease && strings.Contains(client, "helm") || onlyRecords
-}
-
-// helmRecord reports whether Helm stores a revision of a release in an object.
-func helmRecord(o *Object) bool {
-	kind := KeyOf(o).Kind
-	return (kind == secretKind || kind == "ConfigMap") && o.GetLabels()["owner"] == "helm" && strings.HasPrefix(o.GetName(), "sh.helm.release.")
-}
-
-// helmRelease returns the arguments that identify an object's release.
-func helmRelease(o *Object) string {
-	name := o.GetAnnotations()[helmNameAnnotation]
-	if helmRecord(o) {
-		name = o.GetLabels()["name"]
-	}
-	name = cmp.Or(name, "RELEASE")
-	if namespace := cmp.Or(o.GetAnnotations()["meta.helm.sh/release-namespace"], o.GetNamespace()); namespace != "" {
-		return name + " -n " + namespace
-	}
-	return name
+		"After a first `helm install`, run `helm uninstall %[1]s`. The Secrets of an uninstalled release are kept only with local volumes: install the chart again", release)
 }

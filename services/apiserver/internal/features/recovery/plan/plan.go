@@ -40,6 +40,10 @@ type Request struct {
 	// returns nil, and a reason if it knows more than that the data is missing. A reason that comes with a volume is a
 	// warning. FromTrash may be nil.
 	FromTrash func(claim *corev1.PersistentVolumeClaim, was types.UID) (volume *corev1.PersistentVolume, reason string, err error)
+	// Secrets may be nil.
+	Secrets Secrets
+	// SecretsOnly plans only the values of Secrets, also of those that exist again.
+	SecretsOnly bool
 }
 
 // Plan is the steps of an undo or a restore.
@@ -74,42 +78,61 @@ type planner struct {
 	podsBelow   map[*Object][]*Object          // the workloads of each top owner; computed on first use
 	autoscalers map[string][]*Object           // by namespace; read on first use
 	secretUsers map[string]map[string][]string // by namespace and Secret; computed on first use
+	kept        map[types.UID]*corev1.Secret   // of the deleted Secrets; read on first use
+	installed   map[types.NamespacedName]bool  // whether a Helm release exists again; read on first use
 }
 
 // New plans an undo. The error is a Rejection, or an error of the cluster.
 func New(r Request, cluster Cluster) (Plan, error) {
 	p := newPlanner(r, cluster)
+	if r.SecretsOnly {
+		p.collectDeleted()
+		p.revertSecrets()
+	} else {
+		p.revertAll()
+	}
+	if p.err != nil {
+		return Plan{}, p.err
+	}
+	p.fit()
+	return p.Plan, p.err
+}
+
+func (p *planner) revertAll() {
 	p.rejectExchange(p.Change)
 	p.checkCommand()
 	p.resolveReplacements()
+	p.requireDeletedContainers()
 	p.collectDeleted()
 	p.extendSelection()
+	p.omitIncompleteRecords()
 	p.restoreAll()
 	for _, d := range p.Change.Objects {
 		switch key := d.Key(); {
 		case p.err != nil || d.Deletes() || derived(d.object()) || !p.wanted(d.object()):
 		case d.Before == nil:
 			p.remove(key, d.After)
+		case p.Change.Uninstall && helmRecord(d.Before):
+			p.reinstateLive(d)
 		case !p.isBookkeeping(d):
 			p.revert(key, d)
 		}
 	}
 	if p.err != nil {
-		return Plan{}, p.err
+		return
 	}
 	p.sortSteps()
 	p.warnOfTools()
 	p.warnOfGit()
 	p.warnOfPruned()
 	p.warnOfDrift()
-	p.fit()
-	return p.Plan, p.err
 }
 
 func newPlanner(r Request, cluster Cluster) *planner {
 	return &planner{Request: r, cluster: cluster, restored: map[Key]*Object{},
 		deleted:     deletedSet{byUID: map[types.UID]*Object{}, byKey: map[Key]*Object{}},
-		autoscalers: map[string][]*Object{}, secretUsers: map[string]map[string][]string{}}
+		autoscalers: map[string][]*Object{}, secretUsers: map[string]map[string][]string{},
+		kept: map[types.UID]*corev1.Secret{}, installed: map[types.NamespacedName]bool{}}
 }
 
 func (p *planner) sortSteps() {
@@ -198,7 +221,7 @@ func (p *planner) fit() {
 		if s.Action != Update {
 			operations++
 		}
-		encoded, _ := json.Marshal(s.After) // The object was decoded from JSON.
+		encoded, _ := json.Marshal(s.written()) // It was decoded from JSON.
 		if bytes += len(encoded); fitting == 0 || operations <= MaxOperations && bytes <= MaxBytes {
 			fitting++
 		}
@@ -210,8 +233,22 @@ func (p *planner) fit() {
 	}
 }
 
+// written returns what determines the size of a step.
+func (s Step) written() any {
+	if s.Action == Update && KeyOf(s.After).Kind == secretKind {
+		return s.Patches
+	}
+	return cmp.Or(s.WithValues, s.After)
+}
+
 // warnOfTools warns once for each deployment tool that will not know of the undo.
 func (p *planner) warnOfTools() {
+	reinstated := map[types.NamespacedName]bool{}
+	for _, s := range p.Steps {
+		if s.Action != Delete && helmRecord(s.After) {
+			reinstated[releaseOf(s.After)] = true
+		}
+	}
 	warned := map[string]bool{}
 	for _, s := range p.Steps {
 		o, message := s.Object(), ""
@@ -220,7 +257,7 @@ func (p *planner) warnOfTools() {
 			message = fmt.Sprintf("Flux (%s) manages this object, and may revert the undo. Change its source too.", name)
 		} else if cmp.Or(annotations["argocd.argoproj.io/tracking-id"], labels["argocd.argoproj.io/instance"]) != "" {
 			message = "Argo CD manages this object, and may revert the undo. Change its source too."
-		} else if name := annotations[helmNameAnnotation]; name != "" {
+		} else if name := annotations[helmNameAnnotation]; name != "" && !reinstated[releaseOf(o)] {
 			message = fmt.Sprintf("The Helm release %s manages this object. Helm does not know of the undo, and its next upgrade may revert it.", name)
 		}
 		if message != "" && !warned[message] {

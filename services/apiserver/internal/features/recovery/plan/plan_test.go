@@ -83,7 +83,7 @@ func TestRestore(t *testing.T) {
 	service := object("Service/web", "spec: {clusterIP: 10.96.0.7, clusterIPs: [10.96.0.7], ports: [{port: 1, nodePort: 30001}, {port: 2, nodePort: 30002}]}")
 	secret := object("Secret/db", "type: Opaque, data: {user: '', password: ''}")
 	user := object("Deployment/api", "spec: {template: {spec: {containers: [{env: [{valueFrom: {secretKeyRef: {name: db}}}]}]}}}")
-	const secretNote = "note secret/db: The values of Secrets are never recorded. Create it again with the type Opaque and the keys password, user. It is needed by deployment/api."
+	const secretNote = "note secret/db: Its values are not kept. Create it again with the type Opaque and the keys password, user. It is needed by deployment/api."
 	run(t, map[string]scenario{
 		"order, and what controllers create": {world{history: deletedNamespace(object("ResourceQuota/q"), web("a", 1), object("LimitRange/l"), object("Pod/p", "spec: {nodeName: n1}"),
 			object("ReplicaSet/web-1", ownedBy("Deployment/web")), object("ConfigMap/kube-root-ca.crt"), object("ServiceAccount/default"))},
@@ -107,7 +107,7 @@ func TestRestore(t *testing.T) {
 		"finished custom resource": {world{history: deletedNamespace(object("Database/restore", "status: {phase: Completed}"))},
 			lines(namespace, "note database/restore: Not restored, because it had finished…")},
 		"an operator's Secret": {world{history: deletedNamespace(object("Database/db"), object("Secret/s", ownedBy("Database/db")), object("PersistentVolumeClaim/c"))},
-			lines(namespace, "create persistentvolumeclaim/c", "create database/db", "note secret/s: The values of Secrets are never recorded. Its controller, Database db…")},
+			lines(namespace, "create persistentvolumeclaim/c", "create database/db", "note secret/s: Its values are not kept. Its controller, Database db…")},
 		"running Job": {world{history: deletedNamespace(object("Job/j", "spec: {selector: {matchLabels: {a: j}}, template: {metadata: {labels: {controller-uid: j}}}}"))},
 			lines(namespace, "create job/j selector removed, suspend: (none) → true, labels.controller-uid: j → (none)", "note job/j: Restored suspended…")},
 	})

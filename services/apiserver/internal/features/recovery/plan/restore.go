@@ -29,7 +29,7 @@ func (p *planner) restoreAll() {
 		key := KeyOf(o)
 		if ref := metav1.GetControllerOf(o); ref != nil && p.leftToController(o) {
 			if key.Kind == secretKind {
-				p.missing(key, "The values of Secrets are never recorded. Its controller, %s %s, may create it again with other values.", ref.Kind, ref.Name)
+				p.missing(key, "Its values are not kept. Its controller, %s %s, may create it again with other values.", ref.Kind, ref.Name)
 			} else if p.backup != nil && key.Kind == claimKind && p.choiceOf(key).data.Snapshot != "" {
 				p.missing(key, "Not restored, because each pod gets a new ephemeral volume.%s", p.alternatives(p.choiceOf(key)))
 			} else if len(p.deleted.all) == 1 {
@@ -66,7 +66,9 @@ func (p *planner) leftToController(o *Object) bool {
 	switch KeyOf(o).Kind {
 	case claimKind:
 		return ephemeral(o) && (p.backup == nil || p.backup.Claim == "") // Such a volume ends with its pod.
-	case secretKind, "ConfigMap":
+	case secretKind:
+		return p.backup == nil && p.keptSecret(o) == nil
+	case "ConfigMap":
 		return p.backup == nil
 	}
 	return true
@@ -91,9 +93,7 @@ func (p *planner) restore(key Key, was *Object) {
 	p.requireNamespace(key)
 	switch key.Kind {
 	case secretKind:
-		if ok = p.backup != nil; !ok {
-			p.missingSecret(was)
-		}
+		ok = p.backup != nil || p.restoreSecret(&step)
 	case "Node":
 		p.warn(key, "Not restored, because a node's agent registers it.")
 		return

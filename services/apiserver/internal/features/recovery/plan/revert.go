@@ -19,7 +19,7 @@ var bookkeeping = []string{corev1.LastAppliedConfigAnnotation, "kubernetes.io/ch
 // revert plans setting the fields that an update changed back to their former values.
 func (p *planner) revert(key Key, d Delta) {
 	if d.SecretChanged {
-		p.missing(key, "The values of Secrets are never recorded, so they cannot be reverted.")
+		p.revertValues(d)
 	}
 	before, after := p.revertible(d.Before), p.revertible(d.After)
 	if len(objectdiff.Fields(before, after)) == 0 {

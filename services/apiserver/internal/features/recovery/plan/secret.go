@@ -17,7 +17,7 @@ func (p *planner) missingSecret(secret *Object) {
 		return
 	}
 	data, _ := field(secret, "data").(map[string]any)
-	message := fmt.Sprintf("The values of Secrets are never recorded. Create it again with the type %s", text(secret, "type"))
+	message := fmt.Sprintf("Its values are not kept. Create it again with the type %s", text(secret, "type"))
 	if len(data) > 0 {
 		message += " and the keys " + strings.Join(slices.Sorted(maps.Keys(data)), ", ")
 	}

@@ -21,6 +21,8 @@ import (
 // Trash implements TrashService. The nodes have the entries, and Trash decides whose they are.
 type Trash struct {
 	trashv1.UnimplementedTrashServiceServer
+	// Purged erases what else belongs to an entry. Purge calls it first, so that a failure can be repeated. It may be nil.
+	Purged  func(context.Context, *trashv1.Entry) error
 	service *Service
 	// lists admits the queries of all nodes, by tenant.
 	lists *fair.Slots
@@ -40,7 +42,11 @@ func (t *Trash) Purge(ctx context.Context, r *trashv1.PurgeRequest) (_ *trashv1.
 	if err != nil {
 		return nil, rpc.Refused(err)
 	}
-	if _, err := t.find(ctx, r.GetNode(), r.GetId(), r.GetNamespace(), everything); err != nil {
+	entry, err := t.find(ctx, r.GetNode(), r.GetId(), r.GetNamespace(), everything)
+	if err == nil && t.Purged != nil {
+		err = t.Purged(ctx, entry)
+	}
+	if err != nil {
 		return nil, rpc.Refused(err)
 	}
 	err = t.onNode(ctx, r.GetNode(), func(agent trashv1.NodeTrashServiceClient) error {

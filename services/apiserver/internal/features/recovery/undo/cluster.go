@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -39,6 +40,9 @@ const (
 type cluster struct {
 	*Service
 	ctx context.Context // has the caller
+
+	requested     plan.Change          // the change with the requested ID
+	valuesChanged map[types.UID]uint64 // the first change of the command that changed a Secret's values
 
 	id        uint64            // of the first change of the command to undo
 	parts     sets.Set[uint64]  // the IDs of all its changes

@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -84,7 +85,7 @@ func operationsOf(kinds *registry.Table, s plan.Step) (out []*apiv1.Operation, e
 		out = append(out, &apiv1.Operation{Request: &apiv1.Operation_Delete{Delete: &apiv1.DeleteRequest{
 			Key: key, Uid: string(o.GetUID()), ResourceVersion: o.GetResourceVersion(), PropagationPolicy: "Background"}}})
 	case plan.Create:
-		value, err := marshal(kind, o)
+		value, err := marshal(kind, cmp.Or(s.WithValues, o))
 		if err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/security/access"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
@@ -34,18 +35,38 @@ func (c *cluster) find(r *undov1.PlanRequest) (_ plan.Change, err error) {
 		return plan.Change{}, status.Errorf(codes.NotFound,
 			"change %d is not in the history that you may read: check the ID and the namespace with `muster history`", id)
 	}
-	if parts[0].Command != "" {
-		if parts, err = c.commandOf(parts[0], r); err != nil {
+	c.requested = parts[0]
+	if c.requested.Command != "" {
+		if parts, err = c.commandOf(c.requested, r); err != nil {
 			return plan.Change{}, err
 		}
+		return c.combine(parts, id), nil
 	}
+	uninstall, err := c.uninstallOf(c.requested)
+	if len(uninstall) == 0 || err != nil {
+		return c.combine(parts, id), err
+	}
+	change := c.combine(uninstall, id)
+	change.Uninstall = true
+	return change, nil
+}
+
+// combine makes changes the command to undo, and returns them as one change with an ID.
+func (c *cluster) combine(parts []plan.Change, id uint64) plan.Change {
 	c.id = parts[0].ID
-	for _, part := range parts {
+	c.parts.Clear()
+	c.valuesChanged = map[types.UID]uint64{}
+	for _, part := range slices.Backward(parts) {
 		c.parts.Insert(part.ID)
+		for _, d := range part.Objects {
+			if d.SecretChanged {
+				c.valuesChanged[d.Before.GetUID()] = part.ID
+			}
+		}
 	}
 	change := plan.Combine(parts)
 	change.ID = id
-	return change, nil
+	return change
 }
 
 // commandOf returns all changes of a change's command. It falls back to one namespace if the caller may read no more, and

@@ -37,12 +37,13 @@ type Service struct {
 	history History
 	objects *objects.Service
 	trash   Trash
+	secrets Secrets
 	slots   *fair.Slots
 }
 
 // New returns a Service.
-func New(history History, o *objects.Service, trash Trash) *Service {
-	return &Service{history: history, objects: o, trash: trash, slots: fair.NewSlots(1, maxPlans-1)}
+func New(history History, o *objects.Service, trash Trash, secrets Secrets) *Service {
+	return &Service{history: history, objects: o, trash: trash, secrets: secrets, slots: fair.NewSlots(1, maxPlans-1)}
 }
 
 // Plan implements UndoService.
@@ -64,20 +65,25 @@ func (s *Service) Plan(ctx context.Context, r *undov1.PlanRequest) (*undov1.Plan
 	if err != nil {
 		return nil, err
 	}
+	if change.Uninstall && !r.GetSecretsOnly() && !plan.CanUndoUninstall(change, c) {
+		change = c.combine([]plan.Change{c.requested}, change.ID)
+	}
 	only := r.GetOnly()
 	if len(only) == 0 && r.GetObject() != nil {
 		only = []*undov1.Selector{r.GetObject()}
 	}
 	p, err := plan.New(plan.Request{Change: change, Selected: c.matcher(only, r.GetNamespace()), Excluded: c.matcher(r.GetExclude(), ""),
-		Implicit: r.GetId() == 0, Partial: r.GetPartial(), Now: time.Now(), FromTrash: c.fromTrash}, c)
+		Implicit: r.GetId() == 0, Partial: r.GetPartial(), Now: time.Now(), FromTrash: c.fromTrash, Secrets: c, SecretsOnly: r.GetSecretsOnly()}, c)
 	if errors.As(err, new(plan.Rejection)) {
 		return nil, status.Errorf(codes.FailedPrecondition, "change %d cannot be undone: %v", change.ID, err)
 	}
 	if err != nil {
 		return nil, rpc.Refused(err)
 	}
-	p.Notes = append(p.Notes, c.notes(change)...)
-	p.Notes = append(p.Notes, c.scopeNote(change, r)...)
+	if !r.GetSecretsOnly() {
+		p.Notes = append(p.Notes, c.notes(change)...)
+		p.Notes = append(p.Notes, c.scopeNote(change, r)...)
+	}
 	return encodePlan(s.objects.Kinds(), change, p, r.GetWithManifests())
 }
 

@@ -25,7 +25,7 @@ func (slowHistory) ListChanges(context.Context, *historyv1.ListChangesRequest) (
 
 func TestUsersShareThePlans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := undo.New(slowHistory{}, nil, nil)
+		s := undo.New(slowHistory{}, nil, nil, nil)
 		for range 2 { // The abandoned requests leave no slot taken.
 			for i, user := range []string{"a", "a", "b", "c"} {
 				want := []codes.Code{codes.NotFound, codes.DeadlineExceeded}[i%2]
