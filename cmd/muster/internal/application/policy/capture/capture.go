@@ -12,7 +12,7 @@ import (
 	"github.com/musterhq/muster/internal/model/poddata"
 )
 
-// Annotation, on any object of a set of manifests, has the application's Mode.
+// Annotation has the application's Mode. It can be on any object of a set of manifests.
 const Annotation = "muster.io/capture-on-update"
 
 // Mode is an application's setting.
