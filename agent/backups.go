@@ -25,7 +25,10 @@ func (a *Agent) newBackups() *nodebackup.Service {
 			return volumes == nil || volumes.Writable(handle, a.mayBeRunning)
 		},
 		Intact: a.replicas.Intact,
-		Host:   nodebackup.Host{DataDir: a.cfg.DataDir, Pods: func() []*corev1.Pod { return a.pods.List() }, MayBeRunning: a.mayBeRunning},
+		Host: nodebackup.Host{
+			DataDir: a.cfg.DataDir, Pods: func() []*corev1.Pod { return a.pods.List() }, MayBeRunning: a.mayBeRunning,
+			BackedUp: a.localNode.backedUp(),
+		},
 	})
 }
 

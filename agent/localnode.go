@@ -7,6 +7,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/agent/volume"
+	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/events"
 	"github.com/musterhq/muster/sdk/informer"
@@ -63,4 +65,19 @@ func (l localNode) current() *corev1.Node {
 		return nil
 	}
 	return node
+}
+
+// backedUp returns the guard of the host paths that backups include.
+func (l localNode) backedUp() volume.BackedUp {
+	return volume.BackedUp{Node: l.get, Store: l.expect}
+}
+
+// expect implements volume.BackedUp.Store.
+func (l localNode) expect(ctx context.Context, n *corev1.Node, all []poddata.Expected) error {
+	metadata := map[string]any{
+		"resourceVersion": n.ResourceVersion,
+		"annotations":     map[string]string{poddata.AnnotationExpected: poddata.EncodeExpected(all)},
+	}
+	_, err := sdk.MergePatch[*corev1.Node](ctx, l.client, "", l.name, "", map[string]any{"metadata": metadata})
+	return err
 }

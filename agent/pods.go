@@ -84,7 +84,7 @@ func (a *Agent) newPodConfig(net pod.Network, registrar *node.Registrar) (pod.Co
 		NodeName: a.cfg.NodeName, NodeIPs: a.network.NodeIPs,
 		Dir: filepath.Join(a.cfg.DataDir, "pods"), Logs: a.logs(), BindDir: filepath.Join(a.cfg.DataDir, "binds"), CgroupParent: a.cfg.CgroupParent,
 		ClusterDomain: a.cfg.ClusterDomain, ClusterDNS: []netip.Addr{a.cfg.ClusterDNS},
-		Allocatable: registrar.Allocatable(), Capacity: registrar.Capacity(), Node: a.localNode.get,
+		Allocatable: registrar.Allocatable(), Capacity: registrar.Capacity(), Node: a.localNode.get, BackedUp: a.localNode.backedUp(),
 		SELinux: node.SELinux(), AppArmor: node.AppArmor(), UnsafeSysctls: a.cfg.UnsafeSysctls, SeccompDir: seccompDir, NodeReady: a.localNode.ready,
 		AssignedPods: a.pods.List, RejectReason: a.monitor.RejectReason,
 		RuntimeName: a.cfg.RuntimeName, Runtime: a.cfg.Runtime, Pulled: pulled, Network: net, Call: a.cfg.Call, NewTrap: a.traps(),

@@ -110,7 +110,7 @@ func (a *Agent) newVolumes(plugins plugin.Handlers) (*persistent.Volumes, error)
 	plugins[registration.CSIPlugin] = external
 	return persistent.New(persistent.Config{
 		Dir: filepath.Join(a.cfg.DataDir, "mounts"), Local: local, Images: a.cfg.Runtime,
-		CSI: external, Node: a.localNode.labels, Gate: a.transfers.Gate,
+		CSI: external, Node: a.localNode.labels, BackedUp: a.localNode.backedUp(), Gate: a.transfers.Gate,
 		API: persistent.NewAPI(a.client), Events: a.recorder, Logger: a.cfg.Logger.With("component", "volume"),
 	})
 }

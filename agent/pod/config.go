@@ -23,6 +23,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/volumes"
 	"github.com/musterhq/muster/agent/probe"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/agent/volume/kubeletdir"
 	"github.com/musterhq/muster/sdk"
 )
@@ -93,7 +94,8 @@ type Config struct {
 	Capacity corev1.ResourceList
 	// Node returns this node's Node for admission, possibly from a cache if cached is set. If it is
 	// nil, the node has no labels and no taints.
-	Node func(ctx context.Context, cached bool) (*corev1.Node, error)
+	Node     func(ctx context.Context, cached bool) (*corev1.Node, error)
+	BackedUp volume.BackedUp
 	// SELinux is true if the host runs SELinux. A container that requests a label gets an event there.
 	SELinux bool
 	// AppArmor is true if the host can enforce AppArmor profiles. Otherwise pods that request one are

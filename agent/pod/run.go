@@ -159,7 +159,7 @@ func (w *worker) prepareFiles(ctx context.Context, pod *corev1.Pod, starting boo
 	if err := w.configs.Node.Write(w.Dir, pod, &w.state.State, starting); err != nil {
 		return err
 	}
-	return w.volumes.SetUp(ctx, pod, func(err error) { w.setupFailed(pod, err) })
+	return w.volumes.SetUp(ctx, pod, starting, func(err error) { w.setupFailed(pod, err) })
 }
 
 // act executes the actions. A container that fails to start does not block the others.

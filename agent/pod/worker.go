@@ -88,7 +88,7 @@ func newWorker(m *Manager, uid, name string) *worker {
 	downward := env.Downward{State: state, Allocatable: cfg.Allocatable}
 	w.volumes = &volumes.Set{
 		Scope: scope, Mounter: cfg.Volumes, KubeletPods: cfg.KubeletPods, Cache: w.objects, Downward: downward,
-		Pull: images.pull, Synced: m.synced,
+		Pull: images.pull, Synced: m.synced, BackedUp: cfg.BackedUp,
 	}
 	w.configs = &containerconfig.Builder{
 		Scope: scope, State: state, Volumes: cfg.Volumes, Devices: cfg.Devices, Images: cfg.Runtime, Filler: m.filler,

@@ -2,6 +2,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/agent/volume/kubeletdir"
+	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -41,6 +43,7 @@ type Set struct {
 	KubeletPods kubeletdir.Pods
 	Cache       *apicache.Cache
 	Downward    env.Downward
+	BackedUp    volume.BackedUp
 	// Pull pulls the image of an image volume, which is described as a container.
 	Pull func(ctx context.Context, pod *corev1.Pod, c *corev1.Container) (runtime.Image, error)
 	// Synced is closed once it is known which pods were deleted. No volume is mounted before.
@@ -64,20 +67,27 @@ func (s *Set) Path(name string) (string, bool) {
 }
 
 // SetUp sets up or refreshes all volumes, and passes any error to failed. It returns the error only if a volume is unusable.
-func (s *Set) SetUp(ctx context.Context, pod *corev1.Pod, failed func(error)) error {
+// starting is true if a container will start.
+func (s *Set) SetUp(ctx context.Context, pod *corev1.Pod, starting bool, failed func(error)) error {
 	pod = withoutUnused(pod)
+	lost := s.checkHostPaths(ctx, pod)
+	if lost != nil && (starting || !s.Ready()) {
+		s.Event(pod, corev1.EventTypeWarning, "FailedMount", "%v", lost)
+		failed(lost)
+		return lost
+	}
 	if !s.Ready() {
-		if err := volume.CheckExpected(pod); err != nil {
-			s.Event(pod, corev1.EventTypeWarning, "FailedMount", "%v", err)
-			failed(err)
-			return err
-		}
 		s.exposeEmptyDirs(ctx, pod)
 	}
-	paths, err := volume.Make(ctx, s.VolumesDir(), pod, source{s.Cache, s.Downward, s})
+	refreshed := pod
+	if lost != nil { // A running pod needs its tokens renewed, but not an empty directory.
+		refreshed = withoutHostPaths(pod)
+	}
+	paths, err := volume.Make(ctx, s.VolumesDir(), refreshed, source{s.Cache, s.Downward, s})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	err = cmp.Or(err, lost)
 	if err != nil {
 		s.Event(pod, corev1.EventTypeWarning, "FailedMount", "%v", err)
 		failed(err)
@@ -97,6 +107,22 @@ func (s *Set) SetUp(ctx context.Context, pod *corev1.Pod, failed func(error)) er
 	}
 	s.paths, s.setUpAt = paths, time.Now()
 	return nil
+}
+
+// checkHostPaths returns an error if a host path lacks the data that it had.
+func (s *Set) checkHostPaths(ctx context.Context, pod *corev1.Pod) error {
+	if !s.Ready() {
+		if err := volume.CheckExpected(pod); err != nil {
+			return err
+		}
+	}
+	return s.BackedUp.Check(ctx, poddata.Mounts(&pod.Spec)...)
+}
+
+func withoutHostPaths(pod *corev1.Pod) *corev1.Pod {
+	part := *pod
+	part.Spec.Volumes = slices.DeleteFunc(slices.Clone(pod.Spec.Volumes), func(v corev1.Volume) bool { return v.HostPath != nil })
+	return &part
 }
 
 // Expose mounts the volumes that hold the pod's data in kubelet's directory. The pod does not depend

@@ -1,6 +1,7 @@
 package nodebackup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,26 +34,39 @@ type Host struct {
 	Pods    func() []*corev1.Pod
 	// MayBeRunning reports whether a pod may have a running container.
 	MayBeRunning func(podUID string) bool
+	BackedUp     volume.BackedUp
 }
 
 // sources returns the host paths among the volumes, by handle.
-func (h Host) sources(volumes []*volumev1.TransferVolume) (map[string]snapshot.HostDir, error) {
+func (h Host) sources(ctx context.Context, volumes []*volumev1.TransferVolume) (map[string]snapshot.HostDir, error) {
 	dirs := map[string]snapshot.HostDir{}
 	for _, v := range volumes {
 		path := v.GetHostPath()
 		if path == "" {
 			continue
 		}
-		resolved, err := h.resolve(path)
-		if err == nil {
-			err = h.checkWhole(path, resolved)
-		}
+		resolved, err := h.source(ctx, path)
 		if err != nil {
 			return nil, &remote.VolumeError{Handle: v.GetHandle(), Err: fmt.Errorf("volume %s: %w", v.GetHandle(), err)}
 		}
 		dirs[v.GetHandle()] = snapshot.HostDir{Path: path, Resolved: resolved}
 	}
 	return dirs, nil
+}
+
+// source returns a path without symlinks, if it can be backed up.
+func (h Host) source(ctx context.Context, path string) (string, error) {
+	resolved, err := h.resolve(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return "", cmp.Or(h.BackedUp.Admit(ctx, path), err)
+	case err != nil:
+		return "", err
+	}
+	if err := h.checkWhole(path, resolved); err != nil {
+		return "", err
+	}
+	return resolved, h.BackedUp.Admit(ctx, path)
 }
 
 // resolve returns an existing path without symlinks, if it is one that Muster may read or write.

@@ -118,7 +118,7 @@ func (s *Service) lost(handle string) bool {
 func (s *Service) backUp(ctx context.Context, session *remote.Session, volumes []*volumev1.TransferVolume, barrier string) error {
 	// A volume without a directory is not stored as empty: the node may have lost the data, and an empty snapshot
 	// would displace the good snapshots.
-	hostDirs, err := s.cfg.Host.sources(volumes)
+	hostDirs, err := s.cfg.Host.sources(ctx, volumes)
 	if err != nil {
 		return err
 	}

@@ -53,6 +53,11 @@ func (s *Volumes) find(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) (
 	if err := podvolume.CheckHostPaths(poddata.ExpectedBy(pv), pod.Spec.NodeName); err != nil {
 		return source{}, err
 	}
+	if dir := poddata.DirectoryOf(pv); dir != "" {
+		if err := s.cfg.BackedUp.Check(ctx, poddata.Location{Kind: poddata.HostPath, Path: dir, Writable: !readOnly}); err != nil {
+			return source{}, err
+		}
+	}
 	src, err := persistent(pv, readOnly, block)
 	src.namespace = pod.Namespace
 	src.Claim, src.claim, src.deleting = claim.Name, claim, claim.DeletionTimestamp != nil

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
+	podvolume "github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/agent/volume/csi"
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/driver"
@@ -56,10 +57,11 @@ type Config struct {
 	// Gate may be nil.
 	Gate Gate
 	// Node returns the labels of this node.
-	Node   func() map[string]string
-	API    API
-	Events Events
-	Logger *slog.Logger
+	Node     func() map[string]string
+	BackedUp podvolume.BackedUp
+	API      API
+	Events   Events
+	Logger   *slog.Logger
 }
 
 // Volumes manages the mounts of this node's pods. It is safe for concurrent use, but calls for the same pod

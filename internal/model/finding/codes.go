@@ -86,8 +86,10 @@ const (
 
 // The causes of failing or endangered volumes.
 const (
-	DeletedClaimInUse      Code = "DeletedClaimInUse"
-	DeletedVolumeInUse     Code = "DeletedVolumeInUse"
+	DeletedClaimInUse  Code = "DeletedClaimInUse"
+	DeletedVolumeInUse Code = "DeletedVolumeInUse"
+	// HostPathLost has the path as its Key.
+	HostPathLost           Code = "HostPathLost"
 	ImageVolumeHidesVolume Code = "ImageVolumeHidesVolume"
 	// MissingStorageClass has the missing object as its Subject.
 	MissingStorageClass   Code = "MissingStorageClass"

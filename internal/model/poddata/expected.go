@@ -10,15 +10,26 @@ import (
 )
 
 // AnnotationExpected lists Expected values in JSON. The restore of a cluster sets it on Namespaces, pods and
-// PersistentVolumes, and new pods inherit it from their Namespace.
+// PersistentVolumes, and new pods inherit it from their Namespace. On a Node, it lists the included directories in which
+// a backup has found data.
 const AnnotationExpected = "muster.io/expected-host-paths"
 
-// Expected is a host path that had data before the cluster was restored. No pod starts where that data is missing.
+// Expected is a host path that had data. No pod starts where that data is missing.
 type Expected struct {
 	Path string `json:"path"`
 	// Nodes had the path, which must still exist on them. Without Nodes, the machines are new, and the path must have
 	// files on whichever node a pod runs.
 	Nodes []string `json:"nodes,omitempty"`
+	// Directory, on a Node, identifies the directory that had the data, if that is known. That directory may become empty.
+	Directory string `json:"directory,omitempty"`
+}
+
+// UsedBy reports whether a mount is in the expected directory, or can write to it from above.
+func (e Expected) UsedBy(l Location) bool {
+	if l.Kind != HostPath {
+		return false
+	}
+	return Within(l.Path, e.Path) || l.Writable && !IsSystem(l.Path) && Within(e.Path, l.Path)
 }
 
 // ExpectedBy returns the value of an object's AnnotationExpected.
@@ -37,6 +48,14 @@ func SetExpected(obj *metav1.ObjectMeta, all []Expected) {
 		return
 	}
 	metav1.SetMetaDataAnnotation(obj, AnnotationExpected, EncodeExpected(all))
+}
+
+// Forget removes a path from an object's AnnotationExpected, and reports whether it was listed.
+func Forget(obj *metav1.ObjectMeta, path string) bool {
+	all := ExpectedBy(obj)
+	remaining := slices.DeleteFunc(slices.Clone(all), func(e Expected) bool { return e.Path == path })
+	SetExpected(obj, remaining)
+	return len(remaining) < len(all)
 }
 
 // EncodeExpected returns a value for AnnotationExpected.

@@ -75,10 +75,10 @@ func newHostPathAccept() *cobra.Command {
 	var flags accessFlags
 	c := &cobra.Command{
 		Use:   "accept PATH",
-		Short: "Let the pods of a restored cluster start without the data of a host path",
-		Long: `After ` + "`muster backup restore-cluster`" + `, a pod waits while one of its host paths lacks
-the data that it had before. This command ends that wait on all nodes, so the pods start
-on an empty directory.`,
+		Short: "Let pods start without the lost data of a host path",
+		Long: `A pod waits while one of its host paths lacks the data that it had at its last backup,
+or before the cluster was restored. This command ends that wait on all nodes, so the pods
+start on an empty directory. Backups of the path resume, and its older backups expire.`,
 		Args: cmdline.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			dir, err := hostPathArgument(args[0])

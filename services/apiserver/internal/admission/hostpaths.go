@@ -31,9 +31,20 @@ func inheritExpected(r *Request) error {
 	return nil
 }
 
-// warnOfHostPaths names the data that the cluster loses with a Node.
-func warnOfHostPaths(r *Request, node string) {
-	source := func(resource string) iter.Seq[[]byte] {
+// expectBackedUp guards the host paths of a machine that rejoins after its Node was deleted, as after a reinstallation.
+func expectBackedUp(r *Request) error {
+	node, ok := r.Object.(*corev1.Node)
+	if !ok || r.Operation != Create {
+		return nil
+	}
+	if all := hostpaths.BackedUp(sourceOf(r), node.Name); len(all) > 0 {
+		poddata.SetExpected(&node.ObjectMeta, all)
+	}
+	return nil
+}
+
+func sourceOf(r *Request) hostpaths.Source {
+	return func(resource string) iter.Seq[[]byte] {
 		return func(yield func([]byte) bool) {
 			for found := range r.View.List(resource, "") {
 				if !yield(found.Value) {
@@ -42,7 +53,11 @@ func warnOfHostPaths(r *Request, node string) {
 			}
 		}
 	}
-	uses := slices.DeleteFunc(hostpaths.Uses(source), func(u hostpaths.Use) bool { return u.Node != node })
+}
+
+// warnOfHostPaths names the data that the cluster loses with a Node.
+func warnOfHostPaths(r *Request, node string) {
+	uses := slices.DeleteFunc(hostpaths.Uses(sourceOf(r)), func(u hostpaths.Use) bool { return u.Node != node })
 	for _, u := range uses[:min(len(uses), maxHeld)] {
 		r.Warn(fmt.Sprintf(leftBehind, u.Workload(), u.Path, node))
 	}

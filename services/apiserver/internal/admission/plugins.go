@@ -25,6 +25,7 @@ func plugins(o Options) Plugins {
 		{name: "WorkloadAnnotations", templates: true, admit: inheritExpected, check: checkAnnotations},
 		{name: "LargePods", check: checkLargePods},
 		{name: "RestoredCopy", check: checkRestoredCopy},
+		{name: "BackedUpHostPaths", admit: expectBackedUp},
 		{name: "PolicyParameters", check: parameters{o.Authorizer}.check},
 	}
 }

@@ -63,6 +63,9 @@ func (s *podRules) failedSetup(p *podGroup, e *corev1.Event, out *problem) *prob
 	if missing := missingConfig(p, found); missing != nil {
 		return missing
 	}
+	if found.Code == finding.HostPathLost {
+		return lostHostPath(p, found.Args.Key)
+	}
 	if !s.past(p.since, grace) {
 		return nil
 	}

@@ -18,7 +18,7 @@ func Node() *registry.Kind {
 		ShortNames: []string{"no"},
 		// A node registers itself together with its status.
 		Status: true, StatusAtCreate: true,
-		Admission: []string{"TaintNodesByCondition"},
+		Admission: []string{"TaintNodesByCondition", "BackedUpHostPaths"},
 
 		Default:  defaultNode,
 		Validate: validateNode,

@@ -91,11 +91,11 @@ func withWorkloads(name string, v *backupv1.Volume) string {
 	return printable.Escape(name)
 }
 
-// AcceptHostPath lets pods start on a host path that lacks the data that it had before the cluster was restored. It
-// returns how many objects expected that data. Namespaces come first, because new pods inherit their annotation.
+// AcceptHostPath lets pods start on a host path that lacks the data that it had. It
+// returns how many objects expected that data. Namespaces come before pods, because new pods inherit their annotation.
 func AcceptHostPath(ctx context.Context, client *sdk.Client, path string) (changed int, err error) {
 	for _, accept := range []func(context.Context, *sdk.Client, string) (int, error){
-		acceptOn[*corev1.Namespace], acceptOn[*corev1.PersistentVolume], acceptOn[*corev1.Pod],
+		acceptOn[*corev1.Node], acceptOn[*corev1.Namespace], acceptOn[*corev1.PersistentVolume], acceptOn[*corev1.Pod],
 	} {
 		n, err := accept(ctx, client, path)
 		if changed += n; err != nil {

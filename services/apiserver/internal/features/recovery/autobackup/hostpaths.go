@@ -3,6 +3,7 @@ package autobackup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +18,8 @@ import (
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/security/access"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -186,11 +189,30 @@ func (s *Service) SetHostPathPolicy(ctx context.Context, r *backupv1.SetHostPath
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
-	if _, err := s.apply(ctx, operation); err != nil {
+	if err := s.storePolicy(ctx, policy, operation); err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	s.logger.Info("host path policy set", "node", policy.Node, "path", path, "policy", r.GetPolicy().String(), "caller", caller(ctx))
 	return &backupv1.SetHostPathPolicyResponse{}, nil
+}
+
+// storePolicy applies the operation of a policy. A path that is no longer included also loses its guard.
+func (s *Service) storePolicy(ctx context.Context, policy hostpaths.Policy, operation *storev1.Operation) error {
+	for {
+		view := s.config.Replica.Store().View()
+		operations := []*storev1.Operation{operation}
+		node := stored.Get[corev1.Node](view, "nodes", "", policy.Node)
+		if node != nil && !policy.Include && poddata.Forget(&node.ObjectMeta, policy.Path) {
+			put, err := stored.Rewrite(view, "nodes", node)
+			if err != nil {
+				return err
+			}
+			operations = append(operations, put)
+		}
+		if _, err := s.apply(ctx, operations...); !errors.Is(err, errChanged) {
+			return err
+		}
+	}
 }
 
 func checkPolicy(view state.View, policy hostpaths.Policy) error {

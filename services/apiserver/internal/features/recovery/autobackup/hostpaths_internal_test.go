@@ -2,6 +2,7 @@ package autobackup
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -10,7 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
+	"github.com/musterhq/muster/internal/model/poddata"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 )
 
@@ -138,5 +141,29 @@ func TestBackupsDoNotContainTheirDestination(t *testing.T) {
 		must(s.apply(t.Context(), hostpaths.Policy{Node: "s1", Path: dir, Include: true}.Put()))
 		w.now(s)
 		w.expectHostPaths(s, "s1:"+dir+"=FAILED[]")
+	})
+}
+
+func TestOnlyIncludedHostPathsAreGuarded(t *testing.T) {
+	inVolumeWorld(t, 5, func(t *testing.T, w *volumeWorld) {
+		w.addNode("n", nodefeatures.Level5, nodefeatures.VolumeData)
+		s, _ := w.start("s1", t.TempDir(), 0, true)
+		must(0, os.WriteFile(w.disk+"/rows", []byte("data"), 0o600))
+		must(0, w.setPolicy(s, "n", "/srv/a", include))
+		must(0, w.setPolicy(s, "n", "/srv/b", include))
+		must(0, w.setPolicy(s, "n", "/srv/c", include))
+		w.now(s)
+		rejoining := func() []poddata.Expected { return hostpaths.BackedUp(hostpaths.In(w.store.View()), "n") }
+		node := stored.Get[corev1.Node](w.store.View(), "nodes", "", "n")
+		poddata.SetExpected(&node.ObjectMeta, rejoining())
+		expect(t, "guarded paths", len(poddata.ExpectedBy(node)), "3")
+		w.put("nodes", node)
+
+		must(0, w.setPolicy(s, "n", "/srv/a", exclude))
+		must(0, w.setPolicy(s, "n", "/srv/b", reset))
+		must(0, w.setPolicy(s, "n", "/srv/c", include))
+		node = stored.Get[corev1.Node](w.store.View(), "nodes", "", "n")
+		expect(t, "the Node", poddata.EncodeExpected(poddata.ExpectedBy(node)), `[{"path":"/srv/c"}]`)
+		expect(t, "a new Node", poddata.EncodeExpected(rejoining()), `[{"path":"/srv/c"}]`)
 	})
 }
