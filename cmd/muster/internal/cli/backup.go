@@ -24,7 +24,7 @@ func newBackup() *cobra.Command {
 		Use:        "backup",
 		SuggestFor: []string{"restore", "etcd-snapshot"},
 		Short:      "Take, list and restore backups, and fetch their recovery key",
-		Long: `By default, the servers back up the cluster twice a day and keep five backups. Each
+		Long: `By default, the servers back up the cluster twice a day and keep backups for a month. Each
 server writes to the backups directory in its data directory, or to the directory or
 S3 bucket in its --backup-to flag. Every backup is verified by a test restore before
 an older backup is deleted.
@@ -126,7 +126,11 @@ func printBackups(out io.Writer, s *backupv1.GetStatusResponse) error {
 		if d := p.GetEvery().AsDuration(); d > 0 {
 			every = strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
 		}
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%d of %d\n", p.GetName(), state, backupTime(last.GetTaken()), backupclient.TestRestoreResult(last), next, every, len(p.GetFiles()), p.GetKeep())
+		kept := fmt.Sprintf("%d of %d", len(p.GetFiles()), p.GetKeep())
+		if p.GetByAge() {
+			kept = fmt.Sprintf("%d by age", len(p.GetFiles()))
+		}
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", p.GetName(), state, backupTime(last.GetTaken()), backupclient.TestRestoreResult(last), next, every, kept)
 	}
 	if s.GetKeyFetched() != nil {
 		_, _ = fmt.Fprintf(w, "\nThe recovery key is %s, last fetched %s.\n", s.GetKeyId(), backupTime(s.GetKeyFetched()))

@@ -21,8 +21,9 @@ command shows the progress of the volumes, and lists those that are not covered.
 It fails if the backup of a local volume fails or has to be skipped. It also repairs
 repositories in which damage was found.
 
-The backup counts toward --backup-keep, and the schedule restarts from it. The servers
-finish the backup even if you interrupt this command.
+The schedule restarts from the backup. The backup displaces a scheduled backup only in a
+destination that keeps a fixed number. The servers finish the backup even if you interrupt
+this command.
 
 To save a file on this machine instead, use ` + "`muster backup save`" + `.`,
 		Args: cmdline.NoArgs,

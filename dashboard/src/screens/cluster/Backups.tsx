@@ -14,7 +14,6 @@ import { AdminDialog } from './AdminDialog'
 const shownFiles = 5
 
 const example = `backup-every: 12h
-backup-keep: 5
 backup-to: s3://BUCKET/PREFIX
 backup-s3-endpoint: https://ENDPOINT
 backup-s3-credentials-file: /etc/muster/s3.credentials`
@@ -56,7 +55,7 @@ function TestRestore({ tried, trialError }: backup.File) {
   return tried ? <Status health="HEALTH_HEALTHY">Passed</Status> : <Status health="HEALTH_INACTIVE">Not tested</Status>
 }
 
-function Destination({ name, every, keep, next, running, progress, problem, files }: backup.Place) {
+function Destination({ name, every, keep, byAge, next, running, progress, problem, files }: backup.Place) {
   const interval = Number.parseFloat(every ?? '0')
   return (
     <div className="backup-destination">
@@ -66,7 +65,8 @@ function Destination({ name, every, keep, next, running, progress, problem, file
           {running && <Status health="HEALTH_PROGRESSING">Running on {running}</Status>}
         </div>
         <p className="muted small">
-          {interval ? `Every ${formatPeriod(interval)}` : 'On request only'} · keeps {count(keep, 'backup')}
+          {interval ? `Every ${formatPeriod(interval)}` : 'On request only'} · keeps{' '}
+          {byAge ? 'recent, daily and weekly backups' : count(keep, 'backup')}
           {files.length > shownFiles && ` · the newest ${shownFiles} of ${files.length} are shown`}
           {files.length === 0 && ' · none taken yet'}
           {next && ` · next on ${formatDateTime(next)}`}

@@ -679,7 +679,9 @@ type Place struct {
 	// location is the directory, or s3://BUCKET/PREFIX.
 	Location string `protobuf:"bytes,10,opt,name=location,proto3" json:"location,omitempty"`
 	// progress describes the running backup of volumes, if there is one.
-	Progress      string `protobuf:"bytes,11,opt,name=progress,proto3" json:"progress,omitempty"`
+	Progress string `protobuf:"bytes,11,opt,name=progress,proto3" json:"progress,omitempty"`
+	// by_age is set if the destination keeps recent, daily and weekly backups. keep is then their maximum.
+	ByAge         bool `protobuf:"varint,12,opt,name=by_age,json=byAge,proto3" json:"by_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -789,6 +791,13 @@ func (x *Place) GetProgress() string {
 		return x.Progress
 	}
 	return ""
+}
+
+func (x *Place) GetByAge() bool {
+	if x != nil {
+		return x.ByAge
+	}
+	return false
 }
 
 // File is a backup.
@@ -1322,7 +1331,7 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x128\n" +
 	"\x06policy\x18\x03 \x01(\x0e2 .muster.backup.v1.HostPathPolicyR\x06policy\"\x1b\n" +
-	"\x19SetHostPathPolicyResponse\"\xdc\x02\n" +
+	"\x19SetHostPathPolicyResponse\"\xf3\x02\n" +
 	"\x05Place\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aservers\x18\x02 \x03(\tR\aservers\x12/\n" +
@@ -1335,7 +1344,8 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\aproblem\x18\t \x01(\tR\aproblem\x12\x1a\n" +
 	"\blocation\x18\n" +
 	" \x01(\tR\blocation\x12\x1a\n" +
-	"\bprogress\x18\v \x01(\tR\bprogress\"\xf0\x01\n" +
+	"\bprogress\x18\v \x01(\tR\bprogress\x12\x15\n" +
+	"\x06by_age\x18\f \x01(\bR\x05byAge\"\xf0\x01\n" +
 	"\x04File\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\x05taken\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05taken\x12\x12\n" +

@@ -13,7 +13,8 @@ import (
 func addBackupFlags(c *cobra.Command, config *apiserver.BackupConfig) {
 	f := c.Flags()
 	f.DurationVar(&config.Every, "backup-every", 12*time.Hour, "interval between automatic backups; 0 disables the schedule, but not muster backup now")
-	f.IntVar(&config.Keep, "backup-keep", 5, "number of backups to keep")
+	f.IntVar(&config.Keep, "backup-keep", 0,
+		"number of backups to keep; 0 keeps recent, daily and weekly backups for about a month, or 5 in a destination from before feature level 6")
 	f.StringVar(&config.Storage.Location, "backup-to", "", "`DESTINATION` for backups: a directory, or s3://BUCKET/PREFIX (default: the backups directory in the server's data directory)")
 	f.BoolVar(&config.Volumes, "backup-volumes", true, "include the data of local volumes and the built-in registry in backups; takes effect only if --backup-to is set")
 	f.IntVar(&config.VerifyMiB, "backup-verify-mib", 1024,

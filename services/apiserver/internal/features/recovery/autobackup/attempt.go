@@ -42,6 +42,7 @@ func (s *Service) attempt(ctx context.Context, p record[destination], task task,
 	p.value.Began = time.Now()
 	p.value.By = s.config.Name
 	p.value.Open = true
+	p.value.requested = request > p.value.Served
 	p.value.Served = max(p.value.Served, request)
 	p.value.Failures++
 	if _, err := s.apply(ctx, p.put(), s.acquire(record[lease]{key: leaseKey})); err != nil {
@@ -200,6 +201,7 @@ func (s *Service) backUpState(ctx context.Context, p *destination, task task) bo
 			return false
 		}
 		created.Interim = task == interim
+		created.Manual = p.ByAge && p.requested
 		p.Files = slices.Insert(p.Files, 0, created)
 	}
 	last := &p.Files[0]
@@ -304,7 +306,7 @@ func (s *Service) prune(ctx context.Context, p *destination) error {
 		found = append(found, file{Name: f.Name, Taken: name.Time, Size: f.Size})
 	}
 	p.Files = p.ordered(found)
-	for _, old := range surplus(p.Files, s.own.Keep, s.own.Every) {
+	for _, old := range p.surplus(s.own) {
 		if failed := s.storage.Remove(ctx, old.Name); failed != nil {
 			err = errors.Join(err, fmt.Errorf("remove %s: %w", old.Name, failed))
 			continue

@@ -7,6 +7,7 @@
 package autobackup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -44,7 +45,7 @@ const (
 type Settings struct {
 	// Every is the interval between backups; 0 takes them only on request.
 	Every time.Duration
-	// Keep is how many backups are retained.
+	// Keep is how many backups are retained. With 0, a new destination keeps them by age, and another keeps keepRecent.
 	Keep int
 	// Storage is the destination. It defaults to "backups" in the data directory.
 	Storage storage.Config
@@ -121,8 +122,8 @@ func New(config Config) (s *Service, err error) {
 		return s, nil
 	case config.Every != 0 && config.Every < minInterval:
 		return nil, badflag.Errorf("backup-every", "--backup-every %v: must be at least %v, or 0 for backups on request only", config.Every, minInterval)
-	case config.Keep < 1 || config.Keep > maxKeep:
-		return nil, badflag.Errorf("backup-keep", "--backup-keep %d: must be between 1 and %d", config.Keep, maxKeep)
+	case config.Keep < 0 || config.Keep > maxKeep:
+		return nil, badflag.Errorf("backup-keep", "--backup-keep %d: must be between 1 and %d, or 0 for the default", config.Keep, maxKeep)
 	case config.VerifyMiB < 0 || config.VerifyMiB > maxVerifyMiB:
 		return nil, badflag.Errorf("backup-verify-mib", "--backup-verify-mib %d: must be between 0 and %d", config.VerifyMiB, maxVerifyMiB)
 	case !explicit:
@@ -134,12 +135,13 @@ func New(config Config) (s *Service, err error) {
 	}
 	location := s.storage.Location()
 	s.own = server{
-		Place:     config.Name + ":" + location,
-		Location:  location,
-		Every:     config.Every,
-		Keep:      config.Keep,
-		Volumes:   explicit && config.Volumes,
-		NoVolumes: explicit && !config.Volumes,
+		Place:       config.Name + ":" + location,
+		Location:    location,
+		Every:       config.Every,
+		Keep:        cmp.Or(config.Keep, keepRecent),
+		DefaultKeep: config.Keep == 0,
+		Volumes:     explicit && config.Volumes,
+		NoVolumes:   explicit && !config.Volumes,
 	}
 	s.shared = storage.IsS3(location)
 	if s.shared {
@@ -200,7 +202,7 @@ func (s *Service) step(ctx context.Context) error {
 	}
 	known := s.polled.server.refresh(view, serverKey(s.config.Name))
 	p := s.polled.destination.refresh(view, destinationKey(s.own.Place))
-	if known.value != s.own || p.revision == 0 {
+	if known.value != s.announcement(view) || p.revision == 0 {
 		return s.announce(ctx, view, known, p)
 	}
 	if !s.timeline.known { // The timeline would mistake the attempts in a replayed log for new ones.
@@ -238,12 +240,20 @@ func (s *Service) releaseIfUnused(ctx context.Context, held record[lease], uptim
 	return err
 }
 
+// announcement returns this server's settings, without the fields that the cluster's feature level does not allow.
+func (s *Service) announcement(view state.View) server {
+	own := s.own
+	own.DefaultKeep = own.DefaultKeep && view.Level() >= level.Moments
+	return own
+}
+
 // announce records this server's destination, and deletes destinations that no server uses.
 func (s *Service) announce(ctx context.Context, view state.View, known record[server], p record[destination]) error {
-	known.value = s.own
+	known.value = s.announcement(view)
 	if p.revision == 0 {
 		p.value.Since = time.Now()
 		p.value.Files = s.existing(ctx)
+		p.value.ByAge = view.Level() >= level.Moments
 	}
 	operations := []*storev1.Operation{known.put(), p.put()}
 	used := map[string]bool{s.own.Place: true}

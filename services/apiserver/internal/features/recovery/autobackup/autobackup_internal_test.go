@@ -269,7 +269,8 @@ func TestNext(t *testing.T) {
 func TestFilesOfTheFutureGoFirst(t *testing.T) {
 	at := func(hour int64) file { return file{Name: fmt.Sprint(hour), Taken: time.Unix(hour*3600, 0)} }
 	var names []string
-	for _, f := range surplus(destination{Files: []file{at(3)}}.ordered([]file{at(1), at(2), at(3), at(8), at(9)}), 2, 0) {
+	files := destination{Files: []file{at(3)}}.ordered([]file{at(1), at(2), at(3), at(8), at(9)})
+	for _, f := range (destination{Files: files}).surplus(server{Keep: 2}) {
 		names = append(names, f.Name)
 	}
 	expect(t, "removed", names, "[1 9 8]")

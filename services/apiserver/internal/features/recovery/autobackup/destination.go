@@ -49,6 +49,11 @@ type destination struct {
 	Mount string `json:"mount,omitempty"`
 	// Tested is the time of the last backup that passed a test restore.
 	Tested time.Time `json:"proven,omitzero"`
+	// ByAge is set for a destination that was announced at level.Moments. It applies unless a server sets a number.
+	ByAge bool `json:"byAge,omitempty"`
+
+	// requested is set during an attempt that serves a request.
+	requested bool
 }
 
 // file is a backup.
@@ -65,6 +70,8 @@ type file struct {
 	VolumesSize int64  `json:"volumesSize,omitempty"`
 	// Interim is set if the backup was taken before the volumes had finished.
 	Interim bool `json:"interim,omitempty"`
+	// Manual is set for a requested backup, if the destination has ByAge.
+	Manual bool `json:"manual,omitempty"`
 	// InventoryError is why the destination has no list of these snapshots.
 	InventoryError string `json:"inventoryError,omitempty"`
 }
@@ -163,15 +170,21 @@ func (p destination) ordered(found []file) []file {
 	return out
 }
 
-// surplus returns the ordered files to prune. Files that failed their test restore go first, so that they
+// byAge reports whether a server keeps the destination's backups by age.
+func (p destination) byAge(own server) bool { return p.ByAge && own.DefaultKeep }
+
+// surplus returns the files to prune, once they are ordered. Files that failed their test restore go first, so that they
 // never displace good ones. The newest file replaces an interim backup of the same interval, so that slow volumes
 // do not shorten the retention.
-func surplus(files []file, keep int, every time.Duration) (old []file) {
-	files = slices.Clone(files)
-	if len(files) > 1 && files[1].Interim && (every == 0 || files[0].Taken.Sub(files[1].Taken) < every) {
+func (p destination) surplus(own server) (old []file) {
+	files := slices.Clone(p.Files)
+	if len(files) > 1 && files[1].Interim && (own.Every == 0 || files[0].Taken.Sub(files[1].Taken) < own.Every) {
 		old = append(old, files[1])
 		files = slices.Delete(files, 1, 2)
 	}
+	if p.byAge(own) {
+		return append(old, expiredByAge(files)...)
+	}
 	slices.SortStableFunc(files, func(a, b file) int { return min(len(a.TrialError), 1) - min(len(b.TrialError), 1) })
-	return append(old, files[min(keep, len(files)):]...)
+	return append(old, files[min(own.Keep, len(files)):]...)
 }

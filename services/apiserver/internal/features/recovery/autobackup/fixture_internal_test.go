@@ -37,6 +37,7 @@ type world struct {
 	mount     string  // a directory that all servers use as their destination
 	data      Volumes // Volume backups are enabled if it is set.
 	verifyMiB int
+	keep      int
 
 	mu      sync.Mutex
 	store   *state.Store
@@ -49,7 +50,7 @@ type world struct {
 func newWorld(t *testing.T, level uint32) *world {
 	ca := must(pki.NewCA("test"))
 	w := &world{
-		t: t, store: state.New(), bucket: &storage.Directory{Dir: t.TempDir(), Free: storage.Free},
+		t: t, keep: 3, store: state.New(), bucket: &storage.Directory{Dir: t.TempDir(), Free: storage.Free},
 		identity: backup.Identity{CACertificate: ca.CertificatePEM(), CAKey: ca.KeyPEM(), ServiceAccountKey: must(pki.NewKey()), GossipKey: []byte("key")},
 	}
 	if err := w.store.Raise(1, &storev1.Raise{Level: level, Version: "test"}); err != nil {
@@ -87,9 +88,9 @@ func (w *world) pass(d time.Duration) {
 
 func (w *world) fail(fault string) { w.locked(func() { w.fault = fault }) }
 
-// start runs a server that keeps three backups, in its data directory or in the bucket.
+// start runs a server that keeps w.keep backups, in its data directory or in the bucket.
 func (w *world) start(name, dir string, every time.Duration, bucket bool) (s *Service, stop func()) {
-	settings := Settings{Every: every, Keep: 3, Identity: func() (backup.Identity, error) { return w.identity, nil }}
+	settings := Settings{Every: every, Keep: w.keep, Identity: func() (backup.Identity, error) { return w.identity, nil }}
 	settings.Volumes, settings.Storage.Location = w.data.Backup != nil, w.mount
 	settings.VerifyMiB = w.verifyMiB
 	settings.Memory = func() (available, all int64, err error) {

@@ -37,6 +37,8 @@ type server struct {
 	Location string        `json:"location"`
 	Every    time.Duration `json:"every"`
 	Keep     int           `json:"keep"`
+	// DefaultKeep is set if the administrator has not chosen Keep. It is stored from level.Moments.
+	DefaultKeep bool `json:"defaultKeep,omitempty"`
 	// Volumes is set if the server backs up volumes, and NoVolumes if it has opted out.
 	Volumes   bool `json:"volumes,omitempty"`
 	NoVolumes bool `json:"noVolumes,omitempty"`

@@ -92,6 +92,10 @@ func describe(view state.View, own server, now time.Time) *backupv1.Place {
 		Keep:     uint32(own.Keep),
 		Served:   p.Served,
 	}
+	if p.byAge(own) {
+		out.ByAge = true
+		out.Keep = maxByAge
+	}
 	held := read[lease](view, leaseKey).value
 	if p.Open && held.Place == own.Place {
 		out.Running = held.Server

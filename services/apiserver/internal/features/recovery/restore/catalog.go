@@ -26,7 +26,7 @@ type SavedClaim struct {
 	snapshot              string
 }
 
-// SavedClaims lists the PVCs' data in the newest backups, each with the newest backup that has it. It checks no
+// SavedClaims lists the PVCs' data in all backups, each with the newest backup that has it. It checks no
 // permission. After an error, the list has the data of the readable backups.
 func (s *Service) SavedClaims(ctx context.Context) ([]SavedClaim, error) {
 	select {
@@ -46,7 +46,10 @@ func (s *Service) SavedClaims(ctx context.Context) ([]SavedClaim, error) {
 	var unread error
 	catalog := map[string][]SavedClaim{}
 	seen := map[string]bool{}
-	for _, file := range files[:min(len(files), maxSearched)] {
+	for _, file := range files {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
 		saved, err := s.claimsIn(file)
 		if errors.As(err, new(*backup.KeyError)) { // Another cluster shares the destination.
 			continue

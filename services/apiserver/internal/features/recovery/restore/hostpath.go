@@ -111,7 +111,7 @@ func (s *Service) findHostPath(ctx context.Context, r *volumev1.RestoreHostPathR
 		return found, err
 	}
 	advice := "`muster backup host-path list` shows the directories that backups include"
-	for _, file := range files[:min(len(files), maxSearched)] {
+	for _, file := range files {
 		view, summary, err := backup.Load(file)
 		if errors.As(err, new(*backup.KeyError)) {
 			advice = "for the backups of another cluster, or of this cluster before its restore, set --key-file"
