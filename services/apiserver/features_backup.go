@@ -69,7 +69,7 @@ type ClusterRestore = restore.Cluster
 
 func (s *Server) wireRestores() {
 	s.features.restores = restore.New(restore.Config{
-		Name: s.config.Name, DataDir: s.config.DataDir, Replica: s.replica, Objects: s.objects,
+		Name: s.config.Name, DataDir: s.config.DataDir, ClusterID: s.config.ClusterID, Replica: s.replica, Objects: s.objects,
 		Nodes:       volumeAgents{s.agents},
 		Destination: s.features.backups.Destination(), Keys: autobackup.RecoveryKeys,
 		Inherits: func(server string) bool {

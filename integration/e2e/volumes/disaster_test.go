@@ -69,7 +69,7 @@ systemctl start muster`)
 	}
 	fresh.Wait(t, machines.Admin+"kubectl logs db-0", "precious")
 
-	fresh.Must(t, "muster backup restore --namespace default --into copy --key-file recovery.key", "PersistentVolumeClaim/data-db-0 restored")
+	fresh.Must(t, "muster backup restore --namespace default --into copy", "PersistentVolumeClaim/data-db-0 restored")
 	fresh.Wait(t, machines.Admin+"kubectl logs -n copy db-0", "precious")
 	fresh.Must(t, "muster backup restore --namespace default --pvc data-db-0 --as old --key-file recovery.key -o json",
 		`"object": "PersistentVolumeClaim/old"`, `"state": "waiting"`)

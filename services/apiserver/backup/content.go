@@ -29,6 +29,8 @@ type Source struct {
 	Open func() (io.ReadCloser, error)
 	// Keys are tried if it is encrypted.
 	Keys []Key
+	// Histories has the keys of each key file, the newest first. A restored cluster continues with the newest of its keys.
+	Histories [][]Key
 	// Encrypted rejects an unencrypted file, which anyone with write access to the destination could forge.
 	Encrypted bool
 }

@@ -132,7 +132,7 @@ func TestDamagedEncryptedFileIsRefused(t *testing.T) {
 	}
 }
 
-// Either the cluster is another one, without the old keys, or its epoch is a later one.
+// Either the cluster is another one, with only the old recovery key, or its epoch is a later one.
 func TestRestoreKeepsTheIdentityOnlyIfAsked(t *testing.T) {
 	key := must(backup.NewKey())
 	content, _ := encrypted(t, key)
@@ -147,7 +147,7 @@ func TestRestoreKeepsTheIdentityOnlyIfAsked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if (view.Count(cluster.RecoveryKeyTable, "") == 1) != keep || (view.Count("_rotation", "") == 1) != keep ||
+		if view.Count(cluster.RecoveryKeyTable, "") != 1 || (view.Count("_rotation", "") == 1) != keep ||
 			view.Count(cluster.BackupsTable, "") != 0 || view.Count("secrets", "") != 1 {
 			t.Errorf("keep %v: the state has %d entries", keep, len(slices.Collect(view.All())))
 		}

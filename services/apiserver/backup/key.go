@@ -111,7 +111,7 @@ func CheckReplaceKeys(path string, keys []Key) error {
 	}
 	old, err := ReadKeys(path, keyring.Files{})
 	if err != nil || len(old) == 0 && info.Size() > 0 || slices.ContainsFunc(old, func(k Key) bool { return !slices.Contains(keys, k) }) {
-		return fmt.Errorf("%s contains something other than this cluster's recovery keys and was not overwritten; choose another name (a restored cluster has a new key)", path)
+		return fmt.Errorf("%s contains something other than this cluster's recovery keys and was not overwritten; choose another name", path)
 	}
 	return nil
 }

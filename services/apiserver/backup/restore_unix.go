@@ -91,7 +91,9 @@ func (s Source) restore(file io.Reader, f Founder) (*Restored, error) {
 		return nil, fmt.Errorf("the restored cluster needs a new ID, but %s is the ID in the backup", f.ClusterID)
 	}
 	before := store.View()
-	store.Apply(store.View().Index()+1, &storev1.Command{Transactions: []*storev1.Transaction{dropServerState(store.View(), saved.Cluster, f.KeepIdentity)}})
+	tx := dropServerState(before, saved.Cluster, f.KeepIdentity)
+	tx.Operations = append(tx.Operations, laterRotations(before, s.Histories)...)
+	store.Apply(before.Index()+1, &storev1.Command{Transactions: []*storev1.Transaction{tx}})
 	if f.Prepare != nil {
 		if err := f.Prepare(before, store, saved); err != nil {
 			return nil, err
@@ -109,11 +111,11 @@ func (s Source) restore(file io.Reader, f Founder) (*Restored, error) {
 }
 
 // dropServerState returns a transaction that deletes the records of the old servers. For a new identity, it
-// also deletes the old keys and records the cluster of origin.
+// also deletes the old keys, except the recovery key, and records the cluster of origin.
 func dropServerState(view state.View, of string, same bool) *storev1.Transaction {
 	tx, tables := &storev1.Transaction{}, cluster.ServerTables()
 	if !same {
-		tables = append(tables, cluster.KeyTables()...)
+		tables = append(tables, cluster.IdentityTables()...)
 	}
 	if !same && of != "" {
 		tx.Operations = append(tx.Operations, cluster.RestoredFrom(view, of))

@@ -48,7 +48,7 @@ again.`,
 	f.StringVar(&request.TargetPath, "to", "", "`DIRECTORY` to create on the node (default: PATH)")
 	f.StringVar(&request.TargetNode, "to-node", "", "`NODE` to restore the directory on (default: the node that had it)")
 	f.StringVar(&request.Backup, "from", "", "`BACKUP` to restore, from muster backup list (default: the newest in which the directory has data)")
-	f.StringVar(&keyFile, "key-file", "", "recovery key `FILE`, for a backup of another cluster or of this cluster before its restore")
+	f.StringVar(&keyFile, "key-file", "", "recovery key `FILE`, for a backup of another cluster")
 	return c
 }
 

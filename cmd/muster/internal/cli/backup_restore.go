@@ -71,7 +71,7 @@ To restore a whole cluster, use ` + "`muster backup restore-cluster`" + `.`,
 	f.StringVar(&request.Backup, "from", "", "`BACKUP` to restore, from muster backup list (default: the newest that has the namespace, and the newest that has each volume's data)")
 	f.BoolVar(&request.KeepExisting, "keep-existing", false, "accept the present data of the PVCs and host paths that exist, instead of failing for each of them")
 	f.BoolVar(&o.dryRun, "dry-run", false, "show what would be restored without changing anything")
-	f.StringVar(&o.keyFile, "key-file", "", "recovery key `FILE`, for a backup of another cluster or of this cluster before its restore")
+	f.StringVar(&o.keyFile, "key-file", "", "recovery key `FILE`, for a backup of another cluster")
 	return c
 }
 

@@ -37,9 +37,11 @@ const (
 	KeptSecretsTable = "_keptsecrets"
 )
 
-// KeyTables returns the tables with the cluster's own keys. Unencrypted backups omit them, and a restore
-// keeps them only with the old identity.
-func KeyTables() []string { return append(rotation.Tables(), RecoveryKeyTable, VolumeBackupsTable) }
+// KeyTables returns the tables with the cluster's own keys. Unencrypted backups omit them.
+func KeyTables() []string { return append(IdentityTables(), RecoveryKeyTable) }
+
+// IdentityTables returns the KeyTables that a restore keeps only with the old identity.
+func IdentityTables() []string { return append(rotation.Tables(), VolumeBackupsTable) }
 
 // ServerTables returns the tables about servers and join tokens, which a restore drops.
 func ServerTables() []string {

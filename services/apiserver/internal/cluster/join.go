@@ -50,7 +50,7 @@ func (s *Service) Join(ctx context.Context, r *clusterv1.JoinRequest) (*clusterv
 		ApiAddresses:   s.sortedAddresses(view, func(a Addresses) string { return a.API }),
 		ClusterId:      s.config.ClusterID,
 		Epoch:          s.config.Replica.Epoch(),
-		RestoredFrom:   ancestors(view),
+		RestoredFrom:   Ancestors(view),
 		Networking:     s.plan().Message(),
 	}
 	if _, standalone := standaloneServices[r.GetRole()]; !standalone {

@@ -47,8 +47,8 @@ func formerCAs(view state.View, after uint64) (all pki.Bundle) {
 	return all
 }
 
-// ancestors returns the IDs of the clusters that a state was restored from.
-func ancestors(view state.View) (ids []string) {
+// Ancestors returns the IDs of the clusters that a state was restored from.
+func Ancestors(view state.View) (ids []string) {
 	for entry := range view.List(restoredTable, "") {
 		ids = append(ids, entry.Key.Name)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -76,7 +77,8 @@ func (f *BackupSourceFlags) Read(c *cobra.Command, file, dataDir string, wrappin
 	source.Encrypted = byServer || f.keyFile != ""
 	switch f.keyFile {
 	case "":
-		source.Keys = backupclient.LocalKeys(file, datadir.Default, dataDir, wrapping)
+		source.Histories = backupclient.LocalKeys(file, datadir.Default, dataDir, wrapping)
+		source.Keys = slices.Concat(source.Histories...)
 	case "-":
 		source.Keys, err = backup.ParseKeys(c.InOrStdin(), wrapping)
 	default:
@@ -84,6 +86,9 @@ func (f *BackupSourceFlags) Read(c *cobra.Command, file, dataDir string, wrappin
 	}
 	if err != nil {
 		return fmt.Errorf("--key-file: %w", err)
+	}
+	if f.keyFile != "" {
+		source.Histories = [][]backup.Key{source.Keys}
 	}
 	err = use(source)
 	if locked := new(backup.KeyError); errors.As(err, &locked) {

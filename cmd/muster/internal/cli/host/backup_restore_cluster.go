@@ -41,6 +41,9 @@ those volumes are excluded from backups. If the backup includes volumes, the ima
 built-in registry are restored. Host paths are not: their pods wait until the data is in
 place, for example from ` + "`muster backup host-path restore`" + `.
 
+The cluster keeps the recovery key of an encrypted backup. After a security breach, run
+` + "`muster rotate recovery-key FILE`" + `.
+
 The cluster keeps its CIDRs and DNS domain, and objects keep their resourceVersion.
 New resource versions start far ahead of any that a client has seen, so old watches
 get 410 Gone and list again.

@@ -10,9 +10,9 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup"
 )
 
-// LocalKeys returns the recovery keys on this machine. It looks in the servers' data directories, including
+// LocalKeys returns the keys of each key file on this machine. It looks in the servers' data directories, including
 // those renamed for a restore, and in those that contain file or a kubeconfig. Unreadable files are skipped.
-func LocalKeys(file, defaultDataDir, dataDir string, wrapping backup.KeyFiles) (keys []backup.Key) {
+func LocalKeys(file, defaultDataDir, dataDir string, wrapping backup.KeyFiles) (keys [][]backup.Key) {
 	patterns := []string{filepath.Join(defaultDataDir, "*"), filepath.Join(filepath.Dir(file), "..")}
 	if dataDir != "" {
 		patterns = append(patterns, filepath.Clean(dataDir)+"*")
@@ -23,7 +23,7 @@ func LocalKeys(file, defaultDataDir, dataDir string, wrapping backup.KeyFiles) (
 	for _, pattern := range patterns {
 		paths, _ := filepath.Glob(filepath.Join(pattern, backup.KeyFile))
 		for _, path := range paths {
-			keys = append(keys, keysOwnedBy([]int{0, os.Geteuid()}, path, wrapping)...)
+			keys = append(keys, keysOwnedBy([]int{0, os.Geteuid()}, path, wrapping))
 		}
 	}
 	return keys

@@ -232,7 +232,7 @@ func (s *Service) put(ctx context.Context, last file) (file, error) {
 	}
 	f := file{Name: name.String(), Taken: name.Time}
 	f.InventoryError = oneLine(s.saveInventory(ctx, view, name, &f))
-	key := read[recoveryKeys](view, keysKey).value.current()
+	key := read[backup.RecoveryKeys](view, keysKey).value.Current()
 	sum := sha256.New()
 	size := new(counter)
 	err = s.storage.Put(ctx, name.String(), func(to io.Writer) error {
@@ -331,7 +331,7 @@ func (s *Service) report(ctx context.Context, p destination) {
 		return
 	}
 	s.logger.Info("backup completed and passed its test restore", "place", s.own.Place, "file", p.last().Name, "bytes", p.last().Size)
-	keys := read[recoveryKeys](s.config.Replica.Store().View(), keysKey).value
+	keys := read[backup.RecoveryKeys](s.config.Replica.Store().View(), keysKey).value
 	if keys.Fetched.IsZero() {
 		s.logger.Warn(backup.Reminder, "place", s.own.Place)
 		s.warn(ctx, "RecoveryKeyNotFetched", backup.Reminder)

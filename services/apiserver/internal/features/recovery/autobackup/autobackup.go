@@ -107,7 +107,7 @@ type Service struct {
 	leaseWatch leaseWatch
 	// polled caches the records that Run reads at every poll.
 	polled struct {
-		keys        record[recoveryKeys]
+		keys        record[backup.RecoveryKeys]
 		server      record[server]
 		destination record[destination]
 	}

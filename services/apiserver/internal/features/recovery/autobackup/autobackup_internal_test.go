@@ -175,7 +175,7 @@ func TestOlderStateTakesNoKeyFromTheCopy(t *testing.T) {
 		s, stop := w.start("s1", dir, 0, false)
 		w.pass(10 * time.Second)
 		stop()
-		copied, ahead := filepath.Join(dir, backup.KeyFile), []backup.Key{must(backup.NewKey()), must(s.keys(t.Context())).current()}
+		copied, ahead := filepath.Join(dir, backup.KeyFile), []backup.Key{must(backup.NewKey()), must(s.keys(t.Context())).Current()}
 		if err := os.WriteFile(copied, backup.FormatKeys("c1", ahead), 0o600); err != nil {
 			t.Fatal(err)
 		}

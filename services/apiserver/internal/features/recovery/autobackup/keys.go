@@ -19,44 +19,25 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// maxKeys is how many recovery keys a cluster retains.
-const maxKeys = 32
-
-// recoveryKeys holds the recovery key.
-type recoveryKeys struct {
-	// Keys are the current key, followed by the earlier ones for older backups.
-	Keys []backup.Key `json:"keys"`
-	// Fetched is when an administrator confirmed saving the current key.
-	Fetched time.Time `json:"fetched,omitzero"`
-	// Next becomes current once it is confirmed, so that no backup uses a key that the client failed to save.
-	Next backup.Key `json:"next,omitempty"`
-}
-
-// current returns the key that encrypts new backups, or "".
-func (k recoveryKeys) current() backup.Key {
-	if len(k.Keys) == 0 {
-		return ""
-	}
-	return k.Keys[0]
-}
-
 // RecoveryKeys returns the cluster's recovery keys, the current key first.
-func RecoveryKeys(view state.View) []backup.Key { return read[recoveryKeys](view, keysKey).value.Keys }
+func RecoveryKeys(view state.View) []backup.Key {
+	return read[backup.RecoveryKeys](view, keysKey).value.Keys
+}
 
 // change writes the keys if edit returns true, and creates the first key if needed. It returns gRPC errors.
-func (s *Service) change(ctx context.Context, edit func(*recoveryKeys) (bool, error)) (recoveryKeys, error) {
+func (s *Service) change(ctx context.Context, edit func(*backup.RecoveryKeys) (bool, error)) (backup.RecoveryKeys, error) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	for {
 		view, err := s.active(ctx)
 		if err != nil {
-			return recoveryKeys{}, err
+			return backup.RecoveryKeys{}, err
 		}
-		r := read[recoveryKeys](view, keysKey)
+		r := read[backup.RecoveryKeys](view, keysKey)
 		if r.revision == 0 {
 			key, err := backup.NewKey()
 			if err != nil {
-				return recoveryKeys{}, err
+				return backup.RecoveryKeys{}, err
 			}
 			r.value.Keys = []backup.Key{key}
 		}
@@ -70,18 +51,18 @@ func (s *Service) change(ctx context.Context, edit func(*recoveryKeys) (bool, er
 			return r.value, nil
 		}
 		if !errors.Is(err, errChanged) {
-			return recoveryKeys{}, status.Error(codes.Unavailable, err.Error())
+			return backup.RecoveryKeys{}, status.Error(codes.Unavailable, err.Error())
 		}
 	}
 }
 
-func (s *Service) keys(ctx context.Context) (recoveryKeys, error) {
-	return s.change(ctx, func(*recoveryKeys) (bool, error) { return false, nil })
+func (s *Service) keys(ctx context.Context) (backup.RecoveryKeys, error) {
+	return s.change(ctx, func(*backup.RecoveryKeys) (bool, error) { return false, nil })
 }
 
 // GetKey implements BackupService.
 func (s *Service) GetKey(ctx context.Context, r *backupv1.GetKeyRequest) (*backupv1.GetKeyResponse, error) {
-	ring, err := s.change(ctx, func(k *recoveryKeys) (changed bool, err error) {
+	ring, err := s.change(ctx, func(k *backup.RecoveryKeys) (changed bool, err error) {
 		if !r.GetReplace() {
 			return false, nil
 		}
@@ -105,13 +86,11 @@ func (s *Service) GetKey(ctx context.Context, r *backupv1.GetKeyRequest) (*backu
 
 // ConfirmKey implements BackupService.
 func (s *Service) ConfirmKey(ctx context.Context, r *backupv1.ConfirmKeyRequest) (*backupv1.ConfirmKeyResponse, error) {
-	_, err := s.change(ctx, func(k *recoveryKeys) (bool, error) {
+	_, err := s.change(ctx, func(k *backup.RecoveryKeys) (bool, error) {
 		switch {
 		case k.Next != "" && k.Next.ID() == r.GetKeyId():
-			earlier := k.Keys[:min(len(k.Keys), maxKeys-1)]
-			k.Keys = slices.Insert(earlier, 0, k.Next)
-			k.Next = ""
-		case k.current().ID() != r.GetKeyId():
+			k.Rotate(k.Next)
+		case k.Current().ID() != r.GetKeyId():
 			return false, status.Error(codes.Aborted, "the recovery key was rotated by another client: fetch it again, into another file")
 		}
 		k.Fetched = time.Now()
@@ -126,13 +105,13 @@ func (s *Service) ConfirmKey(ctx context.Context, r *backupv1.ConfirmKeyRequest)
 
 // copyKeys copies the keys to the data directory, where a restore finds them if the log is corrupt or no
 // server is running.
-func (s *Service) copyKeys(keys record[recoveryKeys]) {
+func (s *Service) copyKeys(keys record[backup.RecoveryKeys]) {
 	path := filepath.Join(s.config.DataDir, backup.KeyFile)
 	kept := keys.value.Keys
 	// A starting server has the state of its last snapshot, and keeps it without a quorum. The copy may be
 	// newer, and the only key for the latest backups.
 	held, _ := backup.ReadKeys(path, s.config.KeyFiles)
-	if slices.Contains(held, keys.value.current()) {
+	if slices.Contains(held, keys.value.Current()) {
 		kept = held
 	}
 	// Delete unwrapped copies first, in case a later step fails.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -43,7 +44,7 @@ func (s *Service) Collect(out chan<- prometheus.Metric) {
 		lastTaken:  max(0, p.value.Tested.Unix()),
 		lastSize:   p.value.last().Size,
 		failing:    flag[describe(view, s.own, time.Now()).GetProblem() != ""],
-		keyFetched: flag[!read[recoveryKeys](view, keysKey).value.Fetched.IsZero()],
+		keyFetched: flag[!read[backup.RecoveryKeys](view, keysKey).value.Fetched.IsZero()],
 	} {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value))
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
+	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -17,7 +18,7 @@ const (
 )
 
 var (
-	keysKey  = state.Key{Resource: cluster.RecoveryKeyTable, Name: "cluster"}
+	keysKey  = backup.RecoveryKeysEntry()
 	leaseKey = state.Key{Resource: cluster.BackupsTable, Name: "turn"}
 	// requestKey is written to request backups. Its revision identifies the request.
 	requestKey = state.Key{Resource: cluster.BackupsTable, Name: "request"}

@@ -53,8 +53,8 @@ func (s *Service) active(ctx context.Context) (state.View, error) {
 func (s *Service) GetStatus(_ context.Context, r *backupv1.GetStatusRequest) (*backupv1.GetStatusResponse, error) {
 	view := s.config.Replica.Store().View()
 	out := &backupv1.GetStatusResponse{Inactive: s.inactive(view)}
-	if keys := read[recoveryKeys](view, keysKey); keys.revision != 0 {
-		out.KeyId = keys.value.current().ID()
+	if keys := read[backup.RecoveryKeys](view, keysKey); keys.revision != 0 {
+		out.KeyId = keys.value.Current().ID()
 		out.KeyFetched = stamp(keys.value.Fetched)
 	}
 	_, out.VolumesInactive = s.volumePlaces(view)
@@ -162,11 +162,11 @@ func (s *Service) Save(r *backupv1.SaveRequest, stream grpc.ServerStreamingServe
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}
-	if err := stream.Send(&backupv1.SaveResponse{Key: string(keys.current()), KeyFetched: !keys.Fetched.IsZero()}); err != nil {
+	if err := stream.Send(&backupv1.SaveResponse{Key: string(keys.Current()), KeyFetched: !keys.Fetched.IsZero()}); err != nil {
 		return err
 	}
 	out := bufio.NewWriterSize(parts{stream}, partSize)
-	err = backup.Write(out, keys.current(), origin, view)
+	err = backup.Write(out, keys.Current(), origin, view)
 	if err == nil {
 		err = out.Flush()
 	}

@@ -90,10 +90,7 @@ func notInBackups(r *volumev1.RestoreNamespaceRequest, files []backup.Source, se
 
 // backups returns the requested backup, or else all automatic backups, newest first.
 func (s *Service) backups(ctx context.Context, r *volumev1.RestoreNamespaceRequest) ([]backup.Source, error) {
-	keys := slices.Clone(s.config.Keys(s.replica.Store().View()))
-	for _, key := range r.GetKeys() {
-		keys = append(keys, backup.Key(key))
-	}
+	lineage := s.lineage(r)
 	wanted := func(name string) bool {
 		if r.GetBackup() != "" {
 			return name == path.Base(r.GetBackup())
@@ -120,9 +117,9 @@ func (s *Service) backups(ctx context.Context, r *volumev1.RestoreNamespaceReque
 	var files []backup.Source
 	for name, destination := range byName {
 		open := func() (io.ReadCloser, error) { return destination.Open(ctx, name) }
-		files = append(files, backup.Source{Name: name, Keys: keys, Encrypted: true, Open: open})
+		files = append(files, backup.Source{Name: name, Keys: lineage.keysFor(name), Encrypted: true, Open: open})
 	}
-	slices.SortFunc(files, func(a, b backup.Source) int { return strings.Compare(b.Name, a.Name) })
+	slices.SortFunc(files, func(a, b backup.Source) int { return lineage.compare(a.Name, b.Name) })
 	switch {
 	case unread != nil && len(files) == 0, ownUnread && r.GetBackup() == "":
 		return nil, status.Errorf(codes.FailedPrecondition, "list the backups: %v", unread)

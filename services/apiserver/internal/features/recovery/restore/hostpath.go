@@ -114,7 +114,7 @@ func (s *Service) findHostPath(ctx context.Context, r *volumev1.RestoreHostPathR
 	for _, file := range files {
 		view, summary, err := backup.Load(file)
 		if errors.As(err, new(*backup.KeyError)) {
-			advice = "for the backups of another cluster, or of this cluster before its restore, set --key-file"
+			advice = "for the backups of another cluster, set --key-file"
 			continue
 		}
 		if err != nil {

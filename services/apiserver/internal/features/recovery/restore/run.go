@@ -56,11 +56,11 @@ type Nodes interface {
 
 // Config is what New needs.
 type Config struct {
-	// Name and DataDir of this server.
-	Name, DataDir string
-	Replica       objects.Replica
-	Objects       *objects.Service
-	Nodes         Nodes
+	// Name and DataDir of this server, and ClusterID of its cluster.
+	Name, DataDir, ClusterID string
+	Replica                  objects.Replica
+	Objects                  *objects.Service
+	Nodes                    Nodes
 	// Destination is this server's backup destination, or nil.
 	Destination storage.Storage
 	// Keys returns the cluster's recovery keys.
