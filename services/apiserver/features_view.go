@@ -6,6 +6,7 @@ import (
 
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view"
 )
 
@@ -14,6 +15,7 @@ func (s *Server) newViews(other func() []*viewv1.Problem) *view.Service {
 	return view.New(view.Config{
 		Objects: s.objects, Store: s.replica.Store(), Authorizer: s.authorizer, Audit: s.audit,
 		ControlPlane: s.controlPlaneProblems, ConnectNode: s.agents.BorrowNode, OtherProblems: other, Held: s.config.Hold.Warning,
+		Dismissed: alerts.DismissedNotices,
 	})
 }
 

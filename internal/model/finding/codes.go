@@ -105,6 +105,16 @@ const (
 	VolumePending         Code = "VolumePending"
 )
 
+// The causes of notices, which show missing protection, and are not problems.
+const (
+	OrphanedData          Code = "OrphanedData"
+	RecoveryKeyNotFetched Code = "RecoveryKeyNotFetched"
+	TwoWriters            Code = "TwoWriters"
+)
+
+// NoticeLabel is the label of a silence that dismisses a notice. Its value is the notice's ID.
+const NoticeLabel = "notice"
+
 // Drift is the cause of an application whose objects differ from its record.
 const Drift Code = "Drift"
 

@@ -29,6 +29,7 @@ type statusFlags struct {
 	namespace string
 	all       bool
 	watch     bool
+	dismiss   string
 	output    cmdline.OutputFlag
 }
 
@@ -44,8 +45,9 @@ next step. The last lines of a failing container's log are included if you may r
 them. Pods that are starting and rollouts in progress are not problems. The list has
 at most 100 problems, and uses only objects that you have permission to list.
 
-An administrator also sees the host paths whose data no backup protects. They are not
-problems. The command exits with status 1 if it finds a problem.`,
+Notices show missing protection of data, and an administrator also sees the host paths
+that no backup protects. Neither is a problem. The command exits with status 1 if it
+finds a problem.`,
 		Example: `  muster status
   muster status -n shop --watch
   muster status -o json`,
@@ -57,6 +59,8 @@ problems. The command exits with status 1 if it finds a problem.`,
 	c.Flags().StringVarP(&f.namespace, "namespace", "n", "", "show only problems that affect this `NAMESPACE` (default: all namespaces and the cluster)")
 	c.Flags().BoolVarP(&f.all, "all-namespaces", "A", false, "show the problems of all namespaces and of the cluster, even if --namespace is set")
 	c.Flags().BoolVarP(&f.watch, "watch", "w", false, "keep running, and print the list again whenever it changes")
+	c.Flags().StringVar(&f.dismiss, "dismiss", "", "hide the notice with this `ID` from all users for a year")
+	c.MarkFlagsMutuallyExclusive("dismiss", "watch")
 	return c
 }
 
@@ -69,6 +73,9 @@ func (f *statusFlags) run(c *cobra.Command) error {
 		return err
 	}
 	defer client.Close()
+	if c.Flags().Changed("dismiss") {
+		return dismissNotice(c.Context(), c.OutOrStdout(), client, f.namespace, f.dismiss)
+	}
 	var total uint32
 	err = f.follow(c.Context(), c.ErrOrStderr(), func(ctx context.Context, received func()) error {
 		return access.CallUpgraded(client, func(client *sdk.Client) error {
@@ -183,6 +190,7 @@ func (f *statusFlags) print(out io.Writer, response *viewv1.WatchProblemsRespons
 	for _, gap := range response.GetIncomplete() {
 		line("Incomplete: %s", gap)
 	}
+	text.WriteString(describeNotices(response.GetNotices()))
 	_, err := io.WriteString(out, text.String())
 	return err
 }

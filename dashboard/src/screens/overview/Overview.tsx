@@ -15,6 +15,7 @@ import { Card, Page } from '../../ui/Page'
 import { Empty, Loaded, Loading, Notice } from '../../ui/States'
 import { Capacity } from './Capacity'
 import { Legend, NodeMap } from './NodeMap'
+import { Notices } from './Notices'
 import './overview.css'
 
 const ChangeList = lazy(async () => ({ default: (await import('../../objects/Changes')).ChangeList }))
@@ -148,6 +149,7 @@ export function Overview() {
               <Loaded remote={problems}>{(data) => <Problems {...data} />}</Loaded>
             </Card>
           )}
+          <Notices notices={problems.data?.notices} />
           <Card title="Nodes and pods" actions={<Legend />}>
             <Loaded remote={nodes}>{(data) => <NodeMap nodes={data} namespace={ns} />}</Loaded>
           </Card>

@@ -219,7 +219,10 @@ type WatchProblemsResponse struct {
 	Total uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	// incomplete says what could not be checked, e.g. because a node did not respond. Each entry is a
 	// sentence.
-	Incomplete    []string `protobuf:"bytes,3,rep,name=incomplete,proto3" json:"incomplete,omitempty"`
+	Incomplete []string `protobuf:"bytes,3,rep,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// notices are the first 20 gaps in the protection of data. They are not problems, and have no health.
+	// A silence with the label "notice" set to a notice's id, in its subject's namespace, dismisses it.
+	Notices       []*Problem `protobuf:"bytes,4,rep,name=notices,proto3" json:"notices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -271,6 +274,13 @@ func (x *WatchProblemsResponse) GetTotal() uint32 {
 func (x *WatchProblemsResponse) GetIncomplete() []string {
 	if x != nil {
 		return x.Incomplete
+	}
+	return nil
+}
+
+func (x *WatchProblemsResponse) GetNotices() []*Problem {
+	if x != nil {
+		return x.Notices
 	}
 	return nil
 }
@@ -2237,13 +2247,14 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\"4\n" +
 	"\x14WatchProblemsRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\x82\x01\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\xb5\x01\n" +
 	"\x15WatchProblemsResponse\x123\n" +
 	"\bproblems\x18\x01 \x03(\v2\x17.muster.view.v1.ProblemR\bproblems\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x03(\tR\n" +
-	"incomplete\"\x86\x04\n" +
+	"incomplete\x121\n" +
+	"\anotices\x18\x04 \x03(\v2\x17.muster.view.v1.ProblemR\anotices\"\x86\x04\n" +
 	"\aProblem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x14\n" +
@@ -2458,62 +2469,63 @@ var file_muster_view_v1_view_proto_goTypes = []any{
 }
 var file_muster_view_v1_view_proto_depIdxs = []int32{
 	4,  // 0: muster.view.v1.WatchProblemsResponse.problems:type_name -> muster.view.v1.Problem
-	0,  // 1: muster.view.v1.Problem.health:type_name -> muster.view.v1.Health
-	27, // 2: muster.view.v1.Problem.since:type_name -> google.protobuf.Timestamp
-	1,  // 3: muster.view.v1.Problem.subject:type_name -> muster.view.v1.Reference
-	1,  // 4: muster.view.v1.Problem.affected:type_name -> muster.view.v1.Reference
-	1,  // 5: muster.view.v1.Problem.projects:type_name -> muster.view.v1.Reference
-	7,  // 6: muster.view.v1.WatchTableResponse.columns:type_name -> muster.view.v1.Column
-	8,  // 7: muster.view.v1.WatchTableResponse.rows:type_name -> muster.view.v1.Row
-	1,  // 8: muster.view.v1.Row.object:type_name -> muster.view.v1.Reference
-	27, // 9: muster.view.v1.Row.created:type_name -> google.protobuf.Timestamp
-	0,  // 10: muster.view.v1.Row.health:type_name -> muster.view.v1.Health
-	1,  // 11: muster.view.v1.Row.projects:type_name -> muster.view.v1.Reference
-	11, // 12: muster.view.v1.WatchNodesResponse.nodes:type_name -> muster.view.v1.Node
-	0,  // 13: muster.view.v1.Node.health:type_name -> muster.view.v1.Health
-	12, // 14: muster.view.v1.Node.allocatable:type_name -> muster.view.v1.Resources
-	12, // 15: muster.view.v1.Node.requested:type_name -> muster.view.v1.Resources
-	1,  // 16: muster.view.v1.SearchResponse.objects:type_name -> muster.view.v1.Reference
-	1,  // 17: muster.view.v1.SearchResponse.projects:type_name -> muster.view.v1.Reference
-	0,  // 18: muster.view.v1.WatchProjectResponse.health:type_name -> muster.view.v1.Health
-	27, // 19: muster.view.v1.WatchProjectResponse.created:type_name -> google.protobuf.Timestamp
-	21, // 20: muster.view.v1.WatchProjectResponse.services:type_name -> muster.view.v1.ProjectWorkload
-	1,  // 21: muster.view.v1.WatchProjectResponse.volumes:type_name -> muster.view.v1.Reference
-	24, // 22: muster.view.v1.WatchProjectResponse.git:type_name -> muster.view.v1.GitSource
-	26, // 23: muster.view.v1.WatchProjectResponse.helm:type_name -> muster.view.v1.HelmRelease
-	23, // 24: muster.view.v1.WatchProjectResponse.markers:type_name -> muster.view.v1.Marker
-	19, // 25: muster.view.v1.WatchProjectResponse.record:type_name -> muster.view.v1.ApplicationRecord
-	1,  // 26: muster.view.v1.ApplicationRecord.source:type_name -> muster.view.v1.Reference
-	20, // 27: muster.view.v1.ApplicationRecord.revisions:type_name -> muster.view.v1.Revision
-	27, // 28: muster.view.v1.Revision.time:type_name -> google.protobuf.Timestamp
-	1,  // 29: muster.view.v1.ProjectWorkload.object:type_name -> muster.view.v1.Reference
-	0,  // 30: muster.view.v1.ProjectWorkload.health:type_name -> muster.view.v1.Health
-	22, // 31: muster.view.v1.ProjectWorkload.addresses:type_name -> muster.view.v1.Address
-	1,  // 32: muster.view.v1.GitSource.source:type_name -> muster.view.v1.Reference
-	1,  // 33: muster.view.v1.GitSource.runner:type_name -> muster.view.v1.Reference
-	0,  // 34: muster.view.v1.GitSource.health:type_name -> muster.view.v1.Health
-	25, // 35: muster.view.v1.GitSource.targets:type_name -> muster.view.v1.GitTarget
-	0,  // 36: muster.view.v1.GitTarget.health:type_name -> muster.view.v1.Health
-	1,  // 37: muster.view.v1.GitTarget.project:type_name -> muster.view.v1.Reference
-	1,  // 38: muster.view.v1.GitTarget.application:type_name -> muster.view.v1.Reference
-	27, // 39: muster.view.v1.HelmRelease.updated:type_name -> google.protobuf.Timestamp
-	2,  // 40: muster.view.v1.ViewService.WatchProblems:input_type -> muster.view.v1.WatchProblemsRequest
-	5,  // 41: muster.view.v1.ViewService.WatchTable:input_type -> muster.view.v1.WatchTableRequest
-	9,  // 42: muster.view.v1.ViewService.WatchNodes:input_type -> muster.view.v1.WatchNodesRequest
-	17, // 43: muster.view.v1.ViewService.WatchProject:input_type -> muster.view.v1.WatchProjectRequest
-	13, // 44: muster.view.v1.ViewService.Search:input_type -> muster.view.v1.SearchRequest
-	15, // 45: muster.view.v1.ViewService.ListNamespaces:input_type -> muster.view.v1.ListNamespacesRequest
-	3,  // 46: muster.view.v1.ViewService.WatchProblems:output_type -> muster.view.v1.WatchProblemsResponse
-	6,  // 47: muster.view.v1.ViewService.WatchTable:output_type -> muster.view.v1.WatchTableResponse
-	10, // 48: muster.view.v1.ViewService.WatchNodes:output_type -> muster.view.v1.WatchNodesResponse
-	18, // 49: muster.view.v1.ViewService.WatchProject:output_type -> muster.view.v1.WatchProjectResponse
-	14, // 50: muster.view.v1.ViewService.Search:output_type -> muster.view.v1.SearchResponse
-	16, // 51: muster.view.v1.ViewService.ListNamespaces:output_type -> muster.view.v1.ListNamespacesResponse
-	46, // [46:52] is the sub-list for method output_type
-	40, // [40:46] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	4,  // 1: muster.view.v1.WatchProblemsResponse.notices:type_name -> muster.view.v1.Problem
+	0,  // 2: muster.view.v1.Problem.health:type_name -> muster.view.v1.Health
+	27, // 3: muster.view.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	1,  // 4: muster.view.v1.Problem.subject:type_name -> muster.view.v1.Reference
+	1,  // 5: muster.view.v1.Problem.affected:type_name -> muster.view.v1.Reference
+	1,  // 6: muster.view.v1.Problem.projects:type_name -> muster.view.v1.Reference
+	7,  // 7: muster.view.v1.WatchTableResponse.columns:type_name -> muster.view.v1.Column
+	8,  // 8: muster.view.v1.WatchTableResponse.rows:type_name -> muster.view.v1.Row
+	1,  // 9: muster.view.v1.Row.object:type_name -> muster.view.v1.Reference
+	27, // 10: muster.view.v1.Row.created:type_name -> google.protobuf.Timestamp
+	0,  // 11: muster.view.v1.Row.health:type_name -> muster.view.v1.Health
+	1,  // 12: muster.view.v1.Row.projects:type_name -> muster.view.v1.Reference
+	11, // 13: muster.view.v1.WatchNodesResponse.nodes:type_name -> muster.view.v1.Node
+	0,  // 14: muster.view.v1.Node.health:type_name -> muster.view.v1.Health
+	12, // 15: muster.view.v1.Node.allocatable:type_name -> muster.view.v1.Resources
+	12, // 16: muster.view.v1.Node.requested:type_name -> muster.view.v1.Resources
+	1,  // 17: muster.view.v1.SearchResponse.objects:type_name -> muster.view.v1.Reference
+	1,  // 18: muster.view.v1.SearchResponse.projects:type_name -> muster.view.v1.Reference
+	0,  // 19: muster.view.v1.WatchProjectResponse.health:type_name -> muster.view.v1.Health
+	27, // 20: muster.view.v1.WatchProjectResponse.created:type_name -> google.protobuf.Timestamp
+	21, // 21: muster.view.v1.WatchProjectResponse.services:type_name -> muster.view.v1.ProjectWorkload
+	1,  // 22: muster.view.v1.WatchProjectResponse.volumes:type_name -> muster.view.v1.Reference
+	24, // 23: muster.view.v1.WatchProjectResponse.git:type_name -> muster.view.v1.GitSource
+	26, // 24: muster.view.v1.WatchProjectResponse.helm:type_name -> muster.view.v1.HelmRelease
+	23, // 25: muster.view.v1.WatchProjectResponse.markers:type_name -> muster.view.v1.Marker
+	19, // 26: muster.view.v1.WatchProjectResponse.record:type_name -> muster.view.v1.ApplicationRecord
+	1,  // 27: muster.view.v1.ApplicationRecord.source:type_name -> muster.view.v1.Reference
+	20, // 28: muster.view.v1.ApplicationRecord.revisions:type_name -> muster.view.v1.Revision
+	27, // 29: muster.view.v1.Revision.time:type_name -> google.protobuf.Timestamp
+	1,  // 30: muster.view.v1.ProjectWorkload.object:type_name -> muster.view.v1.Reference
+	0,  // 31: muster.view.v1.ProjectWorkload.health:type_name -> muster.view.v1.Health
+	22, // 32: muster.view.v1.ProjectWorkload.addresses:type_name -> muster.view.v1.Address
+	1,  // 33: muster.view.v1.GitSource.source:type_name -> muster.view.v1.Reference
+	1,  // 34: muster.view.v1.GitSource.runner:type_name -> muster.view.v1.Reference
+	0,  // 35: muster.view.v1.GitSource.health:type_name -> muster.view.v1.Health
+	25, // 36: muster.view.v1.GitSource.targets:type_name -> muster.view.v1.GitTarget
+	0,  // 37: muster.view.v1.GitTarget.health:type_name -> muster.view.v1.Health
+	1,  // 38: muster.view.v1.GitTarget.project:type_name -> muster.view.v1.Reference
+	1,  // 39: muster.view.v1.GitTarget.application:type_name -> muster.view.v1.Reference
+	27, // 40: muster.view.v1.HelmRelease.updated:type_name -> google.protobuf.Timestamp
+	2,  // 41: muster.view.v1.ViewService.WatchProblems:input_type -> muster.view.v1.WatchProblemsRequest
+	5,  // 42: muster.view.v1.ViewService.WatchTable:input_type -> muster.view.v1.WatchTableRequest
+	9,  // 43: muster.view.v1.ViewService.WatchNodes:input_type -> muster.view.v1.WatchNodesRequest
+	17, // 44: muster.view.v1.ViewService.WatchProject:input_type -> muster.view.v1.WatchProjectRequest
+	13, // 45: muster.view.v1.ViewService.Search:input_type -> muster.view.v1.SearchRequest
+	15, // 46: muster.view.v1.ViewService.ListNamespaces:input_type -> muster.view.v1.ListNamespacesRequest
+	3,  // 47: muster.view.v1.ViewService.WatchProblems:output_type -> muster.view.v1.WatchProblemsResponse
+	6,  // 48: muster.view.v1.ViewService.WatchTable:output_type -> muster.view.v1.WatchTableResponse
+	10, // 49: muster.view.v1.ViewService.WatchNodes:output_type -> muster.view.v1.WatchNodesResponse
+	18, // 50: muster.view.v1.ViewService.WatchProject:output_type -> muster.view.v1.WatchProjectResponse
+	14, // 51: muster.view.v1.ViewService.Search:output_type -> muster.view.v1.SearchResponse
+	16, // 52: muster.view.v1.ViewService.ListNamespaces:output_type -> muster.view.v1.ListNamespacesResponse
+	47, // [47:53] is the sub-list for method output_type
+	41, // [41:47] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_muster_view_v1_view_proto_init() }

@@ -16,11 +16,13 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/security/access"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -41,6 +43,17 @@ func silencesIn(view state.View, now time.Time) []alert.Silence {
 		return cmp.Or(a.Expires.Compare(b.Expires), cmp.Compare(a.ID, b.ID))
 	})
 	return slices.DeleteFunc(all, func(s alert.Silence) bool { return !s.Expires.After(now) || predatesNamespace(view, s) })
+}
+
+// DismissedNotices returns the notices that a silence names.
+func DismissedNotices(view state.View, now time.Time) map[diagnosis.Dismissal]bool {
+	dismissed := map[diagnosis.Dismissal]bool{}
+	for _, s := range silencesIn(view, now) {
+		if id := s.Labels[finding.NoticeLabel]; id != "" {
+			dismissed[diagnosis.Dismissal{Namespace: s.Namespace, ID: id}] = true
+		}
+	}
+	return dismissed
 }
 
 // predatesNamespace reports whether a silence belongs to a deleted namespace whose name is in use again.

@@ -66,6 +66,7 @@ func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneRespons
 		s.addLog(message, p.log)
 		out.Problems = append(out.Problems, message)
 	}
+	out.Notices = findNotices(s, controlPlane)
 	out.Incomplete = s.gaps.Incomplete
 	return out
 }

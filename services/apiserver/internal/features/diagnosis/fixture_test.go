@@ -42,11 +42,12 @@ type cluster struct {
 	// reader is set for a caller who may change nothing, and is no administrator.
 	reader bool
 
-	others   []*viewv1.Problem
-	drift    []diagnosis.Drift
-	measured diagnosis.Measurements
-	silent   []string
-	uptime   uptime.Summary
+	others    []*viewv1.Problem
+	dismissed map[diagnosis.Dismissal]bool
+	drift     []diagnosis.Drift
+	measured  diagnosis.Measurements
+	silent    []string
+	uptime    uptime.Summary
 	// throttled is the share of throttled periods of all containers.
 	throttled float64
 	// activity is by pod.
@@ -78,6 +79,8 @@ func (c *cluster) May(verb, resource, namespace, _ string) bool {
 
 func (c *cluster) Admin() bool               { return c.only == "" && !c.reader }
 func (c *cluster) Others() []*viewv1.Problem { return c.others }
+
+func (c *cluster) Dismissed() map[diagnosis.Dismissal]bool { return c.dismissed }
 
 func (c *cluster) Uptime() uptime.Summary { return c.uptime }
 

@@ -109,8 +109,8 @@ func (s *volumeRules) dataLost(pv *corev1.PersistentVolume) {
 	}
 	p := &problem{cause: finding.VolumeDataLost, subject: claims.of(claim), health: failing, title: claim.Name + " has lost its data",
 		explanation: fmt.Sprintf("Node %s has lost the volume's data: %s.", volumebinding.LocalHost(pv), localvolume.DataLost(pv)),
-		next:        "Mount the disk or restore the directory if you can. No standby has a copy, so otherwise restore a backup or a snapshot.",
-		command:     claims.in(claim.Namespace).needs("list", commandLine("muster volume list -n %s", claim.Namespace))}
+		next:        "Mount the disk or restore the directory if you can. No standby has a copy, so otherwise restore a backup or a snapshot with `muster restore`.",
+		command:     listMoments(claims.of(claim))}
 	if standby, copied := localvolume.PlacementOf(pv).Standby, localvolume.StandbyTime(claim); standby != "" && !copied.IsZero() {
 		p.explanation += fmt.Sprintf(" The standby on node %s has a copy as of %s.", standby, copied.UTC().Format(copyTime))
 		p.next = "Mount the disk or restore the directory, which loses no writes. Or promote the standby, which loses the writes after that time."

@@ -29,7 +29,7 @@ func TestStandbyProblems(t *testing.T) {
 		"failed disk":            {assigned, "DiskFailed", up, []string{"DEGRADED StandbyMissing …Node n2 has a failed disk."}},
 		"no node":                {`muster.io/standby: "true", muster.io/placement: '{"problem":"node n2 is cordoned"}'`, "", up, []string{"DEGRADED StandbyMissing …n2 is cordoned"}},
 		"data is lost":           {assigned + ", muster.io/data-lost: gone", "2m", up, []string{"FAILING VolumeDataLost …| muster volume promote data -n shop"}},
-		"only data is lost":      {"muster.io/data-lost: gone", "", up, []string{"FAILING VolumeDataLost …| muster volume list -n shop"}},
+		"only data is lost":      {"muster.io/data-lost: gone", "", up, []string{"FAILING VolumeDataLost …| muster restore pvc/data -n shop --list"}},
 		"node is down":           {assigned, "2m", down, []string{"FAILING NodeNotReady", promote}},
 		"standby's node is down": {assigned, "6m", up + "\n" + node("n2", nodeDown), []string{"FAILING NodeNotReady nodes/n2 [PersistentVolumeClaim/data]"}},
 		"node is deleted":        {assigned, "2m", node("n2", `{type: Ready, status: "True"}`), []string{promote}},

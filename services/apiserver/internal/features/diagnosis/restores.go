@@ -1,8 +1,10 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,12 +16,19 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 )
 
+// restoreGrace is how long an in-place restore may take.
+const restoreGrace = 2 * time.Minute
+
 var storageCapacities = kind{"CSIStorageCapacity", "csistoragecapacities.storage.k8s.io"}
 
 // restores reports the PVCs whose pods wait for a restore that fails or is blocked.
 func (s *volumeRules) restores() {
 	for claim := range each[corev1.PersistentVolumeClaim](s.scan, claims, s.namespace) {
-		if claim.DeletionTimestamp != nil || !s.mayAwaitData(claim) {
+		if claim.DeletionTimestamp != nil {
+			continue
+		}
+		s.inPlaceRestore(claim)
+		if !s.mayAwaitData(claim) {
 			continue
 		}
 		if p := s.restoreProblem(claim); p != nil {
@@ -27,6 +36,38 @@ func (s *volumeRules) restores() {
 			s.report(p)
 		}
 	}
+}
+
+// inPlaceRestore reports a restore of a PVC that has failed, or has not finished. The PVCs of one restore share a problem.
+func (s *volumeRules) inPlaceRestore(claim *corev1.PersistentVolumeClaim) {
+	r, ok := localvolume.RestoringOf(claim)
+	if !ok || r.Failure == "" && !s.past(r.Since, restoreGrace) {
+		return
+	}
+	p := &problem{
+		subject: claims.of(claim),
+		since:   r.Since,
+		command: listMoments(claims.of(claim)),
+	}
+	if r.Failure != "" {
+		p.cause = finding.RestoreFailed
+		p.health = failing
+		p.title = "The restore of " + claim.Name + " has failed"
+		p.explanation = sentence(r.Failure)
+		p.next = "Fix the cause, and run `muster restore` again."
+	} else {
+		p.cause = finding.RestoreWaiting
+		p.title = "The restore of " + claim.Name + " has not finished"
+		p.explanation = sentence(cmp.Or(r.Waiting, "the restore is still running"))
+		p.next = "Check the volume's nodes. The restore replaces the volume's data as soon as it can."
+	}
+	p.id = identify(p.cause, claim.Namespace, r.ID)
+	s.report(p)
+}
+
+// listMoments returns the command that lists the moments to which a PVC can be restored.
+func listMoments(claim ref) command {
+	return claim.needs("get", commandLine("muster restore %s -n %s --list", "pvc/"+claim.name, claim.namespace))
 }
 
 // mayAwaitData is also true if the caller cannot read the volume, because the restore of a cluster does not mark the PVCs.
@@ -72,16 +113,21 @@ func (s *volumeRules) restoreProblem(claim *corev1.PersistentVolumeClaim) *probl
 // was restored from a backup before the node with its data rejoined.
 func (s *volumeRules) secondCopies() {
 	for node := range each[corev1.Node](s.scan, nodes, "") {
-		record := ref{storageCapacities, metav1.NamespaceSystem, volumebinding.CapacityName(node.Name)}
-		capacity := lookUp(s.scan, record)
-		var orphans localvolume.OrphanList
-		if capacity == nil || bounded.UnmarshalJSON([]byte(capacity.GetAnnotations()[localvolume.AnnotationOrphans]), &orphans) != nil {
-			continue
-		}
+		orphans := orphansOf(s.scan, node.Name)
 		for _, handle := range orphans.Handles {
 			s.secondCopy(node, localvolume.Orphan{Dir: orphans.Dir, Handle: handle})
 		}
 	}
+}
+
+// orphansOf returns the orphaned volumes of a node, if the caller may know them.
+func orphansOf(s *scan, node string) localvolume.OrphanList {
+	capacity := lookUp(s, ref{storageCapacities, metav1.NamespaceSystem, volumebinding.CapacityName(node)})
+	var orphans localvolume.OrphanList
+	if capacity == nil || bounded.UnmarshalJSON([]byte(capacity.GetAnnotations()[localvolume.AnnotationOrphans]), &orphans) != nil {
+		return localvolume.OrphanList{}
+	}
+	return orphans
 }
 
 func (s *volumeRules) secondCopy(node *corev1.Node, orphan localvolume.Orphan) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 )
@@ -52,5 +53,20 @@ func TestSecondCopyOfAVolume(t *testing.T) {
 		"found":            {list{restoredClaim, restoredVolume("n2", false), late, orphans}, nil},
 		"still searched":   {list{restoredClaim, restoredVolume("n1", true), late, orphans}, nil},
 		"only in an event": {list{restoredClaim, restoredVolume("n1", false), late, forged}, nil},
+	}.run(t)
+}
+
+func TestInPlaceRestoresThatDoNotFinish(t *testing.T) {
+	claim := func(name string, age time.Duration, state string) string {
+		since := now.Add(-age).Format(time.RFC3339)
+		return fmt.Sprintf(`v1 PersistentVolumeClaim shop/%s meta: {annotations: {%s: '{"id":"r1","since":%q%s}'}}, status: {phase: Bound}`,
+			name, localvolume.AnnotationRestoring, since, state)
+	}
+	const failed, waits = `,"failure":"the disk is full"`, `,"waiting":"node n1 is not ready"`
+	rules{
+		"has failed": {list{claim("data", time.Second, failed), claim("files", time.Second, failed)},
+			list{"FAILING RestoreFailed persistentvolumeclaims/data [PersistentVolumeClaim/files] … The disk is full. | muster restore pvc/data"}},
+		"has just begun": {list{claim("data", time.Minute, waits)}, nil},
+		"waits":          {list{claim("data", 3*time.Minute, waits)}, list{"DEGRADED RestoreWaiting … Node n1 is not ready."}},
 	}.run(t)
 }

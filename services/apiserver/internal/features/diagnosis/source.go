@@ -32,6 +32,8 @@ type Source interface {
 	Admin() bool
 	// Others returns the problems that other features have found. It does not check permissions.
 	Others() []*viewv1.Problem
+	// Dismissed returns the notices that users have dismissed.
+	Dismissed() map[Dismissal]bool
 	// Drift yields the applications whose objects in a namespace, or in all, differ from their records. It covers only the
 	// records and objects that the caller may list.
 	Drift(namespace string) iter.Seq[Drift]

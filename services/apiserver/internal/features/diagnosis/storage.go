@@ -45,7 +45,7 @@ func (s *volumeRules) claims() {
 			s.report(&problem{cause: finding.VolumeLost, subject: r, health: failing, title: claim.Name + " has lost its volume",
 				explanation: fmt.Sprintf("PersistentVolume %s no longer exists, or is bound to another PersistentVolumeClaim.", claim.Spec.VolumeName),
 				next: "Create the PersistentVolume again, or adopt its data with `muster volume adopt`. " +
-					"Replace the PersistentVolumeClaim only after you have checked for a standby, snapshots and backups.", command: r.describe()})
+					"Replace the PersistentVolumeClaim only after you have checked for a standby, snapshots and backups.", command: listMoments(r)})
 		case claim.Status.Phase != corev1.ClaimBound && s.past(claim.CreationTimestamp.Time, shortGrace):
 			s.pendingClaim(claim)
 		}

@@ -43,7 +43,7 @@ func (s *Service) newSeeker(namespace string) (_ *seeker, release func()) {
 // that waits for the evidence. The next scan then finds it.
 func (s *seeker) scan(snap *snapshot, find func(diagnosis.Source)) (fetch func(context.Context)) {
 	reader := s.collector.Reader(s.service.nodeStates(snap), snap.now)
-	source := problemSource{Evidence: reader, snap: snap, others: s.service.config.OtherProblems,
+	source := problemSource{Evidence: reader, snap: snap, others: s.service.config.OtherProblems, dismissed: s.service.config.Dismissed,
 		previous: s.decoded, decoded: map[*state.Entry]metav1.Object{}}
 	find(source)
 	s.decoded = source.decoded

@@ -105,8 +105,9 @@ func (s *Service) controlPlane(ctx context.Context) (*viewv1.GetControlPlaneResp
 // they are too many to summarize.
 type problemSource struct {
 	diagnosis.Evidence
-	snap   *snapshot
-	others func() []*viewv1.Problem
+	snap      *snapshot
+	others    func() []*viewv1.Problem
+	dismissed func(state.View, time.Time) map[diagnosis.Dismissal]bool
 	// decoded has the objects that this refresh has read by name, and previous those of the last refresh.
 	previous, decoded map[*state.Entry]metav1.Object
 }
@@ -132,6 +133,13 @@ func (p problemSource) Others() []*viewv1.Problem {
 		return nil
 	}
 	return p.others()
+}
+
+func (p problemSource) Dismissed() map[diagnosis.Dismissal]bool {
+	if p.dismissed == nil {
+		return nil
+	}
+	return p.dismissed(p.snap.view, p.snap.now)
 }
 
 func (p problemSource) Items(resource, namespace string) iter.Seq[diagnosis.Item] {

@@ -26,6 +26,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/evidence"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/uptime"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -47,6 +48,8 @@ type Config struct {
 	// OtherProblems returns the problems that other features have found. It runs in every search, and must not block. A
 	// problem is shown to the callers who may list its subject, or read the control plane if it has none. It may be nil.
 	OtherProblems func() []*viewv1.Problem
+	// Dismissed returns the notices that users have dismissed. It must not block, and may be nil.
+	Dismissed func(view state.View, now time.Time) map[diagnosis.Dismissal]bool
 	// Held returns why the server holds back its controllers, or "". It may be nil.
 	Held func() string
 	// Audit may be nil.
