@@ -20,6 +20,7 @@ import (
 	"github.com/musterhq/muster/agent/logs"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/runtime/fake"
+	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/agent/volume/kubeletdir"
 	"github.com/musterhq/muster/internal/model/finding"
 )
@@ -90,7 +91,7 @@ func (r *rig) config() pod.Config {
 		NodeName: "n1", NodeIPs: r.nodeIPs,
 		Dir: r.dir + "/pods", Logs: logs.Store{Dir: r.dir + "/logs", Public: r.dir + "/var/log", Keep: r.keepLogs}, CgroupParent: "/test", ClusterDomain: "cluster.local",
 		ClusterDNS:  []netip.Addr{netip.MustParseAddr("10.96.0.10")},
-		Allocatable: r.allocatable, Capacity: r.allocatable, Node: r.getNode,
+		Allocatable: r.allocatable, Capacity: r.allocatable, Node: r.getNode, BackedUp: volume.BackedUp{Node: r.getNode},
 		NodeReady:    func() bool { return !r.lost.Load() },
 		AssignedPods: r.cluster.all, Trash: r.discard,
 		RejectReason: func(*corev1.Pod) string { return ptr.Deref(r.rejectReason.Load(), "") },

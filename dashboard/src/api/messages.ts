@@ -215,6 +215,7 @@ export declare namespace backup {
     problem: string
     location: string
     progress: string
+    byAge: boolean
   }
   type RequestBackupRequest = Record<string, never>
   type RequestBackupResponse = {
@@ -768,6 +769,7 @@ export declare namespace undo {
     exclude: undo.Selector[]
     partial: boolean
     withManifests: boolean
+    secretsOnly: boolean
   }
   type Selector = {
     resource: string
@@ -961,6 +963,7 @@ export declare namespace view {
     problems: view.Problem[]
     total: number
     incomplete: string[]
+    notices: view.Problem[]
   }
   type WatchProjectRequest = {
     kind: string
