@@ -79,7 +79,8 @@ func (c Coordinator) run(ctx context.Context, h hooked, phase backuphook.Phase) 
 	}
 	err = fmt.Errorf("the %s-backup hook of pod %s/%s failed: %w", phase, h.pod.Namespace, h.pod.Name, err)
 	if hook.Continue {
-		c.Logger.Warn("a backup hook failed; its on-error annotation lets the capture continue", "error", err)
+		c.Logger.Warn("a backup hook failed; its on-error annotation lets the capture continue",
+			"pod", h.pod.Namespace+"/"+h.pod.Name, "error", err)
 		return nil
 	}
 	return err
