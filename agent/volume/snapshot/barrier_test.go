@@ -162,7 +162,8 @@ func TestIdleNodeChecksItsVolumesAgain(t *testing.T) {
 	m := r.join()
 	m.expect(prepare, true)
 	m.expect(prepare, true)
-	if m.expect(freeze, true); r.frozen() {
+	m.expect(freeze, true)
+	if r.frozen() {
 		t.Fatal("an idle pod was paused")
 	}
 	write("new")
@@ -170,7 +171,8 @@ func TestIdleNodeChecksItsVolumesAgain(t *testing.T) {
 	time.Sleep(50 * time.Millisecond)
 	m.expect(prepare, true)
 	m.expect(prepare, true)
-	if m.expect(freeze, true); !r.frozen() {
+	m.expect(freeze, true)
+	if !r.frozen() {
 		t.Error("the second round has no pause")
 	}
 	m.expect(thaw, true)

@@ -4,10 +4,11 @@ package backuphook
 
 import (
 	"cmp"
-	"encoding/json"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // DefaultTimeout is Velero's limit for a hook without a valid timeout.
@@ -48,7 +49,7 @@ func Of(pod *corev1.Pod, phase Phase) (_ Hook, ok bool) {
 		Timeout:   DefaultTimeout,
 		Continue:  pod.Annotations[phase.Key("on-error")] == "Continue",
 	}
-	if json.Unmarshal([]byte(command), &hook.Command) != nil || len(hook.Command) == 0 {
+	if bounded.UnmarshalJSON([]byte(command), &hook.Command) != nil || len(hook.Command) == 0 {
 		hook.Command = []string{command}
 	}
 	if timeout, err := time.ParseDuration(pod.Annotations[phase.Key("timeout")]); err == nil && timeout > 0 {

@@ -103,7 +103,8 @@ func TestHelmReleaseIsCapturedTogether(t *testing.T) {
 			Spec:       appsv1.StatefulSetSpec{VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}}},
 		})
 		s, _ := w.start("s1", t.TempDir(), 0, true)
-		if w.now(s); !slices.Equal(w.groups, []string{"adata-db-0", "b"}) {
+		w.now(s)
+		if !slices.Equal(w.groups, []string{"adata-db-0", "b"}) {
 			t.Error(w.groups)
 		}
 	})

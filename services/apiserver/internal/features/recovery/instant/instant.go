@@ -67,7 +67,7 @@ func (c Coordinator) Capture(ctx context.Context, r Request) (together bool, err
 	together = err == nil || len(r.Nodes) == 1
 	if !together && ctx.Err() == nil {
 		c.Logger.Warn("capturing volumes at one instant failed; each node captured its volumes separately",
-			"nodes", namesOf(r.Nodes), "error", err)
+			"node", namesOf(r.Nodes), "error", err)
 	}
 	return together, c.runPost(ctx, hooks)
 }
