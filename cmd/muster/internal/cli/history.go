@@ -204,7 +204,8 @@ func newHistoryForget() *cobra.Command {
 		Short: "Erase the history of an object",
 		Long: `Erase the history of an object on all servers, for example after a password was stored
 in a ConfigMap. This includes its events and the history of the objects that it
-controls. The erased changes can no longer be undone.
+controls. The erased changes can no longer be undone. For a Secret or a namespace, the
+command also erases the values that the servers keep of deleted Secrets.
 
 Change or delete the object first, because its next change records its current content
 again. The Raft log and backups may still contain the old content.`,

@@ -31,6 +31,10 @@ func TestSaveSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	kept := &storev1.Operation{Key: &storev1.Key{Resource: "_keptsecrets", Name: "a"}, Action: storev1.Action_ACTION_PUT}
+	if _, err := f.replica.Apply(t.Context(), &storev1.Transaction{Operations: []*storev1.Operation{kept}}); err != nil {
+		t.Fatal(err)
+	}
 	for _, id := range []pki.Identity{pki.NodeIdentity("n1"), pki.ServerIdentity("s2"), {User: "somebody"}} {
 		if _, err := f.save(t, id); status.Code(err) != codes.PermissionDenied {
 			t.Errorf("%s: %v", id.User, err)
@@ -54,6 +58,9 @@ func TestSaveSnapshot(t *testing.T) {
 	}
 	if n := restored.View().Count("pods", ""); n != objects {
 		t.Errorf("%d of %d objects", n, objects)
+	}
+	if restored.View().Count("_keptsecrets", "") > 0 {
+		t.Error("the snapshot has a kept Secret")
 	}
 }
 
