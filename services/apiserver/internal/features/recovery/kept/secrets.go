@@ -159,7 +159,7 @@ func (s *Secrets) Run(ctx context.Context) error {
 			s.Replica.Store().WaitChange(ctx, table, view.Revision())
 		} else if s.Replica.IsLeader() {
 			if err := s.apply(ctx, edits); err != nil && ctx.Err() == nil {
-				s.Logger.Warn("updating the retention of kept Secrets failed", "error", err)
+				s.Logger.Warn("updating the retention of kept Secrets failed", "namespace", edits[0].entry.Key.Namespace, "error", err)
 			}
 		}
 		wait.Sleep(ctx, pause)
