@@ -92,7 +92,7 @@ func (a *Agent) wakeVolumeUsers(old, now *corev1.PersistentVolume) {
 		before = old.Annotations
 	}
 	changed := func(key string) bool { return before[key] != now.Annotations[key] }
-	if changed(localvolume.AnnotationSource) || changed(localvolume.AnnotationPlacement) {
+	if changed(localvolume.AnnotationSource) || changed(localvolume.AnnotationPlacement) || changed(localvolume.AnnotationHeld) {
 		a.retryMounts(now)
 	}
 }

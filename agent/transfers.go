@@ -16,7 +16,7 @@ func (a *Agent) newTransfers() *transfer.Service {
 	return transfer.New(transfer.Config{
 		Host: access.HostLabel(a.cfg.NodeName), Local: localVolumes(a.cfg.DataDir), API: persistent.NewAPI(a.client),
 		Replicas: a.replicas.Node, Locked: volumeMounts{a}.Locked, Capture: a.snapshots.Capture, Write: a.snapshots.Space().Write,
-		PodsDir: filepath.Join(a.cfg.DataDir, "pods"), Wake: a.retryMounts, Exchange: a.trash.Exchange,
+		PodsDir: filepath.Join(a.cfg.DataDir, "pods"), Wake: a.retryMounts, Exchange: a.trash.Exchange, Keeps: a.trash.Keeps,
 	})
 }
 

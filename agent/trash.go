@@ -64,7 +64,10 @@ func (a *Agent) warnOfLostTrash(e *trashv1.Entry, message string) {
 
 // fillVolume gives a volume the data of its source on this node.
 func (a *Agent) fillVolume(ctx context.Context, handle string, size int64, from localvolume.Source) error {
-	if from.Trash != "" {
+	switch {
+	case from.Trash != "" && from.Copy:
+		return a.snapshots.FillFrom(ctx, handle, size, func() (string, error) { return a.trash.Path(ctx, from.Trash) })
+	case from.Trash != "":
 		return a.trash.Restore(ctx, from.Trash, handle)
 	}
 	return a.snapshots.Fill(ctx, handle, size, from)

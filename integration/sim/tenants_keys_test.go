@@ -25,7 +25,7 @@ import (
 var keyWriters = map[string]string{
 	"editor": `~rollout ~rollout-on-failure ~rollout-steps ~rollout-observe ~rollout-switch-back ~rollout-preview-header
 		~rollout-preview-cookie ~rollout-preview-host ~rollout-max-restarts ~rollout-ready-timeout ~rollout-max-latency ~rollout-query
-		~rollout-request ~rollout-state ~restart-on-change ~restore ~provision-on ~certificate ~certificate-retry ~share-hosts-with
+		~rollout-request ~rollout-state ~restart-on-change ~restore ~restoring ~provision-on ~certificate ~certificate-retry ~share-hosts-with
 		~health-check-path ~health-check-interval ~health-check-timeout ~health-check-host ~health-check-ports ~front-of
 		~issuer ~seal ~acme-for ~former-token-sha256 ~routes-of ~routes-by ~front ~applied ~volume ~volume-attachment ~volume-lock
 		~alert-rules ~all-ports ~dns-aliases ~not-ready-fallback ~published ~networks ~completed
@@ -38,7 +38,7 @@ var keyWriters = map[string]string{
 		~completed-earlier ~image-volume-handover ~expected-host-paths ~findings ~container-requests
 		muster-compose/copy muster-compose/one-off muster-compose/writes-database muster-compose/started-at muster-compose/publisher`,
 	// The role "edit" includes neither snapshots nor EndpointSlices.
-	"": `~backup ~standby ~standby-interval ~failover ~move-on-drain ~placement ~move-to ~promote ~data-source ~restored-from
+	"": `~backup ~standby ~standby-interval ~failover ~move-on-drain ~placement ~move-to ~promote ~data-source ~restored-from ~held-for-restore ~moment
 		~ingress ~default-storage-class ~default-snapshot-class ~node ~snapshot-batch ~trash-days ~original-paths
 		~snapshot-set ~local-snapshot ~rollout-side ~rollout-traffic ~may-sleep ~external-ips ~large-pods-limit`,
 }

@@ -57,7 +57,7 @@ series.SeriesService: Select Labels
 summary.SummaryService: Summarize
 support.RelayService: Relay
 support.SupportService: Report
-transfer.NodeTransferService: Unpack Pack
+transfer.NodeTransferService: Unpack Pack Exchange
 trash.NodeCaptureService: CaptureVolumes ConfirmInstant
 trash.NodeTrashService: Entries Erase
 volume.NodeBackupService: Transfer HasData
@@ -142,29 +142,31 @@ func (c tenants) probes(t *testing.T) map[string][]probe {
 
 		"edit.EditService/Apply": each(`{"dryRun": true, "fieldManager": "test", "namespace": "victim",
 			"objects": ["{\"apiVersion\": \"v1\", \"kind\": \"Secret\", \"metadata\": {\"name\": \"x\"}}"]}`),
-		"edit.EditService/Undo":                each(`{"change": {"namespace": "victim", "object": {"resource": "secrets", "name": "x"}}, "confirm": "no"}`),
-		"undo.UndoService/ListDeletions":       each(`{"namespace": "victim"}`),
-		"undo.UndoService/Plan":                each(`{"namespace": "victim", "object": {"resource": "secrets", "name": "x"}}`),
-		"history.HistoryService/ListChanges":   scoped,
-		"history.HistoryService/ListEvents":    scoped,
-		"history.HistoryService/Forget":        each(`{"namespace": "victim", "resource": "configmaps", "name": "gone"}`),
-		"logs.LogService/Search":               each(`{"query": {"namespace": "victim"}}`),
-		"scheduler.SchedulerService/Explain":   each(`{"namespace": "victim", "name": "x"}`),
-		"recovery.CaptureService/Capture":      each(`{"namespace": "victim", "application": "compose/x", "revision": 1}`),
-		"recovery.RecoveryService/ListPoints":  each(`{"namespace": "victim", "claim": "x"}`),
-		"recovery.RecoveryService/Restore":     each(`{"namespace": "victim", "claim": "x"}`),
-		"recovery.RecoveryService/GetProgress": each(`{"namespace": "victim", "claim": "x"}`),
-		"transfer.TransferService/Import":      each(`{"start": {"namespace": "victim", "claim": "x"}}`),
-		"transfer.TransferService/Export":      each(`{"namespace": "victim", "claim": "x"}`),
-		"trash.TrashService/List":              each(`{"namespace": "victim"}`),
-		"trash.TrashService/Restore":           each(`{"namespace": "victim", "claim": "x", "node": "node1", "id": "x"}`),
-		"trash.TrashService/Purge":             each(`{"namespace": "victim", "node": "node1", "id": "x"}`),
-		"view.ControlPlaneService/ExplainPod":  each(`{"namespace": "victim", "name": "x"}`),
-		"view.ViewService/WatchProblems":       {{request: named, filters: true}, {request: anywhere, filters: true}},
-		"view.ViewService/WatchTable":          {{request: `{"resource": "pods", "namespace": "victim"}`}, {request: `{"resource": "pods"}`, filters: true}},
-		"view.ViewService/WatchNodes":          each(named),
-		"view.ViewService/Search":              {{request: `{"text": "x"}`, filters: true}},
-		"view.ViewService/ListNamespaces":      {{request: anywhere, filters: true}},
+		"edit.EditService/Undo":                  each(`{"change": {"namespace": "victim", "object": {"resource": "secrets", "name": "x"}}, "confirm": "no"}`),
+		"undo.UndoService/ListDeletions":         each(`{"namespace": "victim"}`),
+		"undo.UndoService/Plan":                  each(`{"namespace": "victim", "object": {"resource": "secrets", "name": "x"}}`),
+		"history.HistoryService/ListChanges":     scoped,
+		"history.HistoryService/ListEvents":      scoped,
+		"history.HistoryService/Forget":          each(`{"namespace": "victim", "resource": "configmaps", "name": "gone"}`),
+		"logs.LogService/Search":                 each(`{"query": {"namespace": "victim"}}`),
+		"scheduler.SchedulerService/Explain":     each(`{"namespace": "victim", "name": "x"}`),
+		"recovery.CaptureService/Capture":        each(`{"namespace": "victim", "application": "compose/x", "revision": 1}`),
+		"recovery.RecoveryService/ListPoints":    each(`{"namespace": "victim", "claim": "x"}`),
+		"recovery.RecoveryService/Restore":       each(`{"namespace": "victim", "claim": "x"}`),
+		"recovery.RecoveryService/ListMoments":   each(`{"target": {"namespace": "victim", "kind": "pvc", "name": "x"}}`),
+		"recovery.RecoveryService/RestoreMoment": each(`{"target": {"namespace": "victim", "kind": "pvc", "name": "x"}, "moment": "x"}`),
+		"recovery.RecoveryService/GetProgress":   each(`{"namespace": "victim", "claim": "x"}`),
+		"transfer.TransferService/Import":        each(`{"start": {"namespace": "victim", "claim": "x"}}`),
+		"transfer.TransferService/Export":        each(`{"namespace": "victim", "claim": "x"}`),
+		"trash.TrashService/List":                each(`{"namespace": "victim"}`),
+		"trash.TrashService/Restore":             each(`{"namespace": "victim", "claim": "x", "node": "node1", "id": "x"}`),
+		"trash.TrashService/Purge":               each(`{"namespace": "victim", "node": "node1", "id": "x"}`),
+		"view.ControlPlaneService/ExplainPod":    each(`{"namespace": "victim", "name": "x"}`),
+		"view.ViewService/WatchProblems":         {{request: named, filters: true}, {request: anywhere, filters: true}},
+		"view.ViewService/WatchTable":            {{request: `{"resource": "pods", "namespace": "victim"}`}, {request: `{"resource": "pods"}`, filters: true}},
+		"view.ViewService/WatchNodes":            each(named),
+		"view.ViewService/Search":                {{request: `{"text": "x"}`, filters: true}},
+		"view.ViewService/ListNamespaces":        {{request: anywhere, filters: true}},
 
 		"view.ViewService/WatchProject": each(`{"kind": "compose", "namespace": "victim", "name": "x"}`, `{"kind": "helm", "namespace": "victim", "name": "x"}`),
 

@@ -124,7 +124,9 @@ func (s *Server) registerFeatures() {
 	f.trash = transfer.NewTrash(transfers)
 	f.trash.Purged = f.kept.Purge
 	trashv1.RegisterTrashServiceServer(s.grpc, f.trash)
+	undos := undo.New(f.journal, s.objects, f.trash, f.kept)
 	f.recovery = &points.Service{
+		ClusterID: s.config.ClusterID, Transfers: transfers, Deletions: undos.ListDeletions,
 		Name: s.config.Name, Replica: s.replica, IsLeader: s.replica.IsLeader, Objects: s.objects, Trash: f.trash, Backups: f.restores,
 		IsClusterAdmin: s.authorizer.IsClusterAdmin, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "recovery"),
 	}
@@ -132,7 +134,7 @@ func (s *Server) registerFeatures() {
 	recoveryv1.RegisterCaptureServiceServer(s.grpc, capture.New(capture.Config{
 		Replica: s.replica, Objects: s.objects, Agents: s.agents, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "capture"),
 	}))
-	undov1.RegisterUndoServiceServer(s.grpc, undo.New(f.journal, s.objects, f.trash, f.kept))
+	undov1.RegisterUndoServiceServer(s.grpc, undos)
 	if f.metricsHistory != nil { // The other servers query this server's series.
 		seriesv1.RegisterSeriesServiceServer(s.grpc, timeseries.NewService(f.metricsHistory.Own()))
 	}

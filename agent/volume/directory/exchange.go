@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"os"
 
 	"golang.org/x/sys/unix"
 
@@ -31,4 +32,27 @@ func (d Driver) Exchange(dir, handle string) error {
 		return fmt.Errorf("replace volume %s: %w", path, err)
 	}
 	return durable.SyncDir(d.Dir)
+}
+
+// SyncNames makes an Exchange durable whose caller was killed.
+func (d Driver) SyncNames() error { return durable.SyncDir(d.Dir) }
+
+// CanExchange reports whether Exchange works for a volume that has data. It is true if the disk is too full to find out.
+func (d Driver) CanExchange() bool {
+	a, b := d.Staging(), d.Staging()
+	defer func() { _ = errors.Join(os.Remove(a), os.Remove(b)) }() // The next agent deletes what is left.
+	if errors.Join(os.Mkdir(a, 0o700), os.Mkdir(b, 0o700)) != nil {
+		return true
+	}
+	return !errors.Is(unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE), unix.EINVAL)
+}
+
+// Identity identifies a volume's directory, also after a rename or a reboot. It includes the birth time, because btrfs gives
+// all subvolumes one inode number.
+func (d Driver) Identity(handle string) (string, error) {
+	var stat unix.Statx_t
+	if err := unix.Statx(unix.AT_FDCWD, d.Path(handle), unix.AT_SYMLINK_NOFOLLOW, unix.STATX_INO|unix.STATX_BTIME, &stat); err != nil {
+		return "", &os.PathError{Op: "stat", Path: d.Path(handle), Err: err}
+	}
+	return fmt.Sprintf("%d/%d.%09d", stat.Ino, stat.Btime.Sec, stat.Btime.Nsec), nil
 }

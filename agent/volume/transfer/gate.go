@@ -9,20 +9,25 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/model/localvolume"
 )
 
 // waitingDir, in a pod's directory, has an empty file for each volume whose import the pod waits for.
 const waitingDir = "imports"
 
 var (
+	errHeld         = errors.New("the volume is waiting for `muster restore` to replace its data")
 	errAwaitsImport = errors.New("the volume is waiting for `muster volume import` to finish")
 	errImportFailed = errors.New("the pod waited for `muster volume import`, which failed. Scale the workload to zero and repeat " +
 		"the import, or recreate the pod to start with the volume's previous content, which may be empty")
 )
 
-// Gate implements persistent.Gate. It keeps pods off a volume during an import, and then defers to Replicas. A pod
+// Gate implements persistent.Gate. It keeps pods off a volume during an import or a restore, and then defers to Replicas. A pod
 // that has waited starts only with imported data, because a database would initialize an empty volume.
 func (s *Service) Gate(ctx context.Context, pod *corev1.Pod, pv *corev1.PersistentVolume) error {
+	if pv.Annotations[localvolume.AnnotationHeld] != "" {
+		return errHeld
+	}
 	if err := s.awaitImport(string(pod.UID), pv.Spec.CSI.VolumeHandle); err != nil {
 		return err
 	}

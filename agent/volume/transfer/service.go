@@ -1,4 +1,5 @@
-// Package transfer imports tar archives into this node's local volumes, and exports them, at a server's request.
+// Package transfer imports tar archives into this node's local volumes, exports them, and exchanges the data of
+// two volumes, at a server's request.
 package transfer
 
 import (
@@ -49,8 +50,9 @@ type Config struct {
 	Locked  func(ctx context.Context, handle string, do func(pods []string) error) error
 	Capture func(ctx context.Context, handles []string) ([]snapshot.Tree, func(), error)
 	Write   func(ctx context.Context, r space.Request, do func(context.Context) error) error
-	// Exchange is the method of trash.Trash.
+	// Exchange and Keeps are the methods of trash.Trash.
 	Exchange func(dir string, pv *corev1.PersistentVolume) (id string, err error)
+	Keeps    func(ctx context.Context, pv *corev1.PersistentVolume) bool
 	// PodsDir has a directory for each pod's UID, which is deleted with the pod.
 	PodsDir string
 	// Wake lets the pods that have waited for an import retry their mounts.

@@ -14,10 +14,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/volume/directory"
-	"github.com/musterhq/muster/agent/volume/driver"
-	"github.com/musterhq/muster/agent/volume/persistent"
 	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/filetree/archive"
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/budget"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -71,6 +70,10 @@ func (i importer) run(ctx context.Context) error {
 	}
 	i.finish(pv.Spec.CSI.VolumeHandle, err == nil)
 	i.cfg.Wake(pv)
+	if summary.GetTrashId() != "" && !i.cfg.Keeps(ctx, pv) {
+		summary.TrashId = ""
+		summary.Warnings = append(summary.Warnings, "the former data is deleted, because the disk has become too full for the trash")
+	}
 	// dir has the partial import, or former data that the trash does not keep.
 	if removal := directory.Remove(dir); removal != nil && err == nil {
 		summary.Warnings = append(summary.Warnings, "the former data stays on the node until its agent restarts: "+removal.Error())
@@ -109,6 +112,8 @@ func (i importer) check(pv *corev1.PersistentVolume, pods []string) error {
 	switch {
 	case pv.Spec.CSI.ReadOnly, slices.Contains(pv.Spec.MountOptions, "ro"):
 		return errors.New("the PersistentVolume is read-only for pods, and therefore for an import")
+	case pv.Annotations[localvolume.AnnotationHeld] != "":
+		return errors.New("the volume is being restored: wait for that restore")
 	case len(pods) > 0:
 		return errInUse
 	case i.start.GetOverwrite():
@@ -188,24 +193,8 @@ func (i importer) commit(ctx context.Context, pv *corev1.PersistentVolume, pods 
 	if err := i.check(pv, pods); err != nil {
 		return err
 	}
-	local := i.cfg.Local
-	volume := driver.Volume{Handle: pv.Spec.CSI.VolumeHandle, Size: volumebinding.Size(pv.Spec.Capacity)}
-	if err := i.cfg.Replicas.Overwriting(volume.Handle); err != nil {
+	return i.replace(ctx, pv, func() (err error) {
+		summary.TrashId, err = i.cfg.Exchange(dir, pv)
 		return err
-	}
-	// As for a pod's first mount, the path is recorded before the directory has data.
-	if err := local.Stage(ctx, volume, ""); err != nil {
-		return err
-	}
-	if err := i.cfg.API.Annotate(ctx, pv.Name, persistent.Describe(local, volume.Handle)); err != nil {
-		return fmt.Errorf("annotate PersistentVolume with its path: %w", err)
-	}
-	id, err := i.cfg.Exchange(dir, pv)
-	if err != nil {
-		return err
-	}
-	summary.TrashId = id
-	local.SetClaim(volume.Handle, pv.Spec.ClaimRef.Namespace+"/"+pv.Spec.ClaimRef.Name)
-	_ = local.Grow(ctx, volume) // The PVC may have been expanded meanwhile. A failure leaves the former limit.
-	return nil
+	})
 }

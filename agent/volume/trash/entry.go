@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -54,9 +55,15 @@ func (t *Trash) newEntry(pv *corev1.PersistentVolume, reason trashv1.Reason) (*t
 		}
 		claim.Labels, claim.Annotations = mounted.Labels, mounted.Annotations
 	}
+	moment := localvolume.MomentOf(pv)
+	if reason == trashv1.Reason_REASON_DELETED && slices.Contains(moment.GetClaims(), claim.GetName()) { // A restore has replaced the data.
+		reason = trashv1.Reason_REASON_OVERWRITTEN
+	} else {
+		moment = nil
+	}
 	now := time.Now()
 	return &trashv1.Entry{
-		Id: t.idOf(rand.Text()), Reason: reason, Claim: claim, Volume: describe(pv), Empty: !has,
+		Id: t.idOf(rand.Text()), Reason: reason, Moment: moment, Claim: claim, Volume: describe(pv), Empty: !has,
 		Time: timestamppb.New(now), Expires: timestamppb.New(now.Add(time.Duration(days) * day)),
 	}, nil
 }

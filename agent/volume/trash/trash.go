@@ -157,6 +157,24 @@ func (t *Trash) Restore(ctx context.Context, id, handle string) error {
 	return err
 }
 
+// Path returns the directory with an entry's data. An entry is renamed before its files are deleted, so a copy is complete if
+// Path still succeeds afterwards.
+func (t *Trash) Path(ctx context.Context, id string) (dir string, _ error) {
+	err := t.with(ctx, id, func(e *trashv1.Entry) error {
+		if e.GetEvicted() {
+			return errNotFound
+		}
+		dir = e.GetPath()
+		return nil
+	})
+	return dir, err
+}
+
+// Keeps reports whether the trash would keep a volume's data now.
+func (t *Trash) Keeps(ctx context.Context, pv *corev1.PersistentVolume) bool {
+	return localvolume.TrashDays(pv.Annotations, int(t.daysNow(ctx))) > 0
+}
+
 // purge deletes an entry.
 func (t *Trash) purge(ctx context.Context, id string) error {
 	err := t.with(ctx, id, func(e *trashv1.Entry) error {

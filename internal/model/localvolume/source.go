@@ -10,7 +10,7 @@ const AnnotationSource = "muster.io/data-source"
 // grants no access: the servers restore only what an administrator has requested for that PVC.
 const AnnotationRestore = "muster.io/restore"
 
-// Source is where a volume's first data comes from. Exactly one field is set.
+// Source is where a volume's first data comes from. Exactly one of the first four fields is set.
 type Source struct {
 	// Snapshot is the handle of a snapshot on the volume's node.
 	Snapshot string `json:"snapshot,omitempty"`
@@ -20,6 +20,8 @@ type Source struct {
 	Backup bool `json:"backup,omitempty"`
 	// Trash is the ID of an entry in the trash of the volume's node.
 	Trash string `json:"trash,omitempty"`
+	// Copy, with Trash, leaves the entry in the trash. It needs feature level 6.
+	Copy bool `json:"copy,omitempty"`
 }
 
 // SourceOf returns the source that a volume is waiting for.

@@ -64,6 +64,8 @@ func restoreState(r *volumev1.RestoreNamespaceResponse) string {
 	return strings.ToLower(strings.TrimPrefix(r.GetState().String(), "STATE_"))
 }
 
+const dryRunNotice = "This was a dry run: nothing was changed."
+
 // printRestore prints results to out and progress to steps. It returns an error if anything was not restored.
 func printRestore(out, steps io.Writer, request *volumev1.RestoreNamespaceRequest, dryRun bool, next nextReport) error {
 	failures, waiting, transferring := map[string]bool{}, map[string]bool{}, map[string]bool{}
@@ -79,7 +81,7 @@ func printRestore(out, steps io.Writer, request *volumev1.RestoreNamespaceReques
 		case errors.Is(err, io.EOF) && len(failures) > 0:
 			return fmt.Errorf("the restore is incomplete: %d failed", len(failures))
 		case errors.Is(err, io.EOF) && dryRun:
-			_, err := fmt.Fprintln(out, "This was a dry run: nothing was changed.")
+			_, err := fmt.Fprintln(out, dryRunNotice)
 			return err
 		case errors.Is(err, io.EOF) && len(waiting) > 0:
 			namespace := cmp.Or(request.GetTargetNamespace(), request.GetNamespace())

@@ -33,15 +33,19 @@ GatewayClass "muster" automatically.`,
 	})
 }
 
+func snapshotCRDs() crdBundle { return crdBundle{yaml: snapshotapi.YAML, pending: snapshotapi.Pending} }
+
 func newSnapshotAPI() *cobra.Command {
-	bundle := crdBundle{yaml: snapshotapi.YAML, pending: snapshotapi.Pending}
-	return bundle.command(&cobra.Command{
+	return snapshotCRDs().command(&cobra.Command{
 		Use:   "snapshot-api",
 		Short: "Install the VolumeSnapshot CRDs",
 		Long: `Install the CRDs VolumeSnapshot, VolumeSnapshotContent and VolumeSnapshotClass from
 external-snapshotter ` + snapshotapi.Release + `, in one transaction. The CRDs are built in, so nothing is
 downloaded. Existing CRDs are left unchanged. The cluster then creates the
-VolumeSnapshotClass "local" automatically.`,
+VolumeSnapshotClass "local" automatically.
+
+You need this command only for manifests with VolumeSnapshots, or for users who may not
+create CRDs. Otherwise muster volume snapshot installs the CRDs when it first needs them.`,
 		Example: `  muster volume snapshot-api
 
   # Save the CRDs with your manifests instead
@@ -83,16 +87,20 @@ func (b crdBundle) install(c *cobra.Command, access *accessFlags) error {
 		return err
 	}
 	defer client.Close()
+	return b.installMissing(c, client, c.OutOrStdout())
+}
+
+func (b crdBundle) installMissing(c *cobra.Command, client *sdk.Client, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(c.Context(), 2*time.Minute)
 	defer cancel()
 	pending, skipped, err := b.pending(ctx, client)
 	for _, line := range skipped {
-		_, _ = fmt.Fprintln(c.OutOrStdout(), line)
+		_, _ = fmt.Fprintln(out, line)
 	}
 	if err != nil || len(pending) == 0 {
 		return err
 	}
 	return apply.Run(ctx, apply.Config{
-		Client: client, Manager: "muster", Atomic: true, Wait: true, Options: b.options, Out: c.OutOrStdout(), Err: c.ErrOrStderr(),
+		Client: client, Manager: "muster", Atomic: true, Wait: true, Options: b.options, Out: out, Err: c.ErrOrStderr(),
 	}, pending)
 }

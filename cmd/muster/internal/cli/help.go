@@ -15,12 +15,12 @@ var helpGroups = []struct{ title, commands string }{
 	{"Get started:", "machine dev start dashboard"},
 	{"Deploy:", "compose git apply image rollout"},
 	{"Find problems:", "status logs explain top history alerts doctor"},
-	{"Get data back:", "undo volume backup"},
+	{"Get data back:", "restore undo backup volume"},
 	{"Operate:", "upgrade member node token kubeconfig"},
 }
 
 // unlisted commands are run by Muster's own services, or have a better alternative. They keep working.
-var unlisted = []string{"init", "ingress serve", "upgrade serve"}
+var unlisted = []string{"init", "ingress serve", "upgrade serve", "volume history", "volume restore", "volume trash restore"}
 
 // organizeHelp assigns the commands to their help sections, and gives the root command its short help.
 func organizeHelp(root *cobra.Command) {

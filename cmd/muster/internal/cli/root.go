@@ -73,7 +73,7 @@ To start, run "muster machine init USER@HOST", or try "muster dev up" here.`,
 		SilenceErrors: true,
 		Version:       version.Version,
 	}
-	root.AddCommand(newApply(), newCompose(), newGit(), newRollout(), newUndo(), newImage(), newIngress(), newTestCluster())
+	root.AddCommand(newApply(), newCompose(), newGit(), newRollout(), newUndo(), newRestore(), newImage(), newIngress(), newTestCluster())
 	root.AddCommand(newDashboard(), newAlerts(), newMachine(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
 	root.AddCommand(newKubeconfig(), newToken(), newCertificate(), newRotate(), newEncryption())
 	root.AddCommand(newStatus(), newLogs(), newEvents(), newHistory(), newTop(), newQuery(), newExplain(), newVersion())
@@ -90,12 +90,12 @@ To start, run "muster machine init USER@HOST", or try "muster dev up" here.`,
 	return root
 }
 
-// Subtree returns a tree with only the command apply, backup, compose, explain, git, undo or volume, and without shell completion.
-// It is for tests that run thousands of commands in one process.
+// Subtree returns a tree with only the command apply, backup, compose, explain, git, restore, undo or volume, and without shell
+// completion. It is for tests that run thousands of commands in one process.
 func Subtree(name string) *cobra.Command {
 	constructors := map[string]func() *cobra.Command{
 		"apply": newApply, "backup": newBackup, "compose": newCompose, "explain": newExplain, "git": newGit,
-		"undo": newUndo, "volume": newVolume,
+		"restore": newRestore, "undo": newUndo, "volume": newVolume,
 	}
 	root := &cobra.Command{Use: "muster", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(constructors[name]())

@@ -66,7 +66,7 @@ goes into a new PersistentVolumeClaim (PVC), and a deleted PVC gets its former n
 missing namespace is created.
 
 With --in-place, the PVC keeps its data until the new PVC is complete. The servers then
-exchange the volumes, restart the PVC's pods, and move the replaced data to the trash.
+stop the PVC's pods, exchange the data, and move the replaced data to the trash.
 A restore continues if you interrupt this command.`,
 		Example: `  muster volume restore data-db-0 snapshot/data-db-0-before-upgrade -n shop
 
@@ -135,7 +135,7 @@ func (f *volumeRestoreFlags) restore(c *cobra.Command, client *sdk.Client, r *re
 		if err != nil {
 			return err
 		}
-		return f.report(c, started, result)
+		return f.report(c, started, result.Text)
 	})
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -35,7 +36,8 @@ same instant, as after a power cut. The pods may be paused for up to 2 seconds.
 Each VolumeSnapshot is named PVC-SET, and has the label ` + volumebinding.LabelSnapshotSet + `=SET.
 Snapshots stay on the volume's disk, so they do not replace backups.
 
-This command needs the CRDs that muster volume snapshot-api installs.`,
+The first snapshot installs the VolumeSnapshot CRDs, which needs an administrator.
+To return to a snapshot, use muster restore.`,
 		Example: `  muster volume snapshot db-0
   muster volume snapshot pvc/data -n shop --set before-upgrade
 
@@ -77,6 +79,10 @@ func (f *volumeSnapshotFlags) run(c *cobra.Command, args []string) error {
 	}
 	set := cmp.Or(f.set, time.Now().UTC().Format("20060102-150405"))
 	snapshots, err := volumesnapshot.Create(c.Context(), client, target.Namespace, claims, set, f.class)
+	if errors.Is(err, volumesnapshot.ErrNoCRDs) && snapshotCRDs().installMissing(c, client, io.Discard) == nil {
+		c.PrintErrln("Installed the VolumeSnapshot CRDs.")
+		snapshots, err = volumesnapshot.Create(c.Context(), client, target.Namespace, claims, set, f.class)
+	}
 	if err != nil {
 		return err
 	}

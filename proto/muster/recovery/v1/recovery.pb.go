@@ -155,10 +155,13 @@ const (
 	Phase_PHASE_AWAITING_POD Phase = 2
 	// PHASE_COPYING means that the data is not complete. An in-place restore has not changed the PVC yet.
 	Phase_PHASE_COPYING Phase = 3
-	// PHASE_RESTARTING means that the PVC has the restored data, and that its former pods are terminating.
+	// PHASE_RESTARTING means that the data is complete, and that the PVC's former pods are terminating.
 	Phase_PHASE_RESTARTING Phase = 4
-	// PHASE_FAILED means that an in-place restore has ended without changing the PVC.
+	// PHASE_FAILED means that an in-place restore has ended early. The message says whether it has changed a PVC.
 	Phase_PHASE_FAILED Phase = 5
+	// PHASE_AWAITING_DEPLOYMENT means that all PVCs have the restored data, and that the workloads in
+	// RestoreMomentRequest.redeploys are still stopped.
+	Phase_PHASE_AWAITING_DEPLOYMENT Phase = 6
 )
 
 // Enum value maps for Phase.
@@ -170,14 +173,16 @@ var (
 		3: "PHASE_COPYING",
 		4: "PHASE_RESTARTING",
 		5: "PHASE_FAILED",
+		6: "PHASE_AWAITING_DEPLOYMENT",
 	}
 	Phase_value = map[string]int32{
-		"PHASE_UNSPECIFIED":  0,
-		"PHASE_IDLE":         1,
-		"PHASE_AWAITING_POD": 2,
-		"PHASE_COPYING":      3,
-		"PHASE_RESTARTING":   4,
-		"PHASE_FAILED":       5,
+		"PHASE_UNSPECIFIED":         0,
+		"PHASE_IDLE":                1,
+		"PHASE_AWAITING_POD":        2,
+		"PHASE_COPYING":             3,
+		"PHASE_RESTARTING":          4,
+		"PHASE_FAILED":              5,
+		"PHASE_AWAITING_DEPLOYMENT": 6,
 	}
 )
 
@@ -206,6 +211,75 @@ func (x Phase) Number() protoreflect.EnumNumber {
 // Deprecated: Use Phase.Descriptor instead.
 func (Phase) EnumDescriptor() ([]byte, []int) {
 	return file_muster_recovery_v1_recovery_proto_rawDescGZIP(), []int{2}
+}
+
+// Occasion is why a moment exists.
+type Occasion int32
+
+const (
+	// OCCASION_UNSPECIFIED is never returned.
+	Occasion_OCCASION_UNSPECIFIED Occasion = 0
+	// OCCASION_BACKUP is a backup.
+	Occasion_OCCASION_BACKUP Occasion = 1
+	// OCCASION_SNAPSHOT is a set of VolumeSnapshots.
+	Occasion_OCCASION_SNAPSHOT Occasion = 2
+	// OCCASION_UPDATE is the capture before an update.
+	Occasion_OCCASION_UPDATE Occasion = 3
+	// OCCASION_DELETION is the state before a deletion.
+	Occasion_OCCASION_DELETION Occasion = 4
+	// OCCASION_REPLACEMENT is the data that a restore or an import has replaced.
+	Occasion_OCCASION_REPLACEMENT Occasion = 5
+	// OCCASION_OTHER is a restored copy, an orphaned volume, or a copy that a failover has set aside.
+	Occasion_OCCASION_OTHER Occasion = 6
+)
+
+// Enum value maps for Occasion.
+var (
+	Occasion_name = map[int32]string{
+		0: "OCCASION_UNSPECIFIED",
+		1: "OCCASION_BACKUP",
+		2: "OCCASION_SNAPSHOT",
+		3: "OCCASION_UPDATE",
+		4: "OCCASION_DELETION",
+		5: "OCCASION_REPLACEMENT",
+		6: "OCCASION_OTHER",
+	}
+	Occasion_value = map[string]int32{
+		"OCCASION_UNSPECIFIED": 0,
+		"OCCASION_BACKUP":      1,
+		"OCCASION_SNAPSHOT":    2,
+		"OCCASION_UPDATE":      3,
+		"OCCASION_DELETION":    4,
+		"OCCASION_REPLACEMENT": 5,
+		"OCCASION_OTHER":       6,
+	}
+)
+
+func (x Occasion) Enum() *Occasion {
+	p := new(Occasion)
+	*p = x
+	return p
+}
+
+func (x Occasion) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Occasion) Descriptor() protoreflect.EnumDescriptor {
+	return file_muster_recovery_v1_recovery_proto_enumTypes[3].Descriptor()
+}
+
+func (Occasion) Type() protoreflect.EnumType {
+	return &file_muster_recovery_v1_recovery_proto_enumTypes[3]
+}
+
+func (x Occasion) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Occasion.Descriptor instead.
+func (Occasion) EnumDescriptor() ([]byte, []int) {
+	return file_muster_recovery_v1_recovery_proto_rawDescGZIP(), []int{3}
 }
 
 // Point is the data that a PVC had at one time.
@@ -623,7 +697,8 @@ type RestoreResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// target is the PVC that is created.
 	Target string `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
-	// replaced_volume is the PersistentVolume that an in-place restore replaces, if the PVC has one.
+	// replaced_volume is the PersistentVolume that an in-place restore replaces. From feature level 6, a PVC keeps its
+	// PersistentVolume if it can, and this is empty.
 	ReplacedVolume string `protobuf:"bytes,2,opt,name=replaced_volume,json=replacedVolume,proto3" json:"replaced_volume,omitempty"`
 	// pods are the pods that are restarted.
 	Pods []string `protobuf:"bytes,3,rep,name=pods,proto3" json:"pods,omitempty"`
@@ -828,6 +903,546 @@ func (x *GetProgressResponse) GetVolume() string {
 	return ""
 }
 
+// Target selects the PVCs to restore. It need not exist.
+type Target struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// namespace is the target's namespace. To list, it may be empty.
+	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// kind is application, namespace, pvc, deployment, statefulset, daemonset or cronjob. A Helm release is an application.
+	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	// name is the target's name. To list all applications, it is empty.
+	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Target) Reset() {
+	*x = Target{}
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Target) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Target) ProtoMessage() {}
+
+func (x *Target) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Target.ProtoReflect.Descriptor instead.
+func (*Target) Descriptor() ([]byte, []int) {
+	return file_muster_recovery_v1_recovery_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Target) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Target) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Target) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// Moment is the state of a target at one time.
+type Moment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id is stable, and unique in the namespace.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// time is the time of the newest point, or of the deletion. It is unset for an orphaned volume.
+	Time *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
+	// occasion is why the moment exists.
+	Occasion Occasion `protobuf:"varint,3,opt,name=occasion,proto3,enum=muster.recovery.v1.Occasion" json:"occasion,omitempty"`
+	// description says how the moment came about.
+	Description string `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
+	// points has one point for each PVC. It is empty for a deletion that has kept the PVCs.
+	Points []*Point `protobuf:"bytes,5,rep,name=points,proto3" json:"points,omitempty"`
+	// revision is the application's revision that belongs to the data, or 0 if the record has none.
+	Revision int32 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
+	// change is the ID of the change in the history whose undo brings back the objects or the Secrets, or 0.
+	Change uint64 `protobuf:"varint,7,opt,name=change,proto3" json:"change,omitempty"`
+	// inconsistent means that the points may show different instants.
+	Inconsistent bool `protobuf:"varint,8,opt,name=inconsistent,proto3" json:"inconsistent,omitempty"`
+	// unavailable says why the caller cannot restore the moment, or is empty.
+	Unavailable   string `protobuf:"bytes,9,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Moment) Reset() {
+	*x = Moment{}
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Moment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Moment) ProtoMessage() {}
+
+func (x *Moment) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Moment.ProtoReflect.Descriptor instead.
+func (*Moment) Descriptor() ([]byte, []int) {
+	return file_muster_recovery_v1_recovery_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Moment) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Moment) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *Moment) GetOccasion() Occasion {
+	if x != nil {
+		return x.Occasion
+	}
+	return Occasion_OCCASION_UNSPECIFIED
+}
+
+func (x *Moment) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Moment) GetPoints() []*Point {
+	if x != nil {
+		return x.Points
+	}
+	return nil
+}
+
+func (x *Moment) GetRevision() int32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Moment) GetChange() uint64 {
+	if x != nil {
+		return x.Change
+	}
+	return 0
+}
+
+func (x *Moment) GetInconsistent() bool {
+	if x != nil {
+		return x.Inconsistent
+	}
+	return false
+}
+
+func (x *Moment) GetUnavailable() string {
+	if x != nil {
+		return x.Unavailable
+	}
+	return ""
+}
+
+// Timeline has the moments of one target.
+type Timeline struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// target has all of its fields.
+	Target *Target `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	// deleted means that the target's workloads, or the PVC, no longer exist.
+	Deleted bool `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// moments are ordered newest first.
+	Moments []*Moment `protobuf:"bytes,3,rep,name=moments,proto3" json:"moments,omitempty"`
+	// record is the kind of the application's record, compose or manifests, or is empty.
+	Record        string `protobuf:"bytes,4,opt,name=record,proto3" json:"record,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Timeline) Reset() {
+	*x = Timeline{}
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Timeline) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Timeline) ProtoMessage() {}
+
+func (x *Timeline) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
+func (*Timeline) Descriptor() ([]byte, []int) {
+	return file_muster_recovery_v1_recovery_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Timeline) GetTarget() *Target {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *Timeline) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+func (x *Timeline) GetMoments() []*Moment {
+	if x != nil {
+		return x.Moments
+	}
+	return nil
+}
+
+func (x *Timeline) GetRecord() string {
+	if x != nil {
+		return x.Record
+	}
+	return ""
+}
+
+// ListMomentsRequest selects targets.
+type ListMomentsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// target is required.
+	Target        *Target `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMomentsRequest) Reset() {
+	*x = ListMomentsRequest{}
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMomentsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMomentsRequest) ProtoMessage() {}
+
+func (x *ListMomentsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMomentsRequest.ProtoReflect.Descriptor instead.
+func (*ListMomentsRequest) Descriptor() ([]byte, []int) {
+	return file_muster_recovery_v1_recovery_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ListMomentsRequest) GetTarget() *Target {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+// ListMomentsResponse has the moments that the caller may see.
+type ListMomentsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// timelines has the selected targets that exist or have a moment, ordered by namespace and name.
+	Timelines []*Timeline `protobuf:"bytes,1,rep,name=timelines,proto3" json:"timelines,omitempty"`
+	// gaps say what may be missing.
+	Gaps          []*Gap `protobuf:"bytes,2,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMomentsResponse) Reset() {
+	*x = ListMomentsResponse{}
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMomentsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMomentsResponse) ProtoMessage() {}
+
+func (x *ListMomentsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMomentsResponse.ProtoReflect.Descriptor instead.
+func (*ListMomentsResponse) Descriptor() ([]byte, []int) {
+	return file_muster_recovery_v1_recovery_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ListMomentsResponse) GetTimelines() []*Timeline {
+	if x != nil {
+		return x.Timelines
+	}
+	return nil
+}
+
+func (x *ListMomentsResponse) GetGaps() []*Gap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+// RestoreMomentRequest names a moment.
+type RestoreMomentRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// target has all of its fields.
+	Target *Target `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	// moment is the ID of one of the target's moments.
+	Moment string `protobuf:"bytes,2,opt,name=moment,proto3" json:"moment,omitempty"`
+	// copy, if set, leaves the PVCs unchanged. A single point is restored to the PVC COPY, and each of several to COPY-PVC.
+	Copy string `protobuf:"bytes,3,opt,name=copy,proto3" json:"copy,omitempty"`
+	// dry_run checks and describes the restore, and changes nothing.
+	DryRun bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// redeploys are the workloads, as deployment/NAME or statefulset/NAME, to which the caller is going to give another pod
+	// template. They stop with the PVCs' pods, and start again when their template has changed, or after ten minutes. The
+	// caller needs `patch` on them.
+	Redeploys []string `protobuf:"bytes,5,rep,name=redeploys,proto3" json:"redeploys,omitempty"`
+	// skip_missing omits the PVCs that do not exist, because the caller creates them with their workloads.
+	SkipMissing bool `protobuf:"varint,6,opt,name=skip_missing,json=skipMissing,proto3" json:"skip_missing,omitempty"`
+	// change is the ID of the change with which the caller has replaced Secrets for this restore, or 0.
+	Change        uint64 `protobuf:"varint,7,opt,name=change,proto3" json:"change,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreMomentRequest) Reset() {
+	*x = RestoreMomentRequest{}
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreMomentRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreMomentRequest) ProtoMessage() {}
+
+func (x *RestoreMomentRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreMomentRequest.ProtoReflect.Descriptor instead.
+func (*RestoreMomentRequest) Descriptor() ([]byte, []int) {
+	return file_muster_recovery_v1_recovery_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *RestoreMomentRequest) GetTarget() *Target {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *RestoreMomentRequest) GetMoment() string {
+	if x != nil {
+		return x.Moment
+	}
+	return ""
+}
+
+func (x *RestoreMomentRequest) GetCopy() string {
+	if x != nil {
+		return x.Copy
+	}
+	return ""
+}
+
+func (x *RestoreMomentRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *RestoreMomentRequest) GetRedeploys() []string {
+	if x != nil {
+		return x.Redeploys
+	}
+	return nil
+}
+
+func (x *RestoreMomentRequest) GetSkipMissing() bool {
+	if x != nil {
+		return x.SkipMissing
+	}
+	return false
+}
+
+func (x *RestoreMomentRequest) GetChange() uint64 {
+	if x != nil {
+		return x.Change
+	}
+	return 0
+}
+
+// RestoreMomentResponse describes a restore.
+type RestoreMomentResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// claims are the PVCs that get data. Follow each with GetProgress.
+	Claims []string `protobuf:"bytes,1,rep,name=claims,proto3" json:"claims,omitempty"`
+	// replaced is the ID of the moment that gets the replaced data. It is empty in a dry run, and if no data is replaced.
+	Replaced string `protobuf:"bytes,2,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	// effects are sentences that say what changes, in order.
+	Effects []string `protobuf:"bytes,3,rep,name=effects,proto3" json:"effects,omitempty"`
+	// warnings are sentences that the user should read before the restore.
+	Warnings []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// replaces means that a PVC that exists gets other data.
+	Replaces      bool `protobuf:"varint,5,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreMomentResponse) Reset() {
+	*x = RestoreMomentResponse{}
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreMomentResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreMomentResponse) ProtoMessage() {}
+
+func (x *RestoreMomentResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_recovery_v1_recovery_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreMomentResponse.ProtoReflect.Descriptor instead.
+func (*RestoreMomentResponse) Descriptor() ([]byte, []int) {
+	return file_muster_recovery_v1_recovery_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *RestoreMomentResponse) GetClaims() []string {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+func (x *RestoreMomentResponse) GetReplaced() string {
+	if x != nil {
+		return x.Replaced
+	}
+	return ""
+}
+
+func (x *RestoreMomentResponse) GetEffects() []string {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
+func (x *RestoreMomentResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *RestoreMomentResponse) GetReplaces() bool {
+	if x != nil {
+		return x.Replaces
+	}
+	return false
+}
+
 var File_muster_recovery_v1_recovery_proto protoreflect.FileDescriptor
 
 const file_muster_recovery_v1_recovery_proto_rawDesc = "" +
@@ -877,7 +1492,45 @@ const file_muster_recovery_v1_recovery_proto_rawDesc = "" +
 	"\x05phase\x18\x01 \x01(\x0e2\x19.muster.recovery.v1.PhaseR\x05phase\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x12\n" +
 	"\x04copy\x18\x03 \x01(\tR\x04copy\x12\x16\n" +
-	"\x06volume\x18\x04 \x01(\tR\x06volume*k\n" +
+	"\x06volume\x18\x04 \x01(\tR\x06volume\"N\n" +
+	"\x06Target\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xd1\x02\n" +
+	"\x06Moment\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
+	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x128\n" +
+	"\boccasion\x18\x03 \x01(\x0e2\x1c.muster.recovery.v1.OccasionR\boccasion\x12 \n" +
+	"\vdescription\x18\x04 \x01(\tR\vdescription\x121\n" +
+	"\x06points\x18\x05 \x03(\v2\x19.muster.recovery.v1.PointR\x06points\x12\x1a\n" +
+	"\brevision\x18\x06 \x01(\x05R\brevision\x12\x16\n" +
+	"\x06change\x18\a \x01(\x04R\x06change\x12\"\n" +
+	"\finconsistent\x18\b \x01(\bR\finconsistent\x12 \n" +
+	"\vunavailable\x18\t \x01(\tR\vunavailable\"\xa6\x01\n" +
+	"\bTimeline\x122\n" +
+	"\x06target\x18\x01 \x01(\v2\x1a.muster.recovery.v1.TargetR\x06target\x12\x18\n" +
+	"\adeleted\x18\x02 \x01(\bR\adeleted\x124\n" +
+	"\amoments\x18\x03 \x03(\v2\x1a.muster.recovery.v1.MomentR\amoments\x12\x16\n" +
+	"\x06record\x18\x04 \x01(\tR\x06record\"H\n" +
+	"\x12ListMomentsRequest\x122\n" +
+	"\x06target\x18\x01 \x01(\v2\x1a.muster.recovery.v1.TargetR\x06target\"~\n" +
+	"\x13ListMomentsResponse\x12:\n" +
+	"\ttimelines\x18\x01 \x03(\v2\x1c.muster.recovery.v1.TimelineR\ttimelines\x12+\n" +
+	"\x04gaps\x18\x02 \x03(\v2\x17.muster.recovery.v1.GapR\x04gaps\"\xe8\x01\n" +
+	"\x14RestoreMomentRequest\x122\n" +
+	"\x06target\x18\x01 \x01(\v2\x1a.muster.recovery.v1.TargetR\x06target\x12\x16\n" +
+	"\x06moment\x18\x02 \x01(\tR\x06moment\x12\x12\n" +
+	"\x04copy\x18\x03 \x01(\tR\x04copy\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x1c\n" +
+	"\tredeploys\x18\x05 \x03(\tR\tredeploys\x12!\n" +
+	"\fskip_missing\x18\x06 \x01(\bR\vskipMissing\x12\x16\n" +
+	"\x06change\x18\a \x01(\x04R\x06change\"\x9d\x01\n" +
+	"\x15RestoreMomentResponse\x12\x16\n" +
+	"\x06claims\x18\x01 \x03(\tR\x06claims\x12\x1a\n" +
+	"\breplaced\x18\x02 \x01(\tR\breplaced\x12\x18\n" +
+	"\aeffects\x18\x03 \x03(\tR\aeffects\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12\x1a\n" +
+	"\breplaces\x18\x05 \x01(\bR\breplaces*k\n" +
 	"\x06Source\x12\x16\n" +
 	"\x12SOURCE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSOURCE_SNAPSHOT\x10\x01\x12\x11\n" +
@@ -888,7 +1541,7 @@ const file_muster_recovery_v1_recovery_proto_rawDesc = "" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fCAUSE_DENIED\x10\x01\x12\x17\n" +
 	"\x13CAUSE_NOT_INSTALLED\x10\x02\x12\x10\n" +
-	"\fCAUSE_FAILED\x10\x03*\x81\x01\n" +
+	"\fCAUSE_FAILED\x10\x03*\xa0\x01\n" +
 	"\x05Phase\x12\x15\n" +
 	"\x11PHASE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -896,11 +1549,22 @@ const file_muster_recovery_v1_recovery_proto_rawDesc = "" +
 	"\x12PHASE_AWAITING_POD\x10\x02\x12\x11\n" +
 	"\rPHASE_COPYING\x10\x03\x12\x14\n" +
 	"\x10PHASE_RESTARTING\x10\x04\x12\x10\n" +
-	"\fPHASE_FAILED\x10\x052\xba\x02\n" +
+	"\fPHASE_FAILED\x10\x05\x12\x1d\n" +
+	"\x19PHASE_AWAITING_DEPLOYMENT\x10\x06*\xaa\x01\n" +
+	"\bOccasion\x12\x18\n" +
+	"\x14OCCASION_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fOCCASION_BACKUP\x10\x01\x12\x15\n" +
+	"\x11OCCASION_SNAPSHOT\x10\x02\x12\x13\n" +
+	"\x0fOCCASION_UPDATE\x10\x03\x12\x15\n" +
+	"\x11OCCASION_DELETION\x10\x04\x12\x18\n" +
+	"\x14OCCASION_REPLACEMENT\x10\x05\x12\x12\n" +
+	"\x0eOCCASION_OTHER\x10\x062\x90\x04\n" +
 	"\x0fRecoveryService\x12c\n" +
 	"\n" +
 	"ListPoints\x12%.muster.recovery.v1.ListPointsRequest\x1a&.muster.recovery.v1.ListPointsResponse\"\x06\xba\xeb\x18\x02\x02\a\x12Z\n" +
 	"\aRestore\x12\".muster.recovery.v1.RestoreRequest\x1a#.muster.recovery.v1.RestoreResponse\"\x06\xba\xeb\x18\x02\x02\a\x12f\n" +
+	"\vListMoments\x12&.muster.recovery.v1.ListMomentsRequest\x1a'.muster.recovery.v1.ListMomentsResponse\"\x06\xba\xeb\x18\x02\x02\a\x12l\n" +
+	"\rRestoreMoment\x12(.muster.recovery.v1.RestoreMomentRequest\x1a).muster.recovery.v1.RestoreMomentResponse\"\x06\xba\xeb\x18\x02\x02\a\x12f\n" +
 	"\vGetProgress\x12&.muster.recovery.v1.GetProgressRequest\x1a'.muster.recovery.v1.GetProgressResponse\"\x06\xba\xeb\x18\x02\x02\aB@Z>github.com/musterhq/muster/proto/muster/recovery/v1;recoveryv1b\x06proto3"
 
 var (
@@ -915,42 +1579,63 @@ func file_muster_recovery_v1_recovery_proto_rawDescGZIP() []byte {
 	return file_muster_recovery_v1_recovery_proto_rawDescData
 }
 
-var file_muster_recovery_v1_recovery_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_muster_recovery_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_muster_recovery_v1_recovery_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_muster_recovery_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_muster_recovery_v1_recovery_proto_goTypes = []any{
 	(Source)(0),                   // 0: muster.recovery.v1.Source
 	(Cause)(0),                    // 1: muster.recovery.v1.Cause
 	(Phase)(0),                    // 2: muster.recovery.v1.Phase
-	(*Point)(nil),                 // 3: muster.recovery.v1.Point
-	(*Gap)(nil),                   // 4: muster.recovery.v1.Gap
-	(*ListPointsRequest)(nil),     // 5: muster.recovery.v1.ListPointsRequest
-	(*ListPointsResponse)(nil),    // 6: muster.recovery.v1.ListPointsResponse
-	(*RestoreRequest)(nil),        // 7: muster.recovery.v1.RestoreRequest
-	(*RestoreResponse)(nil),       // 8: muster.recovery.v1.RestoreResponse
-	(*GetProgressRequest)(nil),    // 9: muster.recovery.v1.GetProgressRequest
-	(*GetProgressResponse)(nil),   // 10: muster.recovery.v1.GetProgressResponse
-	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
+	(Occasion)(0),                 // 3: muster.recovery.v1.Occasion
+	(*Point)(nil),                 // 4: muster.recovery.v1.Point
+	(*Gap)(nil),                   // 5: muster.recovery.v1.Gap
+	(*ListPointsRequest)(nil),     // 6: muster.recovery.v1.ListPointsRequest
+	(*ListPointsResponse)(nil),    // 7: muster.recovery.v1.ListPointsResponse
+	(*RestoreRequest)(nil),        // 8: muster.recovery.v1.RestoreRequest
+	(*RestoreResponse)(nil),       // 9: muster.recovery.v1.RestoreResponse
+	(*GetProgressRequest)(nil),    // 10: muster.recovery.v1.GetProgressRequest
+	(*GetProgressResponse)(nil),   // 11: muster.recovery.v1.GetProgressResponse
+	(*Target)(nil),                // 12: muster.recovery.v1.Target
+	(*Moment)(nil),                // 13: muster.recovery.v1.Moment
+	(*Timeline)(nil),              // 14: muster.recovery.v1.Timeline
+	(*ListMomentsRequest)(nil),    // 15: muster.recovery.v1.ListMomentsRequest
+	(*ListMomentsResponse)(nil),   // 16: muster.recovery.v1.ListMomentsResponse
+	(*RestoreMomentRequest)(nil),  // 17: muster.recovery.v1.RestoreMomentRequest
+	(*RestoreMomentResponse)(nil), // 18: muster.recovery.v1.RestoreMomentResponse
+	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
 }
 var file_muster_recovery_v1_recovery_proto_depIdxs = []int32{
 	0,  // 0: muster.recovery.v1.Point.source:type_name -> muster.recovery.v1.Source
-	11, // 1: muster.recovery.v1.Point.time:type_name -> google.protobuf.Timestamp
-	11, // 2: muster.recovery.v1.Point.expires:type_name -> google.protobuf.Timestamp
+	19, // 1: muster.recovery.v1.Point.time:type_name -> google.protobuf.Timestamp
+	19, // 2: muster.recovery.v1.Point.expires:type_name -> google.protobuf.Timestamp
 	0,  // 3: muster.recovery.v1.Gap.source:type_name -> muster.recovery.v1.Source
 	1,  // 4: muster.recovery.v1.Gap.cause:type_name -> muster.recovery.v1.Cause
-	3,  // 5: muster.recovery.v1.ListPointsResponse.points:type_name -> muster.recovery.v1.Point
-	4,  // 6: muster.recovery.v1.ListPointsResponse.gaps:type_name -> muster.recovery.v1.Gap
+	4,  // 5: muster.recovery.v1.ListPointsResponse.points:type_name -> muster.recovery.v1.Point
+	5,  // 6: muster.recovery.v1.ListPointsResponse.gaps:type_name -> muster.recovery.v1.Gap
 	2,  // 7: muster.recovery.v1.GetProgressResponse.phase:type_name -> muster.recovery.v1.Phase
-	5,  // 8: muster.recovery.v1.RecoveryService.ListPoints:input_type -> muster.recovery.v1.ListPointsRequest
-	7,  // 9: muster.recovery.v1.RecoveryService.Restore:input_type -> muster.recovery.v1.RestoreRequest
-	9,  // 10: muster.recovery.v1.RecoveryService.GetProgress:input_type -> muster.recovery.v1.GetProgressRequest
-	6,  // 11: muster.recovery.v1.RecoveryService.ListPoints:output_type -> muster.recovery.v1.ListPointsResponse
-	8,  // 12: muster.recovery.v1.RecoveryService.Restore:output_type -> muster.recovery.v1.RestoreResponse
-	10, // 13: muster.recovery.v1.RecoveryService.GetProgress:output_type -> muster.recovery.v1.GetProgressResponse
-	11, // [11:14] is the sub-list for method output_type
-	8,  // [8:11] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	19, // 8: muster.recovery.v1.Moment.time:type_name -> google.protobuf.Timestamp
+	3,  // 9: muster.recovery.v1.Moment.occasion:type_name -> muster.recovery.v1.Occasion
+	4,  // 10: muster.recovery.v1.Moment.points:type_name -> muster.recovery.v1.Point
+	12, // 11: muster.recovery.v1.Timeline.target:type_name -> muster.recovery.v1.Target
+	13, // 12: muster.recovery.v1.Timeline.moments:type_name -> muster.recovery.v1.Moment
+	12, // 13: muster.recovery.v1.ListMomentsRequest.target:type_name -> muster.recovery.v1.Target
+	14, // 14: muster.recovery.v1.ListMomentsResponse.timelines:type_name -> muster.recovery.v1.Timeline
+	5,  // 15: muster.recovery.v1.ListMomentsResponse.gaps:type_name -> muster.recovery.v1.Gap
+	12, // 16: muster.recovery.v1.RestoreMomentRequest.target:type_name -> muster.recovery.v1.Target
+	6,  // 17: muster.recovery.v1.RecoveryService.ListPoints:input_type -> muster.recovery.v1.ListPointsRequest
+	8,  // 18: muster.recovery.v1.RecoveryService.Restore:input_type -> muster.recovery.v1.RestoreRequest
+	15, // 19: muster.recovery.v1.RecoveryService.ListMoments:input_type -> muster.recovery.v1.ListMomentsRequest
+	17, // 20: muster.recovery.v1.RecoveryService.RestoreMoment:input_type -> muster.recovery.v1.RestoreMomentRequest
+	10, // 21: muster.recovery.v1.RecoveryService.GetProgress:input_type -> muster.recovery.v1.GetProgressRequest
+	7,  // 22: muster.recovery.v1.RecoveryService.ListPoints:output_type -> muster.recovery.v1.ListPointsResponse
+	9,  // 23: muster.recovery.v1.RecoveryService.Restore:output_type -> muster.recovery.v1.RestoreResponse
+	16, // 24: muster.recovery.v1.RecoveryService.ListMoments:output_type -> muster.recovery.v1.ListMomentsResponse
+	18, // 25: muster.recovery.v1.RecoveryService.RestoreMoment:output_type -> muster.recovery.v1.RestoreMomentResponse
+	11, // 26: muster.recovery.v1.RecoveryService.GetProgress:output_type -> muster.recovery.v1.GetProgressResponse
+	22, // [22:27] is the sub-list for method output_type
+	17, // [17:22] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_muster_recovery_v1_recovery_proto_init() }
@@ -963,8 +1648,8 @@ func file_muster_recovery_v1_recovery_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_recovery_v1_recovery_proto_rawDesc), len(file_muster_recovery_v1_recovery_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   8,
+			NumEnums:      4,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

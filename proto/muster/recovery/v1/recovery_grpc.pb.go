@@ -21,9 +21,11 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	RecoveryService_ListPoints_FullMethodName  = "/muster.recovery.v1.RecoveryService/ListPoints"
-	RecoveryService_Restore_FullMethodName     = "/muster.recovery.v1.RecoveryService/Restore"
-	RecoveryService_GetProgress_FullMethodName = "/muster.recovery.v1.RecoveryService/GetProgress"
+	RecoveryService_ListPoints_FullMethodName    = "/muster.recovery.v1.RecoveryService/ListPoints"
+	RecoveryService_Restore_FullMethodName       = "/muster.recovery.v1.RecoveryService/Restore"
+	RecoveryService_ListMoments_FullMethodName   = "/muster.recovery.v1.RecoveryService/ListMoments"
+	RecoveryService_RestoreMoment_FullMethodName = "/muster.recovery.v1.RecoveryService/RestoreMoment"
+	RecoveryService_GetProgress_FullMethodName   = "/muster.recovery.v1.RecoveryService/GetProgress"
 )
 
 // RecoveryServiceClient is the client API for RecoveryService service.
@@ -40,6 +42,11 @@ type RecoveryServiceClient interface {
 	// namespace, as the caller. Backups need an administrator, and the trash has the rules of TrashService.
 	// Replacing data needs feature level 5, `delete` on the PVC, and `list` and `delete` on `pods`.
 	Restore(ctx context.Context, in *RestoreRequest, opts ...grpc.CallOption) (*RestoreResponse, error)
+	// ListMoments groups the restore points of a target's PVCs into moments. It has the permissions of ListPoints.
+	ListMoments(ctx context.Context, in *ListMomentsRequest, opts ...grpc.CallOption) (*ListMomentsResponse, error)
+	// RestoreMoment starts the restore of all of a moment's points, with the permissions of Restore. It creates the
+	// missing PVCs, and replaces the data of the others together. It requires feature level 6.
+	RestoreMoment(ctx context.Context, in *RestoreMomentRequest, opts ...grpc.CallOption) (*RestoreMomentResponse, error)
 	// GetProgress describes the restore into a PVC. The caller needs `get` on the PVC.
 	GetProgress(ctx context.Context, in *GetProgressRequest, opts ...grpc.CallOption) (*GetProgressResponse, error)
 }
@@ -72,6 +79,26 @@ func (c *recoveryServiceClient) Restore(ctx context.Context, in *RestoreRequest,
 	return out, nil
 }
 
+func (c *recoveryServiceClient) ListMoments(ctx context.Context, in *ListMomentsRequest, opts ...grpc.CallOption) (*ListMomentsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListMomentsResponse)
+	err := c.cc.Invoke(ctx, RecoveryService_ListMoments_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *recoveryServiceClient) RestoreMoment(ctx context.Context, in *RestoreMomentRequest, opts ...grpc.CallOption) (*RestoreMomentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RestoreMomentResponse)
+	err := c.cc.Invoke(ctx, RecoveryService_RestoreMoment_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *recoveryServiceClient) GetProgress(ctx context.Context, in *GetProgressRequest, opts ...grpc.CallOption) (*GetProgressResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetProgressResponse)
@@ -96,6 +123,11 @@ type RecoveryServiceServer interface {
 	// namespace, as the caller. Backups need an administrator, and the trash has the rules of TrashService.
 	// Replacing data needs feature level 5, `delete` on the PVC, and `list` and `delete` on `pods`.
 	Restore(context.Context, *RestoreRequest) (*RestoreResponse, error)
+	// ListMoments groups the restore points of a target's PVCs into moments. It has the permissions of ListPoints.
+	ListMoments(context.Context, *ListMomentsRequest) (*ListMomentsResponse, error)
+	// RestoreMoment starts the restore of all of a moment's points, with the permissions of Restore. It creates the
+	// missing PVCs, and replaces the data of the others together. It requires feature level 6.
+	RestoreMoment(context.Context, *RestoreMomentRequest) (*RestoreMomentResponse, error)
 	// GetProgress describes the restore into a PVC. The caller needs `get` on the PVC.
 	GetProgress(context.Context, *GetProgressRequest) (*GetProgressResponse, error)
 	mustEmbedUnimplementedRecoveryServiceServer()
@@ -113,6 +145,12 @@ func (UnimplementedRecoveryServiceServer) ListPoints(context.Context, *ListPoint
 }
 func (UnimplementedRecoveryServiceServer) Restore(context.Context, *RestoreRequest) (*RestoreResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Restore not implemented")
+}
+func (UnimplementedRecoveryServiceServer) ListMoments(context.Context, *ListMomentsRequest) (*ListMomentsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListMoments not implemented")
+}
+func (UnimplementedRecoveryServiceServer) RestoreMoment(context.Context, *RestoreMomentRequest) (*RestoreMomentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RestoreMoment not implemented")
 }
 func (UnimplementedRecoveryServiceServer) GetProgress(context.Context, *GetProgressRequest) (*GetProgressResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetProgress not implemented")
@@ -174,6 +212,42 @@ func _RecoveryService_Restore_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RecoveryService_ListMoments_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListMomentsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RecoveryServiceServer).ListMoments(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RecoveryService_ListMoments_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RecoveryServiceServer).ListMoments(ctx, req.(*ListMomentsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RecoveryService_RestoreMoment_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RestoreMomentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RecoveryServiceServer).RestoreMoment(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RecoveryService_RestoreMoment_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RecoveryServiceServer).RestoreMoment(ctx, req.(*RestoreMomentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _RecoveryService_GetProgress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetProgressRequest)
 	if err := dec(in); err != nil {
@@ -206,6 +280,14 @@ var RecoveryService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Restore",
 			Handler:    _RecoveryService_Restore_Handler,
+		},
+		{
+			MethodName: "ListMoments",
+			Handler:    _RecoveryService_ListMoments_Handler,
+		},
+		{
+			MethodName: "RestoreMoment",
+			Handler:    _RecoveryService_RestoreMoment_Handler,
 		},
 		{
 			MethodName: "GetProgress",

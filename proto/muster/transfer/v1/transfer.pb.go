@@ -703,6 +703,125 @@ func (x *PackResponse) GetPart() *ExportResponse {
 	return nil
 }
 
+// ExchangeRequest names the volumes of an in-place restore.
+type ExchangeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// volume gets the restored data. Its PersistentVolume must be held for the restore.
+	Volume *Volume `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// staged has the restored data, and gets the former data.
+	Staged *Volume `protobuf:"bytes,2,opt,name=staged,proto3" json:"staged,omitempty"`
+	// restore is the ID of the restore.
+	Restore string `protobuf:"bytes,3,opt,name=restore,proto3" json:"restore,omitempty"`
+	// directory is from an earlier response, and makes the call idempotent. Without it, the call changes nothing.
+	Directory     string `protobuf:"bytes,4,opt,name=directory,proto3" json:"directory,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeRequest) Reset() {
+	*x = ExchangeRequest{}
+	mi := &file_muster_transfer_v1_transfer_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeRequest) ProtoMessage() {}
+
+func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_transfer_v1_transfer_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
+func (*ExchangeRequest) Descriptor() ([]byte, []int) {
+	return file_muster_transfer_v1_transfer_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ExchangeRequest) GetVolume() *Volume {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+func (x *ExchangeRequest) GetStaged() *Volume {
+	if x != nil {
+		return x.Staged
+	}
+	return nil
+}
+
+func (x *ExchangeRequest) GetRestore() string {
+	if x != nil {
+		return x.Restore
+	}
+	return ""
+}
+
+func (x *ExchangeRequest) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+// ExchangeResponse confirms an exchange, or prepares one.
+type ExchangeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// directory identifies the directory with the restored data.
+	Directory     string `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeResponse) Reset() {
+	*x = ExchangeResponse{}
+	mi := &file_muster_transfer_v1_transfer_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeResponse) ProtoMessage() {}
+
+func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_transfer_v1_transfer_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
+func (*ExchangeResponse) Descriptor() ([]byte, []int) {
+	return file_muster_transfer_v1_transfer_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ExchangeResponse) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
 var File_muster_transfer_v1_transfer_proto protoreflect.FileDescriptor
 
 const file_muster_transfer_v1_transfer_proto_rawDesc = "" +
@@ -749,13 +868,21 @@ const file_muster_transfer_v1_transfer_proto_rawDesc = "" +
 	"\vPackRequest\x122\n" +
 	"\x06volume\x18\x01 \x01(\v2\x1a.muster.transfer.v1.VolumeR\x06volume\"F\n" +
 	"\fPackResponse\x126\n" +
-	"\x04part\x18\x01 \x01(\v2\".muster.transfer.v1.ExportResponseR\x04part2\xc9\x01\n" +
+	"\x04part\x18\x01 \x01(\v2\".muster.transfer.v1.ExportResponseR\x04part\"\xb1\x01\n" +
+	"\x0fExchangeRequest\x122\n" +
+	"\x06volume\x18\x01 \x01(\v2\x1a.muster.transfer.v1.VolumeR\x06volume\x122\n" +
+	"\x06staged\x18\x02 \x01(\v2\x1a.muster.transfer.v1.VolumeR\x06staged\x12\x18\n" +
+	"\arestore\x18\x03 \x01(\tR\arestore\x12\x1c\n" +
+	"\tdirectory\x18\x04 \x01(\tR\tdirectory\"0\n" +
+	"\x10ExchangeResponse\x12\x1c\n" +
+	"\tdirectory\x18\x01 \x01(\tR\tdirectory2\xc9\x01\n" +
 	"\x0fTransferService\x12[\n" +
 	"\x06Import\x12!.muster.transfer.v1.ImportRequest\x1a\".muster.transfer.v1.ImportResponse\"\x06\xba\xeb\x18\x02\x02\a(\x010\x01\x12Y\n" +
-	"\x06Export\x12!.muster.transfer.v1.ExportRequest\x1a\".muster.transfer.v1.ExportResponse\"\x06\xba\xeb\x18\x02\x02\a0\x012\xc5\x01\n" +
+	"\x06Export\x12!.muster.transfer.v1.ExportRequest\x1a\".muster.transfer.v1.ExportResponse\"\x06\xba\xeb\x18\x02\x02\a0\x012\xa3\x02\n" +
 	"\x13NodeTransferService\x12Z\n" +
 	"\x06Unpack\x12!.muster.transfer.v1.UnpackRequest\x1a\".muster.transfer.v1.UnpackResponse\"\x05\xba\xeb\x18\x01\x03(\x010\x01\x12R\n" +
-	"\x04Pack\x12\x1f.muster.transfer.v1.PackRequest\x1a .muster.transfer.v1.PackResponse\"\x05\xba\xeb\x18\x01\x030\x01B@Z>github.com/musterhq/muster/proto/muster/transfer/v1;transferv1b\x06proto3"
+	"\x04Pack\x12\x1f.muster.transfer.v1.PackRequest\x1a .muster.transfer.v1.PackResponse\"\x05\xba\xeb\x18\x01\x030\x01\x12\\\n" +
+	"\bExchange\x12#.muster.transfer.v1.ExchangeRequest\x1a$.muster.transfer.v1.ExchangeResponse\"\x05\xba\xeb\x18\x01\x03B@Z>github.com/musterhq/muster/proto/muster/transfer/v1;transferv1b\x06proto3"
 
 var (
 	file_muster_transfer_v1_transfer_proto_rawDescOnce sync.Once
@@ -769,19 +896,21 @@ func file_muster_transfer_v1_transfer_proto_rawDescGZIP() []byte {
 	return file_muster_transfer_v1_transfer_proto_rawDescData
 }
 
-var file_muster_transfer_v1_transfer_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_muster_transfer_v1_transfer_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_muster_transfer_v1_transfer_proto_goTypes = []any{
-	(*ImportRequest)(nil),  // 0: muster.transfer.v1.ImportRequest
-	(*ImportStart)(nil),    // 1: muster.transfer.v1.ImportStart
-	(*ImportResponse)(nil), // 2: muster.transfer.v1.ImportResponse
-	(*ExportRequest)(nil),  // 3: muster.transfer.v1.ExportRequest
-	(*ExportResponse)(nil), // 4: muster.transfer.v1.ExportResponse
-	(*Summary)(nil),        // 5: muster.transfer.v1.Summary
-	(*Volume)(nil),         // 6: muster.transfer.v1.Volume
-	(*UnpackRequest)(nil),  // 7: muster.transfer.v1.UnpackRequest
-	(*UnpackResponse)(nil), // 8: muster.transfer.v1.UnpackResponse
-	(*PackRequest)(nil),    // 9: muster.transfer.v1.PackRequest
-	(*PackResponse)(nil),   // 10: muster.transfer.v1.PackResponse
+	(*ImportRequest)(nil),    // 0: muster.transfer.v1.ImportRequest
+	(*ImportStart)(nil),      // 1: muster.transfer.v1.ImportStart
+	(*ImportResponse)(nil),   // 2: muster.transfer.v1.ImportResponse
+	(*ExportRequest)(nil),    // 3: muster.transfer.v1.ExportRequest
+	(*ExportResponse)(nil),   // 4: muster.transfer.v1.ExportResponse
+	(*Summary)(nil),          // 5: muster.transfer.v1.Summary
+	(*Volume)(nil),           // 6: muster.transfer.v1.Volume
+	(*UnpackRequest)(nil),    // 7: muster.transfer.v1.UnpackRequest
+	(*UnpackResponse)(nil),   // 8: muster.transfer.v1.UnpackResponse
+	(*PackRequest)(nil),      // 9: muster.transfer.v1.PackRequest
+	(*PackResponse)(nil),     // 10: muster.transfer.v1.PackResponse
+	(*ExchangeRequest)(nil),  // 11: muster.transfer.v1.ExchangeRequest
+	(*ExchangeResponse)(nil), // 12: muster.transfer.v1.ExchangeResponse
 }
 var file_muster_transfer_v1_transfer_proto_depIdxs = []int32{
 	1,  // 0: muster.transfer.v1.ImportRequest.start:type_name -> muster.transfer.v1.ImportStart
@@ -792,19 +921,23 @@ var file_muster_transfer_v1_transfer_proto_depIdxs = []int32{
 	5,  // 5: muster.transfer.v1.UnpackResponse.summary:type_name -> muster.transfer.v1.Summary
 	6,  // 6: muster.transfer.v1.PackRequest.volume:type_name -> muster.transfer.v1.Volume
 	4,  // 7: muster.transfer.v1.PackResponse.part:type_name -> muster.transfer.v1.ExportResponse
-	0,  // 8: muster.transfer.v1.TransferService.Import:input_type -> muster.transfer.v1.ImportRequest
-	3,  // 9: muster.transfer.v1.TransferService.Export:input_type -> muster.transfer.v1.ExportRequest
-	7,  // 10: muster.transfer.v1.NodeTransferService.Unpack:input_type -> muster.transfer.v1.UnpackRequest
-	9,  // 11: muster.transfer.v1.NodeTransferService.Pack:input_type -> muster.transfer.v1.PackRequest
-	2,  // 12: muster.transfer.v1.TransferService.Import:output_type -> muster.transfer.v1.ImportResponse
-	4,  // 13: muster.transfer.v1.TransferService.Export:output_type -> muster.transfer.v1.ExportResponse
-	8,  // 14: muster.transfer.v1.NodeTransferService.Unpack:output_type -> muster.transfer.v1.UnpackResponse
-	10, // 15: muster.transfer.v1.NodeTransferService.Pack:output_type -> muster.transfer.v1.PackResponse
-	12, // [12:16] is the sub-list for method output_type
-	8,  // [8:12] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	6,  // 8: muster.transfer.v1.ExchangeRequest.volume:type_name -> muster.transfer.v1.Volume
+	6,  // 9: muster.transfer.v1.ExchangeRequest.staged:type_name -> muster.transfer.v1.Volume
+	0,  // 10: muster.transfer.v1.TransferService.Import:input_type -> muster.transfer.v1.ImportRequest
+	3,  // 11: muster.transfer.v1.TransferService.Export:input_type -> muster.transfer.v1.ExportRequest
+	7,  // 12: muster.transfer.v1.NodeTransferService.Unpack:input_type -> muster.transfer.v1.UnpackRequest
+	9,  // 13: muster.transfer.v1.NodeTransferService.Pack:input_type -> muster.transfer.v1.PackRequest
+	11, // 14: muster.transfer.v1.NodeTransferService.Exchange:input_type -> muster.transfer.v1.ExchangeRequest
+	2,  // 15: muster.transfer.v1.TransferService.Import:output_type -> muster.transfer.v1.ImportResponse
+	4,  // 16: muster.transfer.v1.TransferService.Export:output_type -> muster.transfer.v1.ExportResponse
+	8,  // 17: muster.transfer.v1.NodeTransferService.Unpack:output_type -> muster.transfer.v1.UnpackResponse
+	10, // 18: muster.transfer.v1.NodeTransferService.Pack:output_type -> muster.transfer.v1.PackResponse
+	12, // 19: muster.transfer.v1.NodeTransferService.Exchange:output_type -> muster.transfer.v1.ExchangeResponse
+	15, // [15:20] is the sub-list for method output_type
+	10, // [10:15] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_muster_transfer_v1_transfer_proto_init() }
@@ -818,7 +951,7 @@ func file_muster_transfer_v1_transfer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_transfer_v1_transfer_proto_rawDesc), len(file_muster_transfer_v1_transfer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

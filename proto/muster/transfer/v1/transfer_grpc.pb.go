@@ -174,8 +174,9 @@ var TransferService_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	NodeTransferService_Unpack_FullMethodName = "/muster.transfer.v1.NodeTransferService/Unpack"
-	NodeTransferService_Pack_FullMethodName   = "/muster.transfer.v1.NodeTransferService/Pack"
+	NodeTransferService_Unpack_FullMethodName   = "/muster.transfer.v1.NodeTransferService/Unpack"
+	NodeTransferService_Pack_FullMethodName     = "/muster.transfer.v1.NodeTransferService/Pack"
+	NodeTransferService_Exchange_FullMethodName = "/muster.transfer.v1.NodeTransferService/Exchange"
 )
 
 // NodeTransferServiceClient is the client API for NodeTransferService service.
@@ -188,6 +189,9 @@ type NodeTransferServiceClient interface {
 	Unpack(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[UnpackRequest, UnpackResponse], error)
 	// Pack is a node's part of Export.
 	Pack(ctx context.Context, in *PackRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PackResponse], error)
+	// Exchange gives two volumes of the node each other's data, atomically and durably. It requires feature level 6,
+	// and returns ABORTED while a pod uses one of the volumes.
+	Exchange(ctx context.Context, in *ExchangeRequest, opts ...grpc.CallOption) (*ExchangeResponse, error)
 }
 
 type nodeTransferServiceClient struct {
@@ -230,6 +234,16 @@ func (c *nodeTransferServiceClient) Pack(ctx context.Context, in *PackRequest, o
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type NodeTransferService_PackClient = grpc.ServerStreamingClient[PackResponse]
 
+func (c *nodeTransferServiceClient) Exchange(ctx context.Context, in *ExchangeRequest, opts ...grpc.CallOption) (*ExchangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExchangeResponse)
+	err := c.cc.Invoke(ctx, NodeTransferService_Exchange_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // NodeTransferServiceServer is the server API for NodeTransferService service.
 // All implementations must embed UnimplementedNodeTransferServiceServer
 // for forward compatibility.
@@ -240,6 +254,9 @@ type NodeTransferServiceServer interface {
 	Unpack(grpc.BidiStreamingServer[UnpackRequest, UnpackResponse]) error
 	// Pack is a node's part of Export.
 	Pack(*PackRequest, grpc.ServerStreamingServer[PackResponse]) error
+	// Exchange gives two volumes of the node each other's data, atomically and durably. It requires feature level 6,
+	// and returns ABORTED while a pod uses one of the volumes.
+	Exchange(context.Context, *ExchangeRequest) (*ExchangeResponse, error)
 	mustEmbedUnimplementedNodeTransferServiceServer()
 }
 
@@ -255,6 +272,9 @@ func (UnimplementedNodeTransferServiceServer) Unpack(grpc.BidiStreamingServer[Un
 }
 func (UnimplementedNodeTransferServiceServer) Pack(*PackRequest, grpc.ServerStreamingServer[PackResponse]) error {
 	return status.Error(codes.Unimplemented, "method Pack not implemented")
+}
+func (UnimplementedNodeTransferServiceServer) Exchange(context.Context, *ExchangeRequest) (*ExchangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Exchange not implemented")
 }
 func (UnimplementedNodeTransferServiceServer) mustEmbedUnimplementedNodeTransferServiceServer() {}
 func (UnimplementedNodeTransferServiceServer) testEmbeddedByValue()                             {}
@@ -295,13 +315,36 @@ func _NodeTransferService_Pack_Handler(srv interface{}, stream grpc.ServerStream
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type NodeTransferService_PackServer = grpc.ServerStreamingServer[PackResponse]
 
+func _NodeTransferService_Exchange_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExchangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeTransferServiceServer).Exchange(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeTransferService_Exchange_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeTransferServiceServer).Exchange(ctx, req.(*ExchangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // NodeTransferService_ServiceDesc is the grpc.ServiceDesc for NodeTransferService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var NodeTransferService_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "muster.transfer.v1.NodeTransferService",
 	HandlerType: (*NodeTransferServiceServer)(nil),
-	Methods:     []grpc.MethodDesc{},
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Exchange",
+			Handler:    _NodeTransferService_Exchange_Handler,
+		},
+	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Unpack",

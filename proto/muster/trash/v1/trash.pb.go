@@ -33,7 +33,7 @@ const (
 	Reason_REASON_UNSPECIFIED Reason = 0
 	// REASON_DELETED is the data of a deleted PVC.
 	Reason_REASON_DELETED Reason = 1
-	// REASON_OVERWRITTEN is the data that an import has replaced.
+	// REASON_OVERWRITTEN is the data that an import or a restore has replaced.
 	Reason_REASON_OVERWRITTEN Reason = 2
 	// REASON_ORPHANED is a volume whose PersistentVolume is missing, or is on another node. It does not expire.
 	Reason_REASON_ORPHANED Reason = 3
@@ -260,7 +260,9 @@ type Moment struct {
 	// claims names all PVCs of the set, so that a missing entry is noticed.
 	Claims []string `protobuf:"bytes,6,rep,name=claims,proto3" json:"claims,omitempty"`
 	// inconsistent means that this entry may show another instant than the entries of other nodes.
-	Inconsistent  bool `protobuf:"varint,7,opt,name=inconsistent,proto3" json:"inconsistent,omitempty"`
+	Inconsistent bool `protobuf:"varint,7,opt,name=inconsistent,proto3" json:"inconsistent,omitempty"`
+	// change is the ID of the change in the history that has replaced the Secrets of this data, or 0.
+	Change        uint64 `protobuf:"varint,20,opt,name=change,proto3" json:"change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -342,6 +344,13 @@ func (x *Moment) GetInconsistent() bool {
 		return x.Inconsistent
 	}
 	return false
+}
+
+func (x *Moment) GetChange() uint64 {
+	if x != nil {
+		return x.Change
+	}
+	return 0
 }
 
 // Claim describes a PVC.
@@ -1105,7 +1114,7 @@ const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	" \x01(\v2\x17.muster.trash.v1.VolumeR\x06volume\x12+\n" +
 	"\x11earlier_namespace\x18\v \x01(\bR\x10earlierNamespace\x12\x14\n" +
 	"\x05empty\x18\f \x01(\bR\x05empty\x12/\n" +
-	"\x06moment\x18\r \x01(\v2\x17.muster.trash.v1.MomentR\x06moment\"\xf5\x01\n" +
+	"\x06moment\x18\r \x01(\v2\x17.muster.trash.v1.MomentR\x06moment\"\x8d\x02\n" +
 	"\x06Moment\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12 \n" +
@@ -1113,7 +1122,8 @@ const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x05R\brevision\x12?\n" +
 	"\rrevision_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\frevisionTime\x12\x16\n" +
 	"\x06claims\x18\x06 \x03(\tR\x06claims\x12\"\n" +
-	"\finconsistent\x18\a \x01(\bR\finconsistent\"\xe9\x02\n" +
+	"\finconsistent\x18\a \x01(\bR\finconsistent\x12\x16\n" +
+	"\x06change\x18\x14 \x01(\x04R\x06change\"\xe9\x02\n" +
 	"\x05Claim\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +

@@ -30,13 +30,23 @@ type Plan struct {
 	To       int                  `json:"to"`
 	Changes  []application.Change `json:"changes"`
 	Warnings []string             `json:"warnings,omitempty"`
+	// Redeploys is for the field of that name in a restore of the data.
+	Redeploys []string `json:"redeploys,omitempty"`
 
 	api     *sdk.Client
 	id      application.ID
 	content revision.Content
 	// isCurrent is false if an older client has deployed after From.
-	isCurrent bool
+	isCurrent     bool
+	isDeployed    bool
+	otherWarnings []string
 }
+
+// IsDeployed reports whether the application already runs what the rollback would deploy.
+func (p *Plan) IsDeployed() bool { return p.isDeployed }
+
+// WarningsWithData returns the warnings that still apply if the data is restored too.
+func (p *Plan) WarningsWithData() []string { return p.otherWarnings }
 
 // Prepare plans the rollback to a revision. With the number 0, that is the last revision before the present state that
 // has succeeded.
@@ -71,7 +81,11 @@ func Prepare(ctx context.Context, api *sdk.Client, id application.ID, number int
 	if id.Kind == application.Compose {
 		p.Changes = slices.DeleteFunc(p.Changes, isVolumeChange)
 	}
-	p.Warnings = warnings(id, state, *target, current, p.content)
+	p.otherWarnings = warnings(state, *target, p.content)
+	p.Warnings = slices.Concat(dataWarnings(id, *target, current, p.content), p.otherWarnings)
+	p.Redeploys = redeploys(current, p.content)
+	isSettled := p.To == p.From || state.Record.Newest().Outcome == application.Succeeded
+	p.isDeployed = len(p.Changes) == 0 && len(state.Drift) == 0 && p.isCurrent && isSettled
 	return p, nil
 }
 

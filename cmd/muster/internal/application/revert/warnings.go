@@ -12,8 +12,8 @@ import (
 	"github.com/musterhq/muster/internal/model/application"
 )
 
-// warnings says what a rollback does not restore, and what it overwrites.
-func warnings(id application.ID, state revision.State, target application.Revision, from, to revision.Content) (all []string) {
+// dataWarnings names the workloads whose earlier image may not be able to read the present data.
+func dataWarnings(id application.ID, target application.Revision, from, to revision.Content) (all []string) {
 	before := workloads(from)
 	for _, w := range workloads(to) {
 		i := slices.IndexFunc(before, func(other prune.Object) bool { return other.String() == w.String() })
@@ -22,6 +22,11 @@ func warnings(id application.ID, state revision.State, target application.Revisi
 				"run `muster restore %s --at revision/%d -n %s` instead", w, id.Name, target.Number, id.Namespace))
 		}
 	}
+	return all
+}
+
+// warnings says what else a rollback does not restore, and what it overwrites.
+func warnings(state revision.State, target application.Revision, to revision.Content) (all []string) {
 	if tasks := apply.SkippedTasks(to); len(tasks) > 0 {
 		all = append(all, "a rollback starts no task, so these keep their present version, and do not run again: "+strings.Join(tasks, ", "))
 	}
@@ -38,6 +43,21 @@ func warnings(id application.ID, state revision.State, target application.Revisi
 		all = append(all, fmt.Sprintf("the rollback lasts until %s deploys a commit that changes the application", owner))
 	}
 	return all
+}
+
+// redeploys returns the Deployments and StatefulSets that a rollback removes, or whose containers it changes.
+func redeploys(from, to revision.Content) (names []string) {
+	after := map[string]string{}
+	for _, w := range workloads(to) {
+		after[w.String()] = application.Fingerprint(w.Template())
+	}
+	for _, w := range workloads(from) {
+		scales := w.Kind.Kind == "Deployment" || w.Kind.Kind == "StatefulSet"
+		if scales && after[w.String()] != application.Fingerprint(w.Template()) {
+			names = append(names, strings.ToLower(w.Kind.Kind)+"/"+w.GetName())
+		}
+	}
+	return names
 }
 
 func workloads(content revision.Content) (found []prune.Object) {

@@ -3,6 +3,7 @@ package cmdline
 import (
 	"errors"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -60,10 +61,21 @@ type Time struct {
 	at   time.Time
 }
 
+var spelledOut = regexp.MustCompile(`^([0-9.]+) ?(second|minute|hour|day)s?$`)
+
+// abbreviate turns "2 hours ago" and "2h ago" into "2h".
+func abbreviate(text string) string {
+	text = strings.TrimSuffix(text, " ago")
+	if match := spelledOut.FindStringSubmatch(text); match != nil {
+		return match[1] + match[2][:1]
+	}
+	return text
+}
+
 // Set implements pflag.Value.
 func (t *Time) Set(text string) error {
 	parsed := Time{text: text}
-	err := parsed.ago.Set(text)
+	err := parsed.ago.Set(abbreviate(text))
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
 		if err != nil {
 			parsed.at, err = time.ParseInLocation(layout, text, time.Local)

@@ -11,6 +11,9 @@ func TestTimeFlag(t *testing.T) {
 	now := time.Date(2026, 3, 10, 12, 0, 0, 0, time.UTC)
 	for text, want := range map[string]time.Time{
 		"15m":                       now.Add(-15 * time.Minute),
+		"2 hours ago":               now.Add(-2 * time.Hour),
+		"1 day ago":                 now.Add(-24 * time.Hour),
+		"90s ago":                   now.Add(-90 * time.Second),
 		"2d":                        now.Add(-48 * time.Hour),
 		"1.5d":                      now.Add(-36 * time.Hour),
 		"1d2h30m":                   now.Add(-26*time.Hour - 30*time.Minute),

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/compat/apierror"
 	"github.com/musterhq/muster/internal/model/clientinfo"
@@ -39,14 +41,33 @@ func (c Client) Plan(ctx context.Context, request *undov1.PlanRequest) (plan *un
 // plans again and retries while the steps remain those that the user has seen. It also plans again before the first
 // real attempt, because no precondition covers the PVCs and autoscalers that the plan only read.
 func (c Client) Commit(ctx context.Context, request *undov1.PlanRequest, plan *undov1.PlanResponse, dryRun bool) error {
+	_, err := c.commit(ctx, request, plan, dryRun)
+	return err
+}
+
+// CommitChange is Commit for a plan of Secrets only, and returns the ID that the undo has in the history.
+func (c Client) CommitChange(ctx context.Context, request *undov1.PlanRequest, plan *undov1.PlanResponse) (id uint64, _ error) {
+	done, err := c.commit(ctx, request, plan, false)
+	for _, result := range done.GetObjects() {
+		var secret corev1.Secret
+		_ = secret.Unmarshal(result.GetValue()) // A result without an object has no revision.
+		revision, _ := strconv.ParseUint(secret.ResourceVersion, 10, 64)
+		if revision != 0 && (id == 0 || revision < id) {
+			id = revision
+		}
+	}
+	return id, err
+}
+
+func (c Client) commit(ctx context.Context, request *undov1.PlanRequest, plan *undov1.PlanResponse, dryRun bool) (*apiv1.TransactResponse, error) {
 	for attempt := 1; ; attempt++ {
 		if attempt > 1 || !dryRun {
 			next, err := c.Plan(ctx, request)
 			if err != nil {
-				return err
+				return nil, err
 			}
 			if !slices.EqualFunc(plan.GetSteps(), next.GetSteps(), func(a, b *undov1.Step) bool { return proto.Equal(a, b) }) {
-				return fmt.Errorf("nothing was changed: the objects have changed since the preview; run `muster undo %d` again", plan.GetId())
+				return nil, fmt.Errorf("nothing was changed: the objects have changed since the preview; run `muster undo %d` again", plan.GetId())
 			}
 			plan = next
 		}
@@ -57,10 +78,10 @@ func (c Client) Commit(ctx context.Context, request *undov1.PlanRequest, plan *u
 			if dryRun { // The warnings come before the confirmation, and only once.
 				c.warn(slices.Compact(done.GetWarnings())...)
 			}
-			return nil
+			return done, nil
 		}
 		if status.Code(err) != codes.Aborted || attempt == commitAttempts {
-			return commitError(plan, status.Convert(err), dryRun)
+			return nil, commitError(plan, status.Convert(err), dryRun)
 		}
 	}
 }

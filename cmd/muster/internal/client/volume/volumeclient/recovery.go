@@ -91,9 +91,21 @@ func DescribeRestore(r *recoveryv1.RestoreResponse) string {
 	return strings.Join(lines, "\n")
 }
 
+// Restored is the result of the restore into a PVC.
+type Restored struct {
+	Text string
+	// AwaitsPod means that the data is transferred only when a pod uses the PVC.
+	AwaitsPod bool
+}
+
+// RestoreFailure is the server's reason why a restore has ended early.
+type RestoreFailure string
+
+func (f RestoreFailure) Error() string { return string(f) }
+
 // AwaitRestore reports the progress of the restore into a PVC, and returns its result. replaced is the PersistentVolume
-// that the PVC had before, if any.
-func AwaitRestore(ctx context.Context, client *sdk.Client, r *recoveryv1.GetProgressRequest, replaced string, progress io.Writer) (string, error) {
+// that the restore replaces, if any.
+func AwaitRestore(ctx context.Context, client *sdk.Client, r *recoveryv1.GetProgressRequest, replaced string, progress io.Writer) (Restored, error) {
 	var reported string
 	for {
 		now, err := recoveryv1.NewRecoveryServiceClient(client.Conn()).GetProgress(ctx, r)
@@ -101,21 +113,23 @@ func AwaitRestore(ctx context.Context, client *sdk.Client, r *recoveryv1.GetProg
 		switch phase := now.GetPhase(); {
 		case status.Code(err) == codes.Unavailable: // The next leader continues the restore.
 		case err != nil:
-			return "", recoveryError("follow the restore", err)
+			return Restored{}, recoveryError("follow the restore", err)
 		case phase == recoveryv1.Phase_PHASE_FAILED:
-			return "", errors.New(message)
+			return Restored{}, RestoreFailure(message)
 		case phase == recoveryv1.Phase_PHASE_AWAITING_POD:
-			return message, nil
-		case phase == recoveryv1.Phase_PHASE_IDLE && now.GetVolume() == replaced:
-			return "", errors.New("the restore was cancelled, because one of its PVCs was deleted")
-		case phase == recoveryv1.Phase_PHASE_IDLE:
-			return "restored PVC " + r.GetNamespace() + "/" + r.GetClaim(), nil
+			return Restored{Text: message, AwaitsPod: true}, nil
+		case phase == recoveryv1.Phase_PHASE_IDLE && replaced != "" && now.GetVolume() == replaced:
+			return Restored{}, errors.New("the restore was cancelled, because one of its PVCs was deleted")
+		case phase == recoveryv1.Phase_PHASE_IDLE && now.GetVolume() == "":
+			return Restored{}, errors.New("the restore was cancelled, and PVC " + r.GetClaim() + " has no volume")
+		case phase == recoveryv1.Phase_PHASE_IDLE, phase == recoveryv1.Phase_PHASE_AWAITING_DEPLOYMENT:
+			return Restored{Text: "restored PVC " + r.GetNamespace() + "/" + r.GetClaim()}, nil
 		case message != reported:
 			reported = message
 			_, _ = fmt.Fprintln(progress, message)
 		}
 		if !wait.Sleep(ctx, progressInterval) {
-			return "", ctx.Err()
+			return Restored{}, ctx.Err()
 		}
 	}
 }

@@ -28,6 +28,9 @@ const (
 	graceTime = 3 * time.Second
 )
 
+// ErrNoCRDs means that the cluster does not serve VolumeSnapshots.
+var ErrNoCRDs = errors.New("the VolumeSnapshot CRDs are not installed: an administrator must run `muster volume snapshot-api`")
+
 // Target is a pod or a PVC. One of the two names is set.
 type Target struct{ Namespace, Pod, Claim string }
 
@@ -105,7 +108,7 @@ func Create(ctx context.Context, client *sdk.Client, namespace string, claims []
 	_, err := tx.Commit(ctx, client)
 	switch {
 	case sdk.IsNotServed(err):
-		return nil, errors.New("the VolumeSnapshot CRDs are not installed: run `muster volume snapshot-api`")
+		return nil, ErrNoCRDs
 	case err != nil:
 		return nil, errors.New(sdk.Reason(err))
 	}

@@ -133,11 +133,7 @@ func usersIn(view state.View, namespace string) (users []user) {
 		}
 	}
 	for o := range stored.List[appsv1.StatefulSet](view, "statefulsets.apps", namespace) {
-		var prefixes []string
-		for _, template := range o.Spec.VolumeClaimTemplates {
-			prefixes = append(prefixes, template.Name+"-"+o.Name+"-")
-		}
-		add(o, &o.Spec.Template.Spec, prefixes...)
+		add(o, &o.Spec.Template.Spec, prefixesOf(o)...)
 	}
 	for o := range stored.List[appsv1.Deployment](view, "deployments.apps", namespace) {
 		add(o, &o.Spec.Template.Spec)

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
@@ -18,24 +19,28 @@ import (
 // trash into a copy can still be restored in place. It grants nothing.
 const annotationCopyOf = metakey.RestoreCopyOf
 
-func (l listing) addCopies(ctx context.Context) {
+func (l *listing) addCopies(ctx context.Context) {
 	for c := range stored.List[claim](l.view, claims, l.request.GetNamespace()) {
 		original := c.Annotations[annotationCopyOf]
 		if original == "" || !canClone(l.view, c) {
 			continue
 		}
-		l.add(ctx, &recoveryv1.Point{
+		p := point{occasion: otherOccasion, Point: &recoveryv1.Point{
 			Id: "pvc/" + c.Name, Source: fromCopy, Description: "The present data of PVC " + c.Name + ", which a restore has created",
 			Namespace: c.Namespace, Claim: original, Time: timestamppb.New(c.CreationTimestamp.Time),
-		})
+		}}
+		if moment := localvolume.MomentOf(stored.BoundVolume(l.view, c)); moment != nil && len(users(l.view, c)) == 0 {
+			p.occasion = replacementOccasion
+			p.moment = moment
+		}
+		l.add(ctx, p)
 	}
 }
 
 // canClone reports whether a PVC has data that no restore is about to exchange.
 func canClone(view state.View, c *claim) bool {
 	pv := stored.BoundVolume(view, c)
-	_, busy := activeReplacement(view, c)
-	return pv != nil && c.DeletionTimestamp == nil && !awaitsData(c, pv) && !busy
+	return pv != nil && c.DeletionTimestamp == nil && !awaitsData(c, pv) && activePart(view, c) == nil
 }
 
 // resolveCopy accepts any PVC of the namespace, like a PVC's dataSource.

@@ -14,81 +14,122 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// step is what a replacement needs next: to stop pods, or one transaction.
-type step struct {
-	// waiting is a sentence that says what the replacement waits for.
-	waiting string
-	stop    []*corev1.Pod
-
-	// next is the changed record, and ended deletes the record.
-	next  *replacement
-	ended bool
-	// claims and volumes are stored, and remove is deleted.
-	claims  []*claim
-	volumes []*corev1.PersistentVolume
-	remove  *claim
-	// trashes is the volume whose data the step sends to the trash.
-	trashes *corev1.PersistentVolume
-}
-
-func (r replacement) fail(why string) step {
-	r.Failure = why
-	return step{next: &r}
-}
-
-// decide returns the next step of a replacement.
-func decide(view state.View, r replacement, now time.Time) step {
-	target := r.find(view, r.Claim)
-	copied := r.find(view, r.Copy)
+// decide returns the next step of a replacement in the cluster with an ID.
+func decide(view state.View, r *replacement, cluster string, now time.Time) *step {
+	s := newStep(view, r, now)
 	switch {
-	case target == nil: // Stopping the pods would complete the PVC's deletion.
-		return step{ended: true}
-	case r.Exchanged:
-		return finish(view, r, target, copied)
-	case copied == nil, r.Failure != "" && now.After(r.Deadline.Add(copyTimeout)):
-		return step{ended: true}
+	case r.ID == "" && (isDeleted(s.pairs[0].target) || !r.Exchanged && isDeleted(s.pairs[0].copied)):
+		s.end() // Stopping the pods would complete the PVC's deletion.
 	case r.Failure != "":
-		return step{}
+		s.expire()
+	case !r.Ended.IsZero():
+		s.awaitDeployment()
+	case r.ID != "" && r.Cluster != cluster:
+		s.fail("the cluster was restored from a backup")
+	case s.obstacle() != "":
+		s.fail(s.obstacle())
+	case r.Exchanged:
+		s.finish()
 	case now.After(r.Deadline):
-		return r.fail("the data was not complete within a day")
-	case awaitsPod(view, copied):
-		return r.fail("PVC " + copied.Name + " could not get a volume")
+		s.fail("the data was not complete within a day")
+	default:
+		s.stage()
 	}
-	pv := stored.BoundVolume(view, copied)
-	if pv == nil || awaitsData(copied, pv) {
-		return step{waiting: "PVC " + copied.Name + " is waiting for the data."}
-	}
-	if err := checkReplaceable(view, target); err != nil {
-		return r.fail(err.Error())
-	}
-	switch {
-	case volumebinding.LocalHost(pv) == "", pv.DeletionTimestamp != nil, localvolume.DataLost(pv) != "":
-		return r.fail("the volume of PVC " + copied.Name + " is deleted, lost or not local")
-	case len(users(view, copied)) > 0:
-		return r.fail("a pod uses PVC " + copied.Name)
-	}
-	return place(view, r, target, copied, pv)
+	return s
 }
 
-// place brings the complete volume pv to the node that suits the target's pods and their other volumes.
-func place(view state.View, r replacement, target, copied *claim, pv *corev1.PersistentVolume) step {
-	host := podsHost(view, target)
-	problem := localvolume.PlacementOf(pv).Problem
-	switch {
-	case isMoving(stored.BoundVolume(view, target)):
-		return step{waiting: "PVC " + target.Name + " is moving to another node."}
-	case isMoving(pv):
-		return step{waiting: "The data is moving to the node of PVC " + target.Name + ". " + problem}
-	case host == "" && usableHost(view, copied) == "":
-		return r.fail("the node of PVC " + copied.Name + " is cordoned or not ready")
-	case host == "", host == volumebinding.LocalHost(pv):
-		return exchange(view, r, target, copied, pv)
-	case r.MovedTo == host:
-		return r.fail("the data could not be moved to node " + host + ". " + problem)
+// obstacle returns what has cancelled the replacement, or "".
+func (s *step) obstacle() string {
+	for _, p := range s.pairs {
+		needsCopy := !s.r.Exchanged || p.awaitsSwap()
+		switch {
+		case isDeleted(p.target):
+			return "PVC " + p.Claim.Name + " was deleted"
+		case needsCopy && isDeleted(p.copied):
+			return "PVC " + p.Copy.Name + " was deleted, which cancels the restore"
+		case p.volume == nil || p.volume.Name != p.Volume:
+		case localvolume.PlacementOf(p.volume).Epoch != p.Epoch, p.volume.Annotations[localvolume.AnnotationPromote] != "":
+			return "PVC " + p.Claim.Name + " has failed over or moved to another node"
+		}
 	}
-	r.MovedTo = host
-	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, localvolume.AnnotationMoveTo, host)
-	return step{next: &r, volumes: []*corev1.PersistentVolume{pv}}
+	return ""
+}
+
+// stage exchanges nothing until all data is complete, and on the right nodes.
+func (s *step) stage() {
+	for _, isReady := range []func(*pair) bool{s.isComplete, s.isPlaced, s.isPrepared} {
+		if slices.ContainsFunc(s.pairs, func(p *pair) bool { return !isReady(p) }) {
+			return
+		}
+	}
+	s.exchange()
+}
+
+func (s *step) isComplete(p *pair) bool {
+	if awaitsPod(s.view, p.copied) {
+		s.fail("PVC " + p.Copy.Name + " could not get a volume")
+		return false
+	}
+	if p.staged == nil || awaitsData(p.copied, p.staged) {
+		s.waiting = "PVC " + p.Copy.Name + " is waiting for the data."
+		return false
+	}
+	switch err := checkReplaceable(s.view, p.target); {
+	case err != nil:
+		s.fail(err.Error())
+	case volumebinding.LocalHost(p.staged) == "", p.staged.DeletionTimestamp != nil, localvolume.DataLost(p.staged) != "":
+		s.fail("the volume of PVC " + p.Copy.Name + " is deleted, lost or not local")
+	case len(users(s.view, p.copied)) > 0:
+		s.fail("a pod uses PVC " + p.Copy.Name)
+	default:
+		return true
+	}
+	return false
+}
+
+// isPlaced brings the complete data to the node that suits the target's pods and their other volumes.
+func (s *step) isPlaced(p *pair) bool {
+	host := podsHost(s.view, p.target)
+	problem := localvolume.PlacementOf(p.staged).Problem
+	switch {
+	case isMoving(p.volume):
+		s.waiting = "PVC " + p.Claim.Name + " is moving to another node."
+	case isMoving(p.staged):
+		s.waiting = "The data is moving to the node of PVC " + p.Claim.Name + ". " + problem
+	case host == "" && usableHost(s.view, p.copied) == "":
+		s.fail("the node of PVC " + p.Copy.Name + " is cordoned or not ready")
+	case host == "", host == volumebinding.LocalHost(p.staged):
+		return true
+	case p.MovedTo == host:
+		s.fail("the data could not be moved to node " + host + ". " + problem)
+	default:
+		p.MovedTo = host
+		metav1.SetMetaDataAnnotation(&p.staged.ObjectMeta, localvolume.AnnotationMoveTo, host)
+		s.write(volumes, p.staged)
+	}
+	return false
+}
+
+// isPrepared asks the node whether it can exchange the directories, if the volume can keep its identity.
+func (s *step) isPrepared(p *pair) bool {
+	if p.Directory != "" || p.Rebinds || s.r.ID == "" || !canKeep(s.view, p.volume) {
+		return true
+	}
+	if volumebinding.Size(p.staged.Spec.Capacity) > volumebinding.Size(p.volume.Spec.Capacity) {
+		return true
+	}
+	s.callNode(p)
+	return false
+}
+
+// canKeep reports whether a PVC's volume, which may be nil, is in a state to get other data.
+func canKeep(view state.View, pv *corev1.PersistentVolume) bool {
+	return pv != nil && dependsOnNode(view, pv)
+}
+
+func (s *step) callNode(p *pair) {
+	s.call = p
+	s.waiting = "Node " + volumebinding.LocalHost(p.volume) + " has yet to replace the data of PVC " + p.Claim.Name + "."
 }
 
 func isMoving(pv *corev1.PersistentVolume) bool {
@@ -125,84 +166,4 @@ func usableHost(view state.View, c *claim) string {
 		return ""
 	}
 	return host
-}
-
-// exchange gives the target the volume pv, and the copy the target's volume.
-func exchange(view state.View, r replacement, target, copied *claim, pv *corev1.PersistentVolume) step {
-	r.Exchanged = true
-	s := step{next: &r}
-	former := stored.BoundVolume(view, target)
-	if former == nil {
-		s.remove = copied
-		s.ended = len(running(view, target)) == 0
-	} else {
-		inheritSettings(pv, former)
-		leaveGroup(former)
-		s.bind(view, copied, former)
-	}
-	pv.Spec.StorageClassName = volumebinding.ClaimClass(target)
-	pv.Spec.AccessModes = target.Spec.AccessModes
-	s.bind(view, target, pv)
-	return s
-}
-
-func inheritSettings(pv, former *corev1.PersistentVolume) {
-	pv.Spec.PersistentVolumeReclaimPolicy = former.Spec.PersistentVolumeReclaimPolicy
-	pv.Spec.MountOptions = former.Spec.MountOptions
-	for _, key := range localvolume.PolicyAnnotations() {
-		delete(pv.Annotations, key)
-		if value, ok := former.Annotations[key]; ok {
-			metav1.SetMetaDataAnnotation(&pv.ObjectMeta, key, value)
-		}
-	}
-}
-
-// leaveGroup keeps a replaced volume from moving and failing over with the other volumes of its former pods.
-func leaveGroup(pv *corev1.PersistentVolume) {
-	if placement := localvolume.PlacementOf(pv); placement.Group != "" {
-		placement.Group = ""
-		localvolume.SetPlacement(pv, placement)
-	}
-}
-
-func (s *step) bind(view state.View, c *claim, pv *corev1.PersistentVolume) {
-	c.Status = corev1.PersistentVolumeClaimStatus{} // It describes the other volume.
-	delete(c.Annotations, volumebinding.AnnotationSelectedNode)
-	c, pv = volumebinding.Bind(c, pv)
-	pv.Spec.ClaimRef.ResourceVersion = stored.Revision(view, claims, c) // By this, the namespace owns the data in the trash.
-	if volumebinding.Size(pv.Spec.Capacity) > volumebinding.Size(c.Spec.Resources.Requests) {
-		c.Status.AllocatedResources = pv.Spec.Capacity // Quotas count this.
-	}
-	s.claims = append(s.claims, c)
-	s.volumes = append(s.volumes, pv)
-}
-
-// finish stops the pods that may have the replaced volume, and then releases that volume. copied may be nil.
-func finish(view state.View, r replacement, target, copied *claim) step {
-	var s step
-	for _, pod := range running(view, target) {
-		e, _ := view.Get(state.Key{Resource: pods, Namespace: pod.Namespace, Name: pod.Name})
-		if e.CreateRevision > r.revision {
-			continue
-		}
-		s.waiting = "Pod " + pod.Name + " is terminating on node " + pod.Spec.NodeName + "."
-		if err := checkRestartable(view, pod); err != nil {
-			s.waiting = "The restore waits, because " + err.Error() + "."
-		} else if pod.DeletionTimestamp == nil {
-			s.stop = append(s.stop, pod)
-		}
-	}
-	if s.waiting != "" {
-		return s
-	}
-	if copied == nil || r.KeepFormer || len(users(view, copied)) > 0 {
-		return step{ended: true}
-	}
-	former := stored.BoundVolume(view, copied)
-	held := slices.ContainsFunc(copied.Finalizers, func(f string) bool { return f != volumebinding.ClaimProtection })
-	if former == nil || held || !goesToTrash(former) {
-		return step{ended: true}
-	}
-	former.Spec.ClaimRef.Name = target.Name // The trash lists the data under this name. The UID is still the copy's.
-	return step{ended: true, remove: copied, trashes: former, volumes: []*corev1.PersistentVolume{former}}
 }

@@ -1,6 +1,7 @@
 package points
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,11 +17,15 @@ import (
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
+
+// maxAttempts limits the transactions that store a request.
+const maxAttempts = 5
 
 // planReplacement checks and describes the part of an in-place restore that follows the copy.
 func (j *job) planReplacement(ctx context.Context) error {
@@ -31,8 +36,8 @@ func (j *job) planReplacement(ctx context.Context) error {
 	if j.view.Level() < level.InPlaceRestores {
 		return rejection("an in-place restore requires feature level %d: upgrade all servers, and run `muster upgrade confirm`", level.InPlaceRestores)
 	}
-	if r, busy := activeReplacement(j.view, c); busy {
-		return rejection("PVC %s is already being restored through PVC %s: wait for that restore", r.Claim.Name, r.Copy.Name)
+	if p := activePart(j.view, c); p != nil {
+		return rejection("PVC %s is already being restored through PVC %s: wait for that restore, or delete PVC %[2]s to cancel it", p.Claim.Name, p.Copy.Name)
 	}
 	if err := checkReplaceable(j.view, c); err != nil {
 		return rejection("%v", err)
@@ -84,10 +89,10 @@ func (j *job) describePods() {
 		j.warn("The pods lose the files in their emptyDir and ephemeral volumes.")
 	}
 	slices.Sort(others)
-	others = slices.DeleteFunc(slices.Compact(others), func(name string) bool { return name == j.present.Name })
+	others = slices.DeleteFunc(slices.Compact(others), func(name string) bool { return name == j.present.Name || slices.Contains(j.together, name) })
 	if len(others) > 0 {
 		j.warn("The pods also use these PVCs, which are not restored: " + strings.Join(others, ", ") +
-			". If the data must match, stop the application, and restore each PVC.")
+			". If the data must match, restore the application or the namespace.")
 	}
 }
 
@@ -117,13 +122,19 @@ func (j *job) describeFormer(ctx context.Context) {
 		j.effect("PVC %q has no data now, so PVC %q is then removed.", j.present.Name, j.response.GetTarget())
 		return
 	}
-	j.response.ReplacedVolume = pv.Name
+	if j.view.Level() < level.Moments || !canKeep(j.view, pv) {
+		j.response.ReplacedVolume = pv.Name
+	}
+	if localvolume.PlacementOf(pv).Standby != "" {
+		j.warn("The standby of PVC " + j.present.Name + " gets the restored data with its next update. A failover before then loses the restore.")
+	}
 	days := j.Trash.Retention(ctx, pv)
 	if days == 0 || !goesToTrash(pv) {
 		j.effect("The trash would not keep the replaced data, so that data stays in PVC %q until you delete that PVC.", j.response.GetTarget())
 		return
 	}
 	j.keepFormer = false
+	j.trashDays = days
 	j.effect("The replaced data goes to the trash until %s, unless the node needs the disk space. "+
 		"PVC %q is removed, or keeps that data if the disk is already too full for the trash.",
 		time.Now().UTC().AddDate(0, 0, days).Format(time.DateOnly), j.response.GetTarget())
@@ -135,25 +146,85 @@ func goesToTrash(pv *corev1.PersistentVolume) bool {
 	return kept && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete && localvolume.DataLost(pv) == ""
 }
 
-// requestReplacement hands the restore over to the leader.
-func (j *job) requestReplacement(ctx context.Context) error {
-	view, err := j.Replica.Read(ctx)
+// requestReplacement hands the restore over to the leader. It completes r with the jobs' parts.
+func (s *Service) requestReplacement(ctx context.Context, jobs []*job, r *replacement) (err error) {
+	for range maxAttempts { // The controllers are changing the PVCs.
+		if err = s.storeReplacement(ctx, jobs, r); !errors.Is(err, errChanged) {
+			break
+		}
+	}
+	return err
+}
+
+func (s *Service) storeReplacement(ctx context.Context, jobs []*job, r *replacement) error {
+	view, err := s.Replica.Read(ctx)
 	if err != nil {
 		return err
 	}
+	r.Namespace = jobs[0].present.Namespace
+	r.Deadline = time.Now().Add(copyTimeout)
+	r.revision = 0
+	if view.Level() >= level.Moments {
+		r.ID = cmp.Or(r.ID, newMomentID())
+		r.Cluster = s.ClusterID
+	}
+	var parts []part
+	earlier := map[string]*replacement{}
+	for _, j := range jobs {
+		p, err := j.part(view, r.ID != "")
+		if err != nil {
+			return err
+		}
+		parts = append(parts, p)
+		if other := replacementOf(view, r.Namespace, p.Claim.Name); other != nil {
+			earlier[other.Claim.Name] = other
+		}
+	}
+	r.part, r.More = parts[0], parts[1:]
+	return s.supersede(ctx, view, r, earlier)
+}
+
+// supersede stores r in place of the replacements that have ended, which are given by their keys.
+func (s *Service) supersede(ctx context.Context, view state.View, r *replacement, earlier map[string]*replacement) error {
+	next := newStep(view, r, time.Now())
+	var deletions []*storev1.Operation
+	for key, other := range earlier {
+		if other.Failure == "" && other.Ended.IsZero() {
+			return errors.New("another restore has begun")
+		}
+		ending := newStep(view, other, next.now)
+		ending.writes = next.writes
+		ending.startWorkloads(func(_ redeploy, w workload) bool {
+			_, staysStopped := stoppedBy([]*replacement{r}, w)
+			return !staysStopped
+		})
+		ending.clearInformation()
+		if key == r.Claim.Name {
+			r.revision = other.revision
+		} else {
+			deletions = append(deletions, other.operation(storev1.Action_ACTION_DELETE))
+		}
+	}
+	next.inform(localvolume.Restoring{Waiting: "The data is being copied."}) // These writes also exclude a concurrent request.
+	operations, err := next.operations()
+	if err != nil {
+		return err
+	}
+	return s.apply(ctx, append(operations, deletions...)...)
+}
+
+func (j *job) part(view state.View, hasID bool) (part, error) {
 	c := j.present
 	created := claimOf(view, c.Namespace, j.response.GetTarget())
 	if created == nil {
-		return errors.New("the new PVC was deleted")
+		return part{}, errors.New("the new PVC was deleted")
 	}
-	r := replacement{
-		Namespace: c.Namespace, Claim: ref{c.Name, c.UID}, Copy: ref{created.Name, created.UID},
-		Deadline: time.Now().Add(copyTimeout), KeepFormer: j.keepFormer,
+	p := part{Claim: ref{c.Name, c.UID}, Copy: ref{created.Name, created.UID}, KeepFormer: j.keepFormer, Disposable: j.disposable}
+	if pv := stored.BoundVolume(view, c); pv != nil && hasID {
+		p.Volume = pv.Name
+		p.Epoch = localvolume.PlacementOf(pv).Epoch
 	}
-	if earlier, ok := replacementOf(view, c.Namespace, c.Name); ok && earlier.Failure != "" {
-		r.revision = earlier.revision
-	}
-	return j.apply(ctx, r.put())
+	return p, nil
 }
 
 // users returns the pods that use a PVC or will use it.

@@ -1,6 +1,7 @@
 package points
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,12 +12,15 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/appdata"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -27,6 +31,10 @@ const (
 	fromTrash    = recoveryv1.Source_SOURCE_TRASH
 	fromCopy     = recoveryv1.Source_SOURCE_COPY
 
+	deletionOccasion    = recoveryv1.Occasion_OCCASION_DELETION
+	replacementOccasion = recoveryv1.Occasion_OCCASION_REPLACEMENT
+	otherOccasion       = recoveryv1.Occasion_OCCASION_OTHER
+
 	denied       = recoveryv1.Cause_CAUSE_DENIED
 	notInstalled = recoveryv1.Cause_CAUSE_NOT_INSTALLED
 	unreadable   = recoveryv1.Cause_CAUSE_FAILED
@@ -35,12 +43,29 @@ const (
 	backupsTimeout = 15 * time.Second
 )
 
-// listing is one call of ListPoints.
+// point is a restore point with what assigns it to a moment and to a target.
+type point struct {
+	*recoveryv1.Point
+	occasion recoveryv1.Occasion
+	// set is shared by the points that were taken together, or is empty. title then describes the set.
+	set, title string
+	// moment is what the node or a restore has recorded about such a set, or nil.
+	moment *trashv1.Moment
+	// application is the name of the application that had the PVC, or is empty.
+	application string
+	// content is the same for backups of the same data.
+	content      string
+	inconsistent bool
+}
+
+// listing collects the restore points that a caller may see.
 type listing struct {
 	*Service
-	view     state.View
-	request  *recoveryv1.ListPointsRequest
-	response *recoveryv1.ListPointsResponse
+	view    state.View
+	request *recoveryv1.ListPointsRequest
+	// points are ordered newest first.
+	points []point
+	gaps   []*recoveryv1.Gap
 }
 
 // ListPoints implements RecoveryService.
@@ -49,19 +74,30 @@ func (s *Service) ListPoints(ctx context.Context, r *recoveryv1.ListPointsReques
 	if err != nil {
 		return nil, rpc.Refused(err)
 	}
-	l := listing{Service: s, view: view, request: r, response: &recoveryv1.ListPointsResponse{}}
+	l := s.list(ctx, view, r)
+	response := &recoveryv1.ListPointsResponse{Gaps: l.gaps}
+	seen := map[string]bool{}
+	for _, p := range l.points {
+		if p.content == "" || !seen[p.content] {
+			response.Points = append(response.Points, p.Point)
+		}
+		seen[p.content] = true
+	}
+	return response, nil
+}
+
+func (s *Service) list(ctx context.Context, view state.View, r *recoveryv1.ListPointsRequest) *listing {
+	l := &listing{Service: s, view: view, request: r}
 	l.addSnapshots(ctx)
 	l.addBackups(ctx)
 	l.addTrash(ctx)
 	l.addCopies(ctx)
-	slices.SortStableFunc(l.response.GetPoints(), func(a, b *recoveryv1.Point) int {
-		return b.GetTime().AsTime().Compare(a.GetTime().AsTime())
-	})
-	return l.response, nil
+	slices.SortStableFunc(l.points, func(a, b point) int { return b.GetTime().AsTime().Compare(a.GetTime().AsTime()) })
+	return l
 }
 
 // add adds a point if the request selects it.
-func (l listing) add(ctx context.Context, p *recoveryv1.Point) {
+func (l *listing) add(ctx context.Context, p point) {
 	switch r := l.request; {
 	case p.GetClaim() == "":
 	case r.GetNamespace() != "" && r.GetNamespace() != p.GetNamespace():
@@ -69,12 +105,12 @@ func (l listing) add(ctx context.Context, p *recoveryv1.Point) {
 	case r.GetDeleted() && claimOf(l.view, p.GetNamespace(), p.GetClaim()) != nil:
 	default:
 		p.Denied = l.denial(ctx, p.GetSource(), p.GetNamespace())
-		l.response.Points = append(l.response.Points, p)
+		l.points = append(l.points, p)
 	}
 }
 
-func (l listing) gap(source recoveryv1.Source, cause recoveryv1.Cause, message string) {
-	l.response.Gaps = append(l.response.Gaps, &recoveryv1.Gap{Source: source, Cause: cause, Message: message})
+func (l *listing) gap(source recoveryv1.Source, cause recoveryv1.Cause, message string) {
+	l.gaps = append(l.gaps, &recoveryv1.Gap{Source: source, Cause: cause, Message: message})
 }
 
 // denial returns why the caller may not restore from a source, or "".
@@ -99,10 +135,9 @@ func (s *Service) isAdministrator(ctx context.Context) bool {
 	return s.IsClusterAdmin(user)
 }
 
-func (l listing) addSnapshots(ctx context.Context) {
+func (l *listing) addSnapshots(ctx context.Context) {
 	target, served := l.snapshotTarget(l.request.GetNamespace(), "")
-	if !served {
-		l.gap(fromSnapshot, notInstalled, "Snapshots are not enabled. An administrator can enable them with `muster volume snapshot-api`.")
+	if !served { // The first snapshot installs the CRDs.
 		return
 	}
 	page, err := l.Objects.List(ctx, target, objects.ListOptions{})
@@ -116,7 +151,12 @@ func (l listing) addSnapshots(ctx context.Context) {
 			err = decodeErr
 			continue
 		}
-		l.add(ctx, snapshotPoint(snapshot))
+		p := point{Point: snapshotPoint(snapshot), occasion: recoveryv1.Occasion_OCCASION_SNAPSHOT}
+		if set := snapshot.Labels[volumebinding.LabelSnapshotSet]; set != "" {
+			p.set = "snapshots/" + set
+			p.title = "Snapshot " + set
+		}
+		l.add(ctx, p)
 	}
 	if err != nil {
 		l.gap(fromSnapshot, unreadable, "Snapshots may be missing: "+err.Error())
@@ -142,7 +182,7 @@ func snapshotPoint(s *snapshotv1.VolumeSnapshot) *recoveryv1.Point {
 	return p
 }
 
-func (l listing) addBackups(ctx context.Context) {
+func (l *listing) addBackups(ctx context.Context) {
 	if !l.isAdministrator(ctx) {
 		l.gap(fromBackup, denied, "Backups are hidden: only administrators can list and restore them.")
 		return
@@ -154,15 +194,19 @@ func (l listing) addBackups(ctx context.Context) {
 		l.gap(fromBackup, unreadable, "Backups may be missing: "+status.Convert(err).Message())
 	}
 	for _, c := range saved {
-		l.add(ctx, &recoveryv1.Point{
+		p := &recoveryv1.Point{
 			Id: "backup/" + c.File, Source: fromBackup, Description: "Backup of the cluster",
 			Namespace: c.Namespace, Claim: c.Name, Time: timestamppb.New(c.Taken), Bytes: c.Size,
+		}
+		l.add(ctx, point{
+			Point: p, occasion: recoveryv1.Occasion_OCCASION_BACKUP, set: p.GetId(), title: "Backup",
+			application: c.Application, content: c.Snapshot, inconsistent: c.Inconsistent,
 		})
 	}
 }
 
-func (l listing) addTrash(ctx context.Context) {
-	listed, err := l.Trash.List(ctx, &trashv1.ListRequest{Namespace: l.request.GetNamespace()})
+func (l *listing) addTrash(ctx context.Context) {
+	listed, err := l.Trash.List(ctx, &trashv1.ListRequest{Namespace: l.request.GetNamespace(), Captured: true})
 	if err != nil {
 		l.gap(fromTrash, unreadable, "The trash is missing: "+status.Convert(err).Message())
 		return
@@ -181,13 +225,14 @@ func (l listing) addTrash(ctx context.Context) {
 	}
 }
 
-func trashPoint(e *trashv1.Entry) *recoveryv1.Point {
+func trashPoint(e *trashv1.Entry) point {
 	origin := map[trashv1.Reason]string{
 		trashv1.Reason_REASON_DELETED:     "Deleted or replaced",
 		trashv1.Reason_REASON_OVERWRITTEN: "Overwritten by an import",
 		trashv1.Reason_REASON_ORPHANED:    "Orphaned",
 		trashv1.Reason_REASON_SET_ASIDE:   "Set aside by a failover",
 	}[e.GetReason()]
+	origin = cmp.Or(e.GetMoment().GetDescription(), origin)
 	p := &recoveryv1.Point{
 		Id: "trash/" + e.GetNode() + "/" + e.GetId(), Source: fromTrash, Description: origin + ", on node " + e.GetNode(),
 		Namespace: e.GetClaim().GetNamespace(), Claim: e.GetClaim().GetName(),
@@ -199,5 +244,15 @@ func trashPoint(e *trashv1.Entry) *recoveryv1.Point {
 	if e.GetEvicted() {
 		p.Unavailable = "The node has deleted the data, because its disk was short of space."
 	}
-	return p
+	occasion := map[trashv1.Reason]recoveryv1.Occasion{
+		trashv1.Reason_REASON_DELETED:     deletionOccasion,
+		trashv1.Reason_REASON_OVERWRITTEN: replacementOccasion,
+		trashv1.Reason_REASON_CAPTURED:    recoveryv1.Occasion_OCCASION_UPDATE,
+	}[e.GetReason()]
+	was := &metav1.ObjectMeta{Labels: e.GetClaim().GetLabels(), Annotations: e.GetClaim().GetAnnotations()}
+	_, recorded, _ := strings.Cut(e.GetMoment().GetApplication(), "/")
+	return point{
+		Point: p, occasion: cmp.Or(occasion, otherOccasion), moment: e.GetMoment(), inconsistent: e.GetMoment().GetInconsistent(),
+		application: cmp.Or(recorded, appdata.NameOf(was)),
+	}
 }

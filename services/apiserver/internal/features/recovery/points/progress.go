@@ -28,19 +28,11 @@ func (s *Service) GetProgress(ctx context.Context, request *recoveryv1.GetProgre
 		return nil, rpc.Refused(apierrors.NewNotFound(corev1.Resource(claims), request.GetClaim()))
 	}
 	out := &recoveryv1.GetProgressResponse{Phase: recoveryv1.Phase_PHASE_COPYING, Volume: c.Spec.VolumeName}
-	r, replacing := replacementOf(view, c.Namespace, c.Name)
-	out.Copy = r.Copy.Name
+	if r := replacementOf(view, c.Namespace, c.Name); r != nil {
+		s.describeReplacement(ctx, view, r, c.Name, out)
+		return out, nil
+	}
 	switch {
-	case r.Failure != "":
-		out.Phase = recoveryv1.Phase_PHASE_FAILED
-		out.Message = "The data was not replaced, because " + strings.TrimRight(r.Failure, ". ") + ". PVC " + r.Copy.Name + " remains."
-		out.Message += s.warningOf(ctx, view, c.Namespace, r.Copy)
-	case r.Exchanged:
-		out.Phase = recoveryv1.Phase_PHASE_RESTARTING
-		out.Message = cmp.Or(decide(view, r, time.Now()).waiting, "The former pods have terminated.")
-	case replacing:
-		waiting := cmp.Or(decide(view, r, time.Now()).waiting, "The restore is about to continue.")
-		out.Message = strings.TrimSpace(waiting) + s.warningOf(ctx, view, c.Namespace, r.Copy)
 	case !awaitsData(c, stored.BoundVolume(view, c)):
 		out.Phase = recoveryv1.Phase_PHASE_IDLE
 	case awaitsPod(view, c):
@@ -50,6 +42,26 @@ func (s *Service) GetProgress(ctx context.Context, request *recoveryv1.GetProgre
 		out.Message = "PVC " + c.Name + " is waiting for the data." + s.warningOf(ctx, view, c.Namespace, ref{c.Name, c.UID})
 	}
 	return out, nil
+}
+
+func (s *Service) describeReplacement(ctx context.Context, view state.View, r *replacement, name string, out *recoveryv1.GetProgressResponse) {
+	p := r.partOf(name)
+	out.Copy = p.Copy.Name
+	warning := s.warningOf(ctx, view, r.Namespace, p.Copy)
+	switch {
+	case r.Failure != "":
+		out.Phase = recoveryv1.Phase_PHASE_FAILED
+		out.Message = newStep(view, r, time.Now()).describeFailure() + warning
+		return
+	case !r.Ended.IsZero():
+		out.Phase = recoveryv1.Phase_PHASE_AWAITING_DEPLOYMENT
+		warning = ""
+	case r.Exchanged:
+		out.Phase = recoveryv1.Phase_PHASE_RESTARTING
+		warning = ""
+	}
+	waiting := decide(view, r, s.ClusterID, time.Now()).waiting
+	out.Message = strings.TrimSpace(cmp.Or(waiting, "The restore is about to continue.")) + warning
 }
 
 // awaitsPod reports whether nothing has requested a volume for a PVC.

@@ -2,6 +2,7 @@ package points
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -11,7 +12,7 @@ import (
 )
 
 const (
-	// table holds the replacements in JSON, under the names of their PVCs. It requires level.InPlaceRestores.
+	// table holds the replacements in JSON, under the names of their first PVCs. It requires level.InPlaceRestores.
 	table = "_replacements"
 	// copyTimeout keeps a forgotten restore from replacing data much later.
 	copyTimeout = 24 * time.Hour
@@ -23,41 +24,107 @@ type ref struct {
 	UID  types.UID `json:"uid"`
 }
 
-// replacement is an authorized request to give Claim the volume of Copy.
-type replacement struct {
-	Namespace string    `json:"namespace"`
-	Claim     ref       `json:"claim"`
-	Copy      ref       `json:"copy"`
-	Deadline  time.Time `json:"deadline"`
-	// KeepFormer leaves the replaced volume in Copy.
+// part gives Claim the data of Copy, and Copy the data of Claim.
+type part struct {
+	Claim ref `json:"claim"`
+	Copy  ref `json:"copy"`
+	// KeepFormer leaves the replaced data in Copy.
 	KeepFormer bool `json:"keepFormer,omitempty"`
 	// MovedTo is the node to which the copy was asked to move.
 	MovedTo string `json:"movedTo,omitempty"`
-	// Exchanged means that the PVCs have each other's volumes. The record does not change after that, so older pods
-	// may use the replaced volume.
+
+	// The other fields require level.Moments.
+
+	// Volume and Epoch are the PersistentVolume of Claim and its epoch at the time of the request.
+	Volume string `json:"volume,omitempty"`
+	Epoch  int64  `json:"epoch,omitempty"`
+	// Disposable means that the restore point still has the data of Copy.
+	Disposable bool `json:"disposable,omitempty"`
+	// Directory is the node's identity of the restored data. With it, the node exchanges the directories.
+	Directory string `json:"directory,omitempty"`
+	// Rebinds means that the node cannot do that, so that the PVCs exchange their PersistentVolumes.
+	Rebinds bool `json:"rebinds,omitempty"`
+	// Swapped means that the node has exchanged the directories.
+	Swapped bool `json:"swapped,omitempty"`
+}
+
+// awaitsSwap reports whether the node has yet to exchange the directories.
+func (p *part) awaitsSwap() bool { return p.Directory != "" && !p.Swapped }
+
+// replacement is an authorized request to replace the data of PVCs together.
+type replacement struct {
+	Namespace string `json:"namespace"`
+	part
+	Deadline time.Time `json:"deadline"`
+	// Exchanged means that older pods may use data that is replaced, so that they have to stop.
 	Exchanged bool `json:"exchanged,omitempty"`
-	// Failure is why the volumes will not be exchanged.
+	// Failure is why the replacement has ended early.
 	Failure string `json:"failure,omitempty"`
+
+	// The other fields require level.Moments.
+
+	// ID is also that of the moment with the replaced data.
+	ID      string `json:"id,omitempty"`
+	Cluster string `json:"cluster,omitempty"`
+	More    []part `json:"more,omitempty"`
+	// Former is what belongs to the replaced data.
+	Former    former     `json:"former,omitzero"`
+	Redeploys []redeploy `json:"redeploys,omitempty"`
+	// Cutoff is the revision at which Exchanged was set. It is stored with the next change.
+	Cutoff uint64 `json:"cutoff,omitempty"`
+	// Ended is when the volumes were released to their pods, after a success or a failure.
+	Ended time.Time `json:"ended,omitzero"`
 
 	// revision is that of the stored record, or 0.
 	revision uint64
 }
 
-func decodeReplacement(e *state.Entry) (replacement, bool) {
-	r := replacement{revision: e.ModRevision}
-	err := json.Unmarshal(e.Value(), &r)
+// former has the fields of a trashv1.Moment that describe the application.
+type former struct {
+	Application  string    `json:"application,omitempty"`
+	Revision     int32     `json:"revision,omitempty"`
+	RevisionTime time.Time `json:"revisionTime,omitzero"`
+	Change       uint64    `json:"change,omitempty"`
+}
+
+func (r *replacement) parts() []*part {
+	all := []*part{&r.part}
+	for i := range r.More {
+		all = append(all, &r.More[i])
+	}
+	return all
+}
+
+// partOf returns the part that replaces the data of a PVC, or nil.
+func (r *replacement) partOf(name string) *part {
+	for _, p := range r.parts() {
+		if p.Claim.Name == name {
+			return p
+		}
+	}
+	return nil
+}
+
+func decodeReplacement(e *state.Entry) (*replacement, bool) {
+	r := &replacement{revision: e.ModRevision}
+	err := json.Unmarshal(e.Value(), r)
+	if r.Exchanged && r.Cutoff == 0 {
+		r.Cutoff = e.ModRevision
+	}
 	return r, err == nil
 }
 
-func replacementOf(view state.View, namespace, name string) (replacement, bool) {
-	e, ok := view.Get(state.Key{Resource: table, Namespace: namespace, Name: name})
-	if !ok {
-		return replacement{}, false
+// replacementOf returns the replacement of a PVC's data, or nil.
+func replacementOf(view state.View, namespace, name string) *replacement {
+	for _, r := range replacements(view, namespace) {
+		if r.partOf(name) != nil {
+			return r
+		}
 	}
-	return decodeReplacement(e)
+	return nil
 }
 
-func replacements(view state.View, namespace string) (all []replacement) {
+func replacements(view state.View, namespace string) (all []*replacement) {
 	for e := range view.List(table, namespace) {
 		if r, ok := decodeReplacement(e); ok {
 			all = append(all, r)
@@ -66,27 +133,29 @@ func replacements(view state.View, namespace string) (all []replacement) {
 	return all
 }
 
-// activeReplacement returns the unfinished replacement that involves a PVC.
-func activeReplacement(view state.View, c *claim) (replacement, bool) {
+// activePart returns the part of an unfinished replacement that involves a PVC, or nil.
+func activePart(view state.View, c *claim) *part {
 	for _, r := range replacements(view, c.Namespace) {
-		if r.Failure == "" && (r.Claim.UID == c.UID || r.Copy.UID == c.UID) {
-			return r, true
+		parts := r.parts()
+		i := slices.IndexFunc(parts, func(p *part) bool { return p.Claim.UID == c.UID || p.Copy.UID == c.UID })
+		if i >= 0 && r.Failure == "" && r.Ended.IsZero() {
+			return parts[i]
 		}
 	}
-	return replacement{}, false
+	return nil
 }
 
-// find returns one of the replacement's PVCs, or nil if it was deleted.
-func (r replacement) find(view state.View, wanted ref) *claim {
+// find returns one of the replacement's PVCs, or nil if it is gone. It may be terminating.
+func (r *replacement) find(view state.View, wanted ref) *claim {
 	c := claimOf(view, r.Namespace, wanted.Name)
-	if c == nil || c.UID != wanted.UID || c.DeletionTimestamp != nil {
+	if c == nil || c.UID != wanted.UID {
 		return nil
 	}
 	return c
 }
 
 // operation returns an operation that fails if the record has changed.
-func (r replacement) operation(action storev1.Action) *storev1.Operation {
+func (r *replacement) operation(action storev1.Action) *storev1.Operation {
 	op := &storev1.Operation{
 		Key:          &storev1.Key{Resource: table, Namespace: r.Namespace, Name: r.Claim.Name},
 		Action:       action,
@@ -99,7 +168,7 @@ func (r replacement) operation(action storev1.Action) *storev1.Operation {
 	return op
 }
 
-func (r replacement) put() *storev1.Operation {
+func (r *replacement) put() *storev1.Operation {
 	value, err := json.Marshal(r)
 	if err != nil {
 		panic("recovery: a replacement cannot be encoded: " + err.Error())

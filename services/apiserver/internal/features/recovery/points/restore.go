@@ -28,9 +28,11 @@ import (
 // writeTimeout bounds the writes that start a restore, and each later step.
 const writeTimeout = 30 * time.Second
 
-// job is one call of Restore.
+// job is the restore of one point.
 type job struct {
 	*Service
+	// method is the RPC, for the audit log.
+	method   string
 	request  *recoveryv1.RestoreRequest
 	response *recoveryv1.RestoreResponse
 	view     state.View
@@ -39,17 +41,24 @@ type job struct {
 	present   *claim
 	// keepFormer means that the trash would not keep the data that is replaced.
 	keepFormer bool
+	// trashDays is for how long the trash keeps that data otherwise.
+	trashDays int
+	// together names the PVCs of a moment. It is nil for a single point.
+	together []string
+	// disposable means that a failure deletes the new PVC, because the point keeps its data.
+	disposable bool
+	planned    creation
 }
 
 // Restore implements RecoveryService.
 func (s *Service) Restore(ctx context.Context, r *recoveryv1.RestoreRequest) (_ *recoveryv1.RestoreResponse, err error) {
-	j := &job{Service: s, request: r, response: &recoveryv1.RestoreResponse{}}
+	j := &job{Service: s, method: recoveryv1.RecoveryService_Restore_FullMethodName, request: r, response: &recoveryv1.RestoreResponse{}}
 	done := j.audit(ctx, claims, "restore", r.GetClaim())
 	defer func() { done(err) }()
 	ctx = objects.WithManager(ctx, transfer.Manager)
-	planned, err := j.plan(ctx)
+	j.planned, err = j.plan(ctx)
 	if err == nil && !r.GetDryRun() {
-		err = j.start(ctx, planned)
+		err = s.start(ctx, []*job{j}, &replacement{})
 	}
 	if err != nil {
 		return nil, rpc.Refused(err)
@@ -63,7 +72,7 @@ func (j *job) audit(ctx context.Context, resource, subresource, name string) fun
 	if j.request.GetDryRun() {
 		query.Set("dryRun", metav1.DryRunAll)
 	}
-	uri := recoveryv1.RecoveryService_Restore_FullMethodName
+	uri := j.method
 	if j.request.GetPoint() != "" {
 		uri += "?" + query.Encode()
 	}
@@ -149,26 +158,43 @@ func (j *job) newNamespace() *corev1.Namespace {
 	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: j.request.GetNamespace()}}
 }
 
-// start makes all of its writes even if the caller disconnects.
-func (j *job) start(ctx context.Context, planned creation) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
+// start creates the jobs' PVCs, and stores r with the jobs that restore in place. It makes all of its writes even if the
+// caller disconnects.
+func (s *Service) start(ctx context.Context, jobs []*job, r *replacement) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout*time.Duration(len(jobs)))
 	defer cancel()
-	if j.namespace == nil {
-		if err := j.create(ctx, namespaces, j.newNamespace()); err != nil {
+	if first := jobs[0]; first.namespace == nil {
+		if err := first.create(ctx, namespaces, first.newNamespace()); err != nil {
 			return err
 		}
 	}
-	if err := planned.start(ctx); err != nil {
-		return err
+	var inPlace []*job
+	for i, j := range jobs {
+		if err := j.planned.start(ctx); err != nil {
+			return s.abandon(ctx, jobs[:i], err)
+		}
+		if j.request.GetInPlace() {
+			inPlace = append(inPlace, j)
+		}
 	}
-	if !j.request.GetInPlace() {
+	if len(inPlace) == 0 {
 		return nil
 	}
-	if err := j.requestReplacement(ctx); err != nil {
+	if err := s.requestReplacement(ctx, inPlace, r); err != nil {
 		return status.Errorf(codes.Aborted, "PVC %s gets the data, but replacing the data of PVC %s could not be requested: %v",
-			planned.claim.Name, j.present.Name, err)
+			inPlace[0].planned.claim.Name, inPlace[0].present.Name, err)
 	}
 	return nil
+}
+
+// abandon deletes the copies of a restore that could not start, and returns the cause.
+func (s *Service) abandon(ctx context.Context, started []*job, cause error) error {
+	for _, j := range started {
+		if j.disposable && j.request.GetInPlace() { // A copy that stays is listed as a restore point.
+			_, _ = s.Objects.Delete(ctx, s.target(claims, j.request.GetNamespace(), j.planned.claim.Name), metav1.DeleteOptions{})
+		}
+	}
+	return cause
 }
 
 // create creates an object as the caller.

@@ -5,18 +5,26 @@ import (
 	"errors"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
-	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// pollInterval is how often replacements are evaluated, while there are any.
-const pollInterval = 500 * time.Millisecond
+const (
+	// pollInterval is how often replacements are evaluated, while there are any.
+	pollInterval = 500 * time.Millisecond
+	// nodeTimeout keeps a node that does not respond from delaying the other replacements for long.
+	nodeTimeout = 10 * time.Second
+	// informAfter is when a replacement begins to show on its PVCs what it waits for.
+	informAfter = time.Minute
+)
 
 var errChanged = errors.New("the PVC or its restore changed concurrently")
 
@@ -50,27 +58,70 @@ func (s *Service) advance(ctx context.Context, namespace, name string) error {
 		if err != nil {
 			return err
 		}
-		r, ok := replacementOf(view, namespace, name)
-		if !ok {
+		r := replacementOf(view, namespace, name)
+		if r == nil {
 			return nil
 		}
-		next := decide(view, r, time.Now())
-		if next.next == nil && !next.ended {
-			return s.stopPods(ctx, next)
+		next := decide(view, r, s.ClusterID, time.Now())
+		err = s.perform(ctx, next)
+		if !next.changed && !next.ended {
+			return err
 		}
-		if next.trashes != nil && s.Trash.Retention(ctx, next.trashes) == 0 { // The restored data may have filled the disk.
-			next = step{ended: true}
+		operations, err := next.operations()
+		if err != nil {
+			return err
 		}
-		if err := s.commit(ctx, view, r, next); err != nil {
+		if err := s.apply(ctx, operations...); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *Service) stopPods(ctx context.Context, next step) error {
+// perform does the part of a step that is not a transaction, and adds its result to the step.
+func (s *Service) perform(ctx context.Context, next *step) (err error) {
+	switch {
+	case next.releases: // The restored data may have filled the disk.
+		next.release(func(pv *corev1.PersistentVolume) bool { return s.Trash.Retention(ctx, pv) > 0 })
+	case next.call != nil:
+		err = s.callNode(ctx, next)
+	default:
+		err = s.stopPods(ctx, next.stop)
+	}
+	isSlow := next.now.After(next.r.Deadline.Add(informAfter - copyTimeout))
+	if next.waiting != "" && isSlow && !next.changed && next.r.Ended.IsZero() {
+		next.inform(localvolume.Restoring{Waiting: next.waiting})
+	}
+	return err
+}
+
+// callNode prepares or performs the exchange of two directories.
+func (s *Service) callNode(ctx context.Context, next *step) error {
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	p := next.call
+	request := p.Directory
+	directory, err := s.Transfers.Exchange(ctx, p.target, p.copied, next.r.ID, request)
+	switch code := status.Code(err); {
+	case err == nil:
+		p.Directory = directory
+		p.Swapped = request != ""
+	case code == codes.Unimplemented && request == "":
+		p.Rebinds = true
+	case code == codes.Unimplemented, code == codes.DataLoss:
+		next.fail(status.Convert(err).Message())
+	case code == codes.Aborted: // A pod releases its volumes shortly after it has terminated.
+		return nil
+	default:
+		return err
+	}
+	next.changed = true
+	return nil
+}
+
+func (s *Service) stopPods(ctx context.Context, stop []*corev1.Pod) error {
 	var errs []error
-	for _, pod := range next.stop {
+	for _, pod := range stop {
 		options := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(pod.UID))}
 		_, err := s.Objects.Delete(ctx, s.target(pods, pod.Namespace, pod.Name), options)
 		if !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
@@ -78,33 +129,6 @@ func (s *Service) stopPods(ctx context.Context, next step) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// commit writes a step in one transaction, which fails if one of its objects has changed since view.
-func (s *Service) commit(ctx context.Context, view state.View, r replacement, next step) error {
-	record := r.operation(storev1.Action_ACTION_DELETE)
-	if !next.ended {
-		record = next.next.put()
-	}
-	operations := []*storev1.Operation{record}
-	var errs []error
-	add := func(op *storev1.Operation, err error) {
-		operations = append(operations, op)
-		errs = append(errs, err)
-	}
-	for _, c := range next.claims {
-		add(stored.Rewrite(view, claims, c))
-	}
-	for _, pv := range next.volumes {
-		add(stored.Rewrite(view, volumes, pv))
-	}
-	if next.remove != nil {
-		add(stored.Remove(view, claims, next.remove))
-	}
-	if err := errors.Join(errs...); err != nil {
-		return err
-	}
-	return s.apply(ctx, operations...)
 }
 
 func (s *Service) apply(ctx context.Context, operations ...*storev1.Operation) error {

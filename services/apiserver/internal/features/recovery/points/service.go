@@ -1,5 +1,5 @@
 // Package points presents the snapshots, backups and trash entries of a PersistentVolumeClaim (PVC) as restore points,
-// and restores them into a new PVC or in place. See DESIGN.md.
+// groups them into moments, and restores them into new PVCs or in place. See DESIGN.md.
 package points
 
 import (
@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/internal/security/access"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
+	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
@@ -37,12 +38,16 @@ type Service struct {
 	recoveryv1.UnimplementedRecoveryServiceServer
 
 	// Name is this server's name.
-	Name     string
-	Replica  objects.Replica
-	IsLeader func() bool
-	Objects  *objects.Service
-	Trash    *transfer.Trash
-	Backups  *restore.Service
+	Name      string
+	ClusterID string
+	Replica   objects.Replica
+	IsLeader  func() bool
+	Objects   *objects.Service
+	Trash     *transfer.Trash
+	Transfers *transfer.Service
+	// Deletions is the method of UndoService.
+	Deletions func(context.Context, *undov1.ListDeletionsRequest) (*undov1.ListDeletionsResponse, error)
+	Backups   *restore.Service
 	// IsClusterAdmin is the check that admits a user to the methods of backups.
 	IsClusterAdmin func(access.User) bool
 	// Audit records a call in the audit log, and returns the function that records its result.

@@ -53,7 +53,7 @@ func (j *job) resolve(ctx context.Context) (creation, error) {
 }
 
 func (j *job) unknownPoint() error {
-	return status.Errorf(codes.NotFound, "PVC %s has no such restore point: `muster volume history` lists the IDs", j.request.GetClaim())
+	return status.Errorf(codes.NotFound, "PVC %s has no such restore point: `muster restore pvc/%[1]s --list` lists them", j.request.GetClaim())
 }
 
 func (s *Service) snapshotTarget(namespace, name string) (_ objects.Target, served bool) {
@@ -148,10 +148,14 @@ func (j *job) resolveBackup(ctx context.Context, file string) (creation, error) 
 func (j *job) resolveTrash(ctx context.Context, name string) (creation, error) {
 	node, id, _ := strings.Cut(name, "/")
 	request := &trashv1.RestoreRequest{Node: node, Id: id, Namespace: j.request.GetNamespace(), Claim: j.response.GetTarget()}
-	entry, c, err := j.Trash.Preview(ctx, request)
+	// A moment stays whole until it expires, unless its PVCs merely return.
+	keep := j.together != nil && j.response.GetTarget() != j.request.GetClaim()
+	preview, err := j.Trash.Preview(ctx, request, keep)
 	if err != nil {
 		return creation{}, err
 	}
+	entry, c := preview.Entry, preview.Claim
+	j.disposable = j.disposable && preview.Copies
 	if was := entry.GetClaim(); was.GetNamespace() != c.Namespace || was.GetName() != j.request.GetClaim() {
 		return creation{}, j.unknownPoint()
 	}
@@ -159,8 +163,12 @@ func (j *job) resolveTrash(ctx context.Context, name string) (creation, error) {
 		j.warn(earlierNamespace)
 	}
 	if entry.GetEmpty() {
-		j.warn("The volume had no files at that time.")
+		j.warn("PVC " + j.request.GetClaim() + " had no files at that time.")
 	}
-	j.effect("The data moves from the trash into the new PVC %q.", c.Name)
-	return creation{c, func(ctx context.Context) error { return j.Trash.Begin(ctx, request, c.Annotations) }}, nil
+	if preview.Copies {
+		j.effect("PVC %q is created with a copy of the data in the trash.", c.Name)
+	} else {
+		j.effect("The data moves from the trash into the new PVC %q.", c.Name)
+	}
+	return creation{c, func(ctx context.Context) error { return j.Trash.Begin(ctx, preview) }}, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/appdata"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 )
 
@@ -23,10 +24,13 @@ type SavedClaim struct {
 	File, Namespace, Name string
 	Taken                 time.Time
 	Size                  int64
-	snapshot              string
+	// Snapshot is the ID of the restic snapshot. Application is the name of the PVC's application, or is empty.
+	Snapshot, Application string
+	// Inconsistent means that the data may show another instant than that of the application's other PVCs.
+	Inconsistent bool
 }
 
-// SavedClaims lists the PVCs' data in all backups, each with the newest backup that has it. It checks no
+// SavedClaims lists the PVCs' data in all backups, newest backup first. It checks no
 // permission. After an error, the list has the data of the readable backups.
 func (s *Service) SavedClaims(ctx context.Context) ([]SavedClaim, error) {
 	select {
@@ -45,7 +49,6 @@ func (s *Service) SavedClaims(ctx context.Context) ([]SavedClaim, error) {
 	var all []SavedClaim
 	var unread error
 	catalog := map[string][]SavedClaim{}
-	seen := map[string]bool{}
 	for _, file := range files {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
@@ -59,12 +62,7 @@ func (s *Service) SavedClaims(ctx context.Context) ([]SavedClaim, error) {
 			continue
 		}
 		catalog[file.Name] = saved
-		for _, c := range saved {
-			if !seen[c.snapshot] {
-				seen[c.snapshot] = true
-				all = append(all, c)
-			}
-		}
+		all = append(all, saved...)
 	}
 	s.catalog = catalog
 	return all, unread
@@ -87,7 +85,8 @@ func (s *Service) claimsIn(file backup.Source) ([]SavedClaim, error) {
 		}
 		if d, ok := data[pv.Spec.CSI.VolumeHandle]; ok {
 			saved = append(saved, SavedClaim{
-				File: file.Name, Namespace: claim.Namespace, Name: claim.Name, Taken: d.Taken, Size: d.Size, snapshot: d.Snapshot,
+				File: file.Name, Namespace: claim.Namespace, Name: claim.Name, Taken: d.Taken, Size: d.Size, Snapshot: d.Snapshot,
+				Application: appdata.NameFor(view, claim), Inconsistent: d.Inconsistent,
 			})
 		}
 	}

@@ -35,8 +35,13 @@ const (
 // List implements TrashService.
 func (t *Trash) List(ctx context.Context, r *trashv1.ListRequest) (*trashv1.ListResponse, error) {
 	response, err := t.list(ctx, r.GetNamespace())
+	if err == nil && !r.GetCaptured() {
+		response.Entries = slices.DeleteFunc(response.GetEntries(), isCaptured)
+	}
 	return response, rpc.Refused(err)
 }
+
+func isCaptured(e *trashv1.Entry) bool { return e.GetReason() == trashv1.Reason_REASON_CAPTURED }
 
 func (t *Trash) list(ctx context.Context, namespace string) (*trashv1.ListResponse, error) {
 	everything, err := t.authorize(ctx, "list", namespace)

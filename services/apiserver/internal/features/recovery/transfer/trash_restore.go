@@ -10,9 +10,12 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
@@ -60,6 +63,8 @@ type restorer struct {
 	detached bool
 	// annotations are added to the new PVC.
 	annotations map[string]string
+	// copies leaves the entry in the trash.
+	copies bool
 }
 
 // Restore implements TrashService.
@@ -69,22 +74,34 @@ func (t *Trash) Restore(ctx context.Context, r *trashv1.RestoreRequest) (*trashv
 	return &trashv1.RestoreResponse{Volume: job.volume}, err
 }
 
-// Begin is Restore for a PVC that does not exist, but does not wait for the node. The PVC gets the annotations.
-func (t *Trash) Begin(ctx context.Context, r *trashv1.RestoreRequest, annotations map[string]string) error {
-	return t.restore(ctx, &restorer{Service: t.service, request: r, detached: true, annotations: annotations})
+// Begin is Restore for a PVC that does not exist, but does not wait for the node. It performs the planned restore
+// with the annotations that p.Claim has now.
+func (t *Trash) Begin(ctx context.Context, p Preview) error {
+	return t.restore(ctx, &restorer{Service: t.service, request: p.request, detached: true, annotations: p.Claim.Annotations, copies: p.Copies})
 }
 
-// Preview returns the entry that Begin would restore for the caller, and the PVC that Begin would create.
-func (t *Trash) Preview(ctx context.Context, r *trashv1.RestoreRequest) (*trashv1.Entry, *corev1.PersistentVolumeClaim, error) {
-	job := &restorer{Service: t.service, request: r}
+// Preview is a restore from the trash that has been checked for the caller.
+type Preview struct {
+	Entry *trashv1.Entry
+	// Claim is the PVC to create.
+	Claim *corev1.PersistentVolumeClaim
+	// Copies is true if the entry stays in the trash.
+	Copies bool
+
+	request *trashv1.RestoreRequest
+}
+
+// Preview plans a restore. With keep, the entry stays in the trash if its node can copy it.
+func (t *Trash) Preview(ctx context.Context, r *trashv1.RestoreRequest, keep bool) (Preview, error) {
+	job := &restorer{Service: t.service, request: r, copies: keep}
 	if err := t.prepare(ctx, job); err != nil {
-		return nil, nil, err
+		return Preview{}, err
 	}
 	if _, err := job.chooseVolume(ctx, nil); err != nil {
-		return nil, nil, err
+		return Preview{}, err
 	}
 	c := job.newClaim(nil)
-	return job.entry, c, job.createVolume(ctx, c, true)
+	return Preview{Entry: job.entry, Claim: c, Copies: job.copies, request: r}, job.createVolume(ctx, c, true)
 }
 
 func (t *Trash) restore(ctx context.Context, job *restorer) error {
@@ -116,6 +133,12 @@ func (t *Trash) prepare(ctx context.Context, r *restorer) error {
 		// An expansion checks the StorageClass and the node's capacity.
 		return rejection("a deleted or overwritten volume keeps its size: omit --size, and expand the PVC afterwards")
 	}
+	node, err := read(ctx, t.service, &corev1.Node{}, "", r.entry.GetNode())
+	if err != nil {
+		return err
+	}
+	canCopy := min(t.service.Objects.FeatureLevel(), nodefeatures.Level(node)) >= level.Moments
+	r.copies = canCopy && (r.copies || isCaptured(r.entry))
 	return nil
 }
 
@@ -144,6 +167,10 @@ func (r *restorer) run(ctx context.Context) error {
 // chooseVolume names the PersistentVolume, and reports whether an interrupted restore has created it. A volume gets
 // its former name if possible, under which its backups continue.
 func (r *restorer) chooseVolume(ctx context.Context, existing *claim) (created bool, _ error) {
+	if r.copies {
+		r.volume = "restored-" + r.entry.GetId() + "-" + rand.String(5)
+		return false, nil
+	}
 	volumes, err := list(ctx, r.Service, &corev1.PersistentVolume{}, "", "")
 	if err != nil {
 		return false, err
@@ -219,6 +246,7 @@ func (r *restorer) newClaim(existing *claim) *claim {
 // createVolume acts as the server, because the caller may already use the data.
 func (r *restorer) createVolume(ctx context.Context, c *claim, dryRun bool) error {
 	pv := VolumeFromTrash(r.entry, r.volume, c)
+	localvolume.SetSource(pv, localvolume.Source{Trash: r.entry.GetId(), Copy: r.copies})
 	_, err := r.Objects.Create(access.AsServer(ctx, r.Name, ""), r.target(pv, "", ""), pv, dryRun)
 	return err
 }
@@ -267,7 +295,7 @@ func (r *restorer) checkReplaceable(ctx context.Context, existing *claim) error 
 		}
 		if pod.DeletionTimestamp == nil && slices.Contains(volumebinding.ClaimNames(pod), name) {
 			return rejection("pod %s uses PVC %s: scale its workload to zero first, or delete the pod if it has finished. "+
-				"`muster volume restore --in-place` restarts the pods for you", pod.Name, name)
+				"`muster restore` restarts the pods for you", pod.Name, name)
 		}
 	}
 	return err
