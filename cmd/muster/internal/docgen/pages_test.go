@@ -153,6 +153,7 @@ func checkWords(words []string) error {
 			}
 		case strings.HasSuffix(c.Use, " VERSION") && (word == "VERSION" || word[0] >= '0' && word[0] <= '9'): // no command below it
 		case strings.Contains(c.Use, "[ID ") && strings.ContainsAny(word, "/0123456789"): // an ID or an object
+		case strings.Contains(c.Use, "| KIND |") && word == "applications":
 		case c.HasSubCommands() && (i == 0 || !strings.HasPrefix(words[i-1], "-")): // no flag's value
 			below, _, err := c.Find([]string{word})
 			if err != nil || below == c {
