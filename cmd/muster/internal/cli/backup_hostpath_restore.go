@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/backuprestore"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -62,7 +63,7 @@ func restoreHostPath(c *cobra.Command, flags *accessFlags, request *volumev1.Res
 	if err != nil {
 		return grpccall.Wrap("restore", err)
 	}
-	return printRestore(c.OutOrStdout(), cmdline.Progress(c), nil, false, func() (*volumev1.RestoreNamespaceResponse, error) {
+	return backuprestore.Print(c.OutOrStdout(), cmdline.Progress(c), nil, false, func() (*volumev1.RestoreNamespaceResponse, error) {
 		r, err := stream.Recv()
 		if status.Code(err) == codes.Unimplemented {
 			err = backupclient.ErrNoHostPaths

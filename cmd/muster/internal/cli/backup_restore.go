@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/backuprestore"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -114,21 +114,21 @@ func (o *restoreOptions) run(c *cobra.Command) error {
 	}
 	defer client.Close()
 	volumeclient.NoteNewerTrash(c.Context(), client, c.ErrOrStderr(), o.request.GetNamespace(), o.request.GetClaim())
-	next, err := startRestore(c.Context(), volumev1.NewRestoreServiceClient(client.Conn()), o.request, o.dryRun)
+	next, err := backuprestore.Start(c.Context(), volumev1.NewRestoreServiceClient(client.Conn()), o.request, o.dryRun)
 	if err != nil {
 		return grpccall.Wrap("restore", err)
 	}
 	if o.output.IsTable() {
-		return printRestore(c.OutOrStdout(), cmdline.Progress(c), o.request, o.dryRun, next)
+		return backuprestore.Print(c.OutOrStdout(), cmdline.Progress(c), o.request, o.dryRun, next)
 	}
 	return o.printDocument(c, next)
 }
 
 // printDocument prints the results for scripts, also if the restore fails.
-func (o *restoreOptions) printDocument(c *cobra.Command, next nextReport) error {
+func (o *restoreOptions) printDocument(c *cobra.Command, next backuprestore.Next) error {
 	results := restoreResults{DryRun: o.dryRun, Results: []restoreResult{}, index: map[string]int{}}
 	steps := c.ErrOrStderr() // Standard output has only the document. --quiet discards the steps.
-	err := printRestore(io.Discard, steps, o.request, o.dryRun, func() (*volumev1.RestoreNamespaceResponse, error) {
+	err := backuprestore.Print(io.Discard, steps, o.request, o.dryRun, func() (*volumev1.RestoreNamespaceResponse, error) {
 		r, err := next()
 		if err == nil {
 			results.add(r)
@@ -136,23 +136,4 @@ func (o *restoreOptions) printDocument(c *cobra.Command, next nextReport) error 
 		return r, err
 	})
 	return cmp.Or(o.output.Print(c.OutOrStdout(), results, nil), err)
-}
-
-// nextReport returns a restore's next report, or io.EOF.
-type nextReport = func() (*volumev1.RestoreNamespaceResponse, error)
-
-// startRestore uses a separate method for a dry run, because an older server would ignore a field and restore.
-func startRestore(ctx context.Context, client volumev1.RestoreServiceClient, request *volumev1.RestoreNamespaceRequest, dryRun bool) (nextReport, error) {
-	if !dryRun {
-		stream, err := client.RestoreNamespace(ctx, request)
-		if err != nil {
-			return nil, err
-		}
-		return stream.Recv, nil
-	}
-	stream, err := client.PreviewRestore(ctx, &volumev1.PreviewRestoreRequest{Restore: request})
-	return func() (*volumev1.RestoreNamespaceResponse, error) {
-		r, err := stream.Recv()
-		return r.GetStep(), err
-	}, err
 }

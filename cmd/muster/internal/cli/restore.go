@@ -2,11 +2,9 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,11 +12,10 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/restore"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/history"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/backuprestore"
 	"github.com/musterhq/muster/internal/text/printable"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
-	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
 type restoreFlags struct {
@@ -158,7 +155,7 @@ func (f *restoreFlags) prepare(c *cobra.Command, client history.Client, timeline
 	if err != nil {
 		return nil, err
 	}
-	cfg := restore.Config{Client: client, Executors: rollbackExecutors(c, client), Progress: c.ErrOrStderr(), FromBackup: objectsFromBackup(client)}
+	cfg := restore.Config{Client: client, Executors: rollbackExecutors(c, client), Progress: c.ErrOrStderr(), FromBackup: backuprestore.Missing(client.SDK)}
 	plan, err := restore.Prepare(c.Context(), cfg, timeline, moment, f.as)
 	if err == nil && f.at == "" && plan.Replaces {
 		return nil, restore.ErrChoose
@@ -201,30 +198,4 @@ func (f *restoreFlags) restore(c *cobra.Command, client history.Client, timeline
 		_, err := fmt.Fprintln(out, printable.Escape(text))
 		return err
 	})
-}
-
-// objectsFromBackup returns restore.Config.FromBackup. It omits the objects that exist.
-func objectsFromBackup(client history.Client) func(context.Context, io.Writer, *volumev1.RestoreNamespaceRequest, bool) error {
-	return func(ctx context.Context, out io.Writer, request *volumev1.RestoreNamespaceRequest, dryRun bool) error {
-		next, err := startRestore(ctx, volumev1.NewRestoreServiceClient(client.SDK.Conn()), request, dryRun)
-		if err != nil {
-			return grpccall.Wrap("restore", err)
-		}
-		changes := func() (*volumev1.RestoreNamespaceResponse, error) {
-			for {
-				r, err := next()
-				isUnchanged := r.GetState() == volumev1.RestoreNamespaceResponse_STATE_EXISTS && r.GetTaken() == nil
-				if !isUnchanged && r.GetState() != volumev1.RestoreNamespaceResponse_STATE_SELECTED {
-					return r, err
-				}
-			}
-		}
-		if !dryRun {
-			return printRestore(out, out, request, false, changes)
-		}
-		var preview strings.Builder
-		err = printRestore(&preview, &preview, request, true, changes)
-		_, _ = io.WriteString(out, strings.TrimSuffix(preview.String(), dryRunNotice+"\n"))
-		return err
-	}
 }
