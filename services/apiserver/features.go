@@ -130,6 +130,7 @@ func (s *Server) registerFeatures() {
 		Name: s.config.Name, Replica: s.replica, IsLeader: s.replica.IsLeader, Objects: s.objects, Trash: f.trash, Backups: f.restores,
 		IsClusterAdmin: s.authorizer.IsClusterAdmin, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "recovery"),
 	}
+	f.trash.Replace = f.recovery.ReplaceFromTrash
 	recoveryv1.RegisterRecoveryServiceServer(s.grpc, f.recovery)
 	recoveryv1.RegisterCaptureServiceServer(s.grpc, capture.New(capture.Config{
 		Replica: s.replica, Objects: s.objects, Agents: s.agents, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "capture"),

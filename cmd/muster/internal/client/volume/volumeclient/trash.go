@@ -36,7 +36,7 @@ func ListTrash(ctx context.Context, client *sdk.Client, namespace string) (liste
 	ctx, cancel := context.WithTimeout(ctx, trashTimeout)
 	defer cancel()
 	err = grpccall.Retry(ctx, func() (err error) {
-		listed, err = trashv1.NewTrashServiceClient(client.Conn()).List(ctx, &trashv1.ListRequest{Namespace: namespace})
+		listed, err = trashv1.NewTrashServiceClient(client.Conn()).List(ctx, &trashv1.ListRequest{Namespace: namespace, Captured: true})
 		return err
 	})
 	switch status.Code(err) {
@@ -84,9 +84,12 @@ type TrashSelection struct {
 // Newest returns the entries to restore: for each PVC the newest, and with All only the data of deleted PVCs. A name
 // prefers an entry with files, because a StatefulSet replaces a deleted PVC with an empty one.
 func (s TrashSelection) Newest(entries []*trashv1.Entry) ([]*trashv1.Entry, error) {
-	if s.All {
-		entries = slices.DeleteFunc(slices.Clone(entries), func(e *trashv1.Entry) bool { return e.GetReason() != trashv1.Reason_REASON_DELETED })
-	}
+	entries = slices.DeleteFunc(slices.Clone(entries), func(e *trashv1.Entry) bool {
+		if s.All {
+			return e.GetReason() != trashv1.Reason_REASON_DELETED
+		}
+		return e.GetReason() == trashv1.Reason_REASON_CAPTURED && !slices.Contains(s.Names, e.GetId())
+	})
 	selected, err := s.Every(entries)
 	seen, hasFiles := map[string]bool{}, map[string]bool{}
 	for _, e := range selected {
@@ -210,6 +213,7 @@ func reasonOf(e *trashv1.Entry) string {
 	return map[trashv1.Reason]string{
 		trashv1.Reason_REASON_DELETED: "Deleted", trashv1.Reason_REASON_OVERWRITTEN: "Overwritten",
 		trashv1.Reason_REASON_ORPHANED: "Orphaned", trashv1.Reason_REASON_SET_ASIDE: "SetAside",
+		trashv1.Reason_REASON_CAPTURED: "BeforeUpdate",
 	}[e.GetReason()]
 }
 

@@ -45,6 +45,8 @@ type job struct {
 	trashDays int
 	// together names the PVCs of a moment. It is nil for a single point.
 	together []string
+	// anyEntry admits an entry of the trash that another PVC had.
+	anyEntry bool
 	// disposable means that a failure deletes the new PVC, because the point keeps its data.
 	disposable bool
 	planned    creation

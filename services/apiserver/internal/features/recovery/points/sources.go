@@ -156,7 +156,7 @@ func (j *job) resolveTrash(ctx context.Context, name string) (creation, error) {
 	}
 	entry, c := preview.Entry, preview.Claim
 	j.disposable = j.disposable && preview.Copies
-	if was := entry.GetClaim(); was.GetNamespace() != c.Namespace || was.GetName() != j.request.GetClaim() {
+	if was := entry.GetClaim(); !j.anyEntry && (was.GetNamespace() != c.Namespace || was.GetName() != j.request.GetClaim()) {
 		return creation{}, j.unknownPoint()
 	}
 	if entry.GetEarlierNamespace() {

@@ -22,7 +22,10 @@ import (
 type Trash struct {
 	trashv1.UnimplementedTrashServiceServer
 	// Purged erases what else belongs to an entry. Purge calls it first, so that a failure can be repeated. It may be nil.
-	Purged  func(context.Context, *trashv1.Entry) error
+	Purged func(context.Context, *trashv1.Entry) error
+	// Replace gives an existing PVC an entry's data, and returns the PVC's PersistentVolume. It returns false, and changes
+	// nothing, if the PVC cannot be restored in place.
+	Replace func(context.Context, *trashv1.RestoreRequest) (volume string, ok bool, err error)
 	service *Service
 	// lists admits the queries of all nodes, by tenant.
 	lists *fair.Slots

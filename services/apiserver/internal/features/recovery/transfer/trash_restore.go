@@ -69,6 +69,11 @@ type restorer struct {
 
 // Restore implements TrashService.
 func (t *Trash) Restore(ctx context.Context, r *trashv1.RestoreRequest) (*trashv1.RestoreResponse, error) {
+	if r.GetOverwrite() && r.GetSize() == 0 && t.Replace != nil {
+		if volume, ok, err := t.Replace(ctx, r); ok {
+			return &trashv1.RestoreResponse{Volume: volume}, err
+		}
+	}
 	job := &restorer{Service: t.service, request: r}
 	err := t.restore(ctx, job)
 	return &trashv1.RestoreResponse{Volume: job.volume}, err
