@@ -126,9 +126,13 @@ func (p *Plan) planDeleted(ctx context.Context) error {
 	p.data = nil
 	p.Steps = append(p.Steps, "Create "+u.objects()+".")
 	for _, note := range u.plan.GetNotes() {
-		p.warn("%s", strings.TrimPrefix(note.GetObject()+": "+note.GetMessage(), ": "))
+		p.note(note)
 	}
 	return nil
+}
+
+func (p *Plan) note(n *undov1.Note) {
+	p.warn("%s", strings.TrimPrefix(n.GetObject()+": "+n.GetMessage(), ": "))
 }
 
 // planSecrets gives an application that was deployed again the passwords that belong to its former data.
@@ -137,6 +141,11 @@ func (p *Plan) planSecrets(ctx context.Context) {
 		return
 	}
 	u, err := p.planUndo(ctx, &undov1.PlanRequest{Namespace: p.Target.GetNamespace(), Id: p.moment.GetChange(), SecretsOnly: true})
+	for _, note := range u.plan.GetNotes() {
+		if note.GetMissing() {
+			p.note(note)
+		}
+	}
 	switch {
 	case err != nil:
 		p.warn("The Secrets keep their present values, which may not match the data: %v", err)
