@@ -86,7 +86,8 @@ func (b BackedUp) admit(ctx context.Context, path string) error {
 // checkIntact accepts a directory that its application has emptied, as a queue does.
 func checkIntact(e poddata.Expected, node string) error {
 	exists, hasData, err := InspectHostPath(e.Path)
-	if err != nil || hasData || exists && directoryID(e.Path) == e.Directory {
+	same := exists && directoryID(e.Path) == e.Directory
+	if err != nil || hasData || same {
 		return err
 	}
 	state := "is missing"

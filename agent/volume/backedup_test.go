@@ -57,7 +57,8 @@ func TestBackedUpHostPathIsGuarded(t *testing.T) {
 		mount := guard.Check(t.Context(), poddata.Location{Kind: poddata.HostPath, Path: dir})
 		backup := guard.Admit(t.Context(), dir)
 		for _, err := range []error{mount, backup} {
-			if (err != nil) != step.lost || err != nil && finding.First(finding.In(err)).Code != finding.HostPathLost {
+			lost := finding.First(finding.In(err)).Code == finding.HostPathLost
+			if lost != step.lost || (err != nil) != step.lost {
 				t.Errorf("%s: the pod gets %v, and the backup %v", step.name, mount, backup)
 			}
 		}

@@ -29,7 +29,8 @@ func (e Expected) UsedBy(l Location) bool {
 	if l.Kind != HostPath {
 		return false
 	}
-	return Within(l.Path, e.Path) || l.Writable && !IsSystem(l.Path) && Within(e.Path, l.Path)
+	writesFromAbove := l.Writable && !IsSystem(l.Path) && Within(e.Path, l.Path)
+	return writesFromAbove || Within(l.Path, e.Path)
 }
 
 // ExpectedBy returns the value of an object's AnnotationExpected.

@@ -41,7 +41,8 @@ func (s *volumeRules) restores() {
 // inPlaceRestore reports a restore of a PVC that has failed, or has not finished. The PVCs of one restore share a problem.
 func (s *volumeRules) inPlaceRestore(claim *corev1.PersistentVolumeClaim) {
 	r, ok := localvolume.RestoringOf(claim)
-	if !ok || r.Failure == "" && !s.past(r.Since, restoreGrace) {
+	inGrace := r.Failure == "" && !s.past(r.Since, restoreGrace)
+	if !ok || inGrace {
 		return
 	}
 	p := &problem{
@@ -51,7 +52,6 @@ func (s *volumeRules) inPlaceRestore(claim *corev1.PersistentVolumeClaim) {
 	}
 	if r.Failure != "" {
 		p.cause = finding.RestoreFailed
-		p.health = failing
 		p.title = "The restore of " + claim.Name + " has failed"
 		p.explanation = sentence(r.Failure)
 		p.next = "Fix the cause, and run `muster restore` again."

@@ -65,7 +65,7 @@ func TestInPlaceRestoresThatDoNotFinish(t *testing.T) {
 	const failed, waits = `,"failure":"the disk is full"`, `,"waiting":"node n1 is not ready"`
 	rules{
 		"has failed": {list{claim("data", time.Second, failed), claim("files", time.Second, failed)},
-			list{"FAILING RestoreFailed persistentvolumeclaims/data [PersistentVolumeClaim/files] … The disk is full. | muster restore pvc/data"}},
+			list{"DEGRADED RestoreFailed persistentvolumeclaims/data [PersistentVolumeClaim/files] … The disk is full. | muster restore pvc/data"}},
 		"has just begun": {list{claim("data", time.Minute, waits)}, nil},
 		"waits":          {list{claim("data", 3*time.Minute, waits)}, list{"DEGRADED RestoreWaiting … Node n1 is not ready."}},
 	}.run(t)

@@ -39,7 +39,8 @@ func expiredByAge(files []file) (old []file) {
 		period, inHistory := periods[f.Name]
 		recent := newer[f.Manual] < keepRecent
 		newer[f.Manual]++
-		if !inHistory || !recent && chosen[period].Name != f.Name {
+		wanted := recent || chosen[period].Name == f.Name
+		if !inHistory || !wanted {
 			old = append(old, f)
 		}
 	}
