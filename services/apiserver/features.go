@@ -91,7 +91,9 @@ func (s *Server) wireFeatures(builtIn *registry.Table) error {
 		return err
 	}
 	s.wireRestores()
-	s.features.kept = &kept.Secrets{Replica: s.replica, Authorizer: s.authorizer, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "recovery")}
+	s.features.kept = &kept.Secrets{
+		Name: s.config.Name, Replica: s.replica, Authorizer: s.authorizer, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "recovery"),
+	}
 	s.wireMetricsHistory()
 	s.wireAlerts()
 	if err := s.openJournal(builtIn); err != nil {

@@ -37,6 +37,8 @@ type Replica interface {
 
 // Secrets reads, maintains and erases what Witness has written. Its methods may be called from any goroutine.
 type Secrets struct {
+	// Name of this server.
+	Name       string
 	Replica    Replica
 	Authorizer *auth.Authorizer
 	// Audit begins an entry of the audit log, and returns the function that completes it.
@@ -95,7 +97,7 @@ func (s *Secrets) Forget(ctx context.Context, namespace, resource, name string, 
 	}
 	return s.erase(ctx, func(view state.View) []record {
 		return slices.DeleteFunc(slices.Collect(records(view, namespace, "")), func(r record) bool {
-			return r.entry.CreateRevision < from || resource == "secrets" && (r.kind == claim || r.name != name)
+			return r.entry.CreateRevision < from || (resource == "secrets" && (r.kind == claim || r.name != name))
 		})
 	})
 }
@@ -159,7 +161,7 @@ func (s *Secrets) Run(ctx context.Context) error {
 			s.Replica.Store().WaitChange(ctx, table, view.Revision())
 		} else if s.Replica.IsLeader() {
 			if err := s.apply(ctx, edits); err != nil && ctx.Err() == nil {
-				s.Logger.Warn("updating the retention of kept Secrets failed", "namespace", edits[0].entry.Key.Namespace, "error", err)
+				s.Logger.Warn("updating the retention of kept Secrets failed", "server", s.Name, "error", err)
 			}
 		}
 		wait.Sleep(ctx, pause)

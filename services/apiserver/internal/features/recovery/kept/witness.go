@@ -174,7 +174,8 @@ func claimsNamed(view state.View, namespace, prefix string) iter.Seq[*corev1.Per
 	return func(yield func(*corev1.PersistentVolumeClaim) bool) {
 		read := 0
 		for e := range view.ListAfter(claims, namespace, state.Key{Resource: claims, Namespace: namespace, Name: prefix}) {
-			if read++; read > maxClaims || !strings.HasPrefix(e.Key.Name, prefix) {
+			read++
+			if read > maxClaims || !strings.HasPrefix(e.Key.Name, prefix) {
 				return
 			}
 			pvc := &corev1.PersistentVolumeClaim{}

@@ -27,7 +27,10 @@ type Deletion struct {
 // IsUpdate reports whether a command has deployed something, so that its deletions are only pruning.
 func (c Change) IsUpdate() bool {
 	return slices.ContainsFunc(c.Objects, func(d Delta) bool {
-		return d.Before == nil || !d.Deletes() && !d.Terminating() && (isInventory(d.Before) || podSpecPath(d.Key().Kind) != nil)
+		if d.Before == nil {
+			return true
+		}
+		return !d.Deletes() && !d.Terminating() && (isInventory(d.Before) || podSpecPath(d.Key().Kind) != nil)
 	})
 }
 
@@ -58,7 +61,7 @@ func Summarize(change Change, namespace string, cluster Cluster) (Deletion, erro
 		}
 		applications.Insert(applicationOf(o))
 		live := p.peek(key)
-		out.Recreated = out.Recreated || live != nil && live.GetUID() != o.GetUID()
+		out.Recreated = out.Recreated || (live != nil && live.GetUID() != o.GetUID())
 	}
 	out.Applications = sets.List(applications.Delete(""))
 	out.Workloads = sets.List(workloads)

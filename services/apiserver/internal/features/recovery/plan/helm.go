@@ -32,7 +32,7 @@ func (c Change) byHelm() bool {
 	client := strings.ToLower(c.Client)
 	inRelease := c.Objects[0].object().GetAnnotations()[helmNameAnnotation] != ""
 	onlyRecords := !slices.ContainsFunc(c.Objects, func(d Delta) bool { return !helmRecord(d.object()) })
-	return client == "helm" || inRelease && strings.Contains(client, "helm") || onlyRecords
+	return client == "helm" || (inRelease && strings.Contains(client, "helm")) || onlyRecords
 }
 
 // Release returns the Helm release that Helm has changed, or false.
@@ -104,8 +104,10 @@ func (c Change) recordOf(release types.NamespacedName) (Delta, bool) {
 // the records of superseded revisions.
 func CanUndoUninstall(uninstall Change, secrets Secrets) bool {
 	return !slices.ContainsFunc(uninstall.Objects, func(d Delta) bool {
-		if !d.Deletes() || d.Key().Kind != secretKind || text(d.Before, "type") == string(corev1.SecretTypeServiceAccountToken) ||
-			helmRecord(d.Before) && d.Before.GetLabels()["status"] == "superseded" {
+		if !d.Deletes() || d.Key().Kind != secretKind || text(d.Before, "type") == string(corev1.SecretTypeServiceAccountToken) {
+			return false
+		}
+		if helmRecord(d.Before) && d.Before.GetLabels()["status"] == "superseded" {
 			return false
 		}
 		secret, _ := secrets.Deleted(d.Before) // The result is nil after an error.

@@ -133,7 +133,7 @@ func (l *deletionList) add(id uint64, e *historyv1.Entry) error {
 	for other := range c.parts {
 		l.seen.Insert(part{other, namespace})
 	}
-	if _, byHelm := change.Release(); err != nil || change.IsUpdate() || byHelm && !change.Uninstall {
+	if _, byHelm := change.Release(); err != nil || change.IsUpdate() || (byHelm && !change.Uninstall) {
 		return skipUnreadable(err)
 	}
 	d, err := plan.Summarize(change, namespace, c)
