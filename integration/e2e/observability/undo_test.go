@@ -92,7 +92,7 @@ func TestRecoverDeletedNamespace(t *testing.T) {
 
 	out := muster.Output(t, "undo", "namespace/shop", "--yes")
 	_, missing, _ := strings.Cut(out, "Cannot be restored:")
-	for _, want := range []string{"secret/credentials: .* password.* needed by deployment/web", "persistentvolumeclaim/uploads: Not restored",
+	for _, want := range []string{"persistentvolumeclaim/uploads: Not restored",
 		"deployment/web: Restored with 0 replicas", "job/migrate: Not restored, because it had finished"} {
 		if !regexp.MustCompile(want).MatchString(missing) {
 			t.Errorf("the undo does not report %q:\n%s", want, out)
@@ -102,7 +102,7 @@ func TestRecoverDeletedNamespace(t *testing.T) {
 	kubectl.Do(t, harness.Step{Args: "get deployment web -n shop -o jsonpath={.spec.replicas}", Want: "^0"})
 	kubectl.Do(t, harness.Step{Args: "get jobs -n shop", Want: "No resources found"})
 
-	kubectl.Do(t, harness.Step{Args: "create secret generic credentials -n shop --from-literal password=new"})
+	kubectl.Do(t, harness.Step{Args: "get secret credentials -n shop -o jsonpath={.data.password}", Want: "^aHVudGVyMg=="})
 	kubectl.Do(t, harness.Step{Args: "create -f -", Stdin: muster.Output(t, "undo", "namespace/shop", "--skipped", "--only", "pvc/uploads")})
 	kubectl.Do(t, harness.Step{Args: "scale deployment/web -n shop --replicas=1"})
 	kubectl.Do(t, harness.Step{Args: "get pods -n shop -l app=web", Want: "1/1  Running", Poll: true})
