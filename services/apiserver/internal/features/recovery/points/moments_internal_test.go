@@ -1,0 +1,61 @@
+package points
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
+	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
+	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
+)
+
+func second(s int) *timestamppb.Timestamp {
+	return timestamppb.New(time.Unix(1_700_000_000+int64(s), 0))
+}
+
+// deleted returns the point of a PVC. Its ID is the PVC's name and a generation, such as db1.
+func deleted(id string, s int) point {
+	return point{Point: &recoveryv1.Point{Id: id, Claim: id[:len(id)-1], Time: second(s)}, occasion: deletionOccasion}
+}
+
+func TestDeletedPointsFormOneMomentForEachCommand(t *testing.T) {
+	command := func(id uint64, s int, claims ...string) *undov1.Deletion {
+		return &undov1.Deletion{Id: id, Time: second(s), EndTime: second(s), Claims: claims}
+	}
+	replaced := deleted("db1", 0)
+	replaced.occasion = replacementOccasion
+	replaced.moment = &trashv1.Moment{Id: "restore"}
+	for name, c := range map[string]struct {
+		past past
+		want []string
+	}{
+		"two generations without the history": {
+			past{points: []point{deleted("files2", 41), deleted("db2", 40), deleted("files1", 30), deleted("db1", 0)}},
+			[]string{"db1 files1", "db2 files2"},
+		},
+		"far apart":        {past{points: []point{deleted("files1", 500), deleted("db1", 0)}}, []string{"db1", "files1"}},
+		"beside a restore": {past{points: []point{deleted("files1", 5), replaced}}, []string{"db1", "files1"}},
+		"two commands within seconds": {
+			past{points: []point{deleted("files1", 31), deleted("db1", 30)}, deletions: []*undov1.Deletion{command(2, 20, "files"), command(1, 0, "db")}},
+			[]string{"db1", "files1"},
+		},
+	} {
+		var got []string
+		for _, s := range c.past.sets() {
+			var ids []string
+			for _, p := range s.points {
+				ids = append(ids, p.GetId())
+			}
+			slices.Sort(ids)
+			got = append(got, strings.Join(ids, " "))
+		}
+		slices.Sort(got)
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
