@@ -256,7 +256,7 @@ func (s *subject) lostBy(d *undov1.Deletion) []string {
 
 // revisionOf returns the revision that has written a moment's data, or 0 if the application's record lacks that revision.
 func (s *subject) revisionOf(m *recoveryv1.Moment, recorded *trashv1.Moment) int32 {
-	if recorded != nil && recorded.GetRevision() != 0 {
+	if recorded.GetApplication() != "" {
 		r := s.record.Revision(int(recorded.GetRevision()))
 		if r == nil || r.Time.Unix() != recorded.GetRevisionTime().GetSeconds() {
 			return 0
