@@ -128,7 +128,7 @@ func (s *Server) registerFeatures() {
 	trashv1.RegisterTrashServiceServer(s.grpc, f.trash)
 	undos := undo.New(f.journal, s.objects, f.trash, f.kept)
 	f.recovery = &points.Service{
-		ClusterID: s.config.ClusterID, Transfers: transfers, Deletions: undos.ListDeletions,
+		ClusterID: points.Incarnation(s.config.ClusterID, s.replica.Epoch()), Transfers: transfers, Deletions: undos.ListDeletions,
 		Name: s.config.Name, Replica: s.replica, IsLeader: s.replica.IsLeader, Objects: s.objects, Trash: f.trash, Backups: f.restores,
 		IsClusterAdmin: s.authorizer.IsClusterAdmin, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "recovery"),
 	}

@@ -25,6 +25,7 @@ func decide(view state.View, r *replacement, cluster string, now time.Time) *ste
 	case !r.Ended.IsZero():
 		s.awaitDeployment()
 	case r.ID != "" && r.Cluster != cluster:
+		r.Exchanged = true // That may have happened after the backup, and the copies would then have the former data.
 		s.fail("the cluster was restored from a backup")
 	case s.obstacle() != "":
 		s.fail(s.obstacle())
@@ -129,7 +130,11 @@ func canKeep(view state.View, pv *corev1.PersistentVolume) bool {
 
 func (s *step) callNode(p *pair) {
 	s.call = p
-	s.waiting = "Node " + volumebinding.LocalHost(p.volume) + " has yet to replace the data of PVC " + p.Claim.Name + "."
+	action := "replace the data"
+	if !s.r.Exchanged {
+		action = "check the restored data"
+	}
+	s.waiting = "Node " + volumebinding.LocalHost(p.volume) + " has yet to " + action + " of PVC " + p.Claim.Name + "."
 }
 
 func isMoving(pv *corev1.PersistentVolume) bool {

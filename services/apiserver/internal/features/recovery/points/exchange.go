@@ -139,8 +139,7 @@ func (s *step) release(keeps func(*corev1.PersistentVolume) bool) {
 			s.trash(p)
 		}
 	}
-	s.clearInformation()
-	s.ended = len(s.r.Redeploys) == 0
+	s.endUnlessStopped()
 }
 
 func (s *step) trash(p *pair) {
@@ -170,7 +169,12 @@ func (s *step) releaseVolumes() {
 func (s *step) formerMoment() *trashv1.Moment {
 	was := s.r.Former
 	m := &trashv1.Moment{Id: s.r.ID, Description: "Before a restore", Application: was.Application, Revision: was.Revision, Change: was.Change}
-	if was.Revision != 0 {
+	if s.r.Repeats {
+		m.Id = idOf(s.r.ID + s.r.Deadline.String())
+		m.Description = "Before a repeated restore"
+		m.Revision = 0 // The newest revision has not written this data.
+	}
+	if m.GetRevision() != 0 {
 		m.RevisionTime = timestamppb.New(was.RevisionTime)
 	}
 	for _, p := range s.pairs {

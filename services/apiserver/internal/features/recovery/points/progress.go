@@ -28,7 +28,7 @@ func (s *Service) GetProgress(ctx context.Context, request *recoveryv1.GetProgre
 		return nil, rpc.Refused(apierrors.NewNotFound(corev1.Resource(claims), request.GetClaim()))
 	}
 	out := &recoveryv1.GetProgressResponse{Phase: recoveryv1.Phase_PHASE_COPYING, Volume: c.Spec.VolumeName}
-	if r := replacementOf(view, c.Namespace, c.Name); r != nil {
+	if r := replacementOf(view, c.Namespace, c.Name); r != nil && r.concerns(c) {
 		s.describeReplacement(ctx, view, r, c.Name, out)
 		return out, nil
 	}

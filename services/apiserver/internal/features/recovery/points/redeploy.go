@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/application"
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -79,14 +80,15 @@ func (w workload) deletesClaims() bool {
 }
 
 // planRedeploys authorizes the stop of workloads, and omits those that do not run, such as finished tasks.
-func (s *Service) planRedeploys(ctx context.Context, view state.View, namespace string, names []string) (all []redeploy, _ error) {
+func (m *momentJob) planRedeploys(ctx context.Context, view state.View, namespace string, names []string) (all []redeploy, _ error) {
+	m.inheritID(replacements(view, namespace))
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		kind, name, _ := strings.Cut(name, "/")
 		if kind != "deployment" && kind != "statefulset" {
 			return nil, status.Error(codes.InvalidArgument, "redeploys must have the form deployment/NAME or statefulset/NAME")
 		}
 		resource := kind + "s.apps"
-		if err := s.Objects.Authorize(ctx, "patch", s.target(resource, namespace, name)); err != nil {
+		if err := m.Objects.Authorize(ctx, "patch", m.target(resource, namespace, name)); err != nil {
 			return nil, err
 		}
 		w, exists := workloadOf(view, resource, namespace, name)
@@ -100,6 +102,18 @@ func (s *Service) planRedeploys(ctx context.Context, view state.View, namespace 
 		}
 	}
 	return all, nil
+}
+
+// inheritID makes the reversal of a repeated restore return to the state before the interrupted restore of the same PVCs.
+func (m *momentJob) inheritID(all []*replacement) {
+	for _, r := range all {
+		awaitsDeployment := r.Failure == "" && !r.Ended.IsZero()
+		isOther := func(j *job) bool { return j.present == nil || r.partOf(j.present.Name) == nil || !r.concerns(j.present) }
+		if awaitsDeployment && !slices.ContainsFunc(m.jobs, isOther) {
+			m.replacement.ID = r.ID
+			m.replacement.Repeats = true
+		}
+	}
 }
 
 // stoppedBy returns the entry of a workload that one of the replacements keeps stopped.
@@ -170,11 +184,22 @@ func (s *step) startWorkloads(isDue func(redeploy, workload) bool) {
 	})
 }
 
+// awaitDeployment reports a failure if it has to start a workload's present version, which may migrate the restored data.
 func (s *step) awaitDeployment() {
-	isLate := s.now.After(s.r.Ended.Add(deploymentTimeout))
-	s.startWorkloads(func(d redeploy, w workload) bool {
-		return isLate || application.Fingerprint(w.template) != d.Fingerprint
-	})
-	s.ended = len(s.r.Redeploys) == 0
+	s.startWorkloads(func(d redeploy, w workload) bool { return application.Fingerprint(w.template) != d.Fingerprint })
+	if len(s.r.Redeploys) > 0 && s.now.After(s.r.Ended.Add(deploymentTimeout)) {
+		s.fail("the earlier revision was not deployed in time, so the workloads have started with their present version")
+		return
+	}
+	s.endUnlessStopped()
+}
+
+// endUnlessStopped ends a replacement whose data is restored, or shows that its workloads wait.
+func (s *step) endUnlessStopped() {
+	if len(s.r.Redeploys) == 0 {
+		s.end()
+		return
+	}
 	s.waiting = "The data is restored. The stopped workloads start when they have their earlier version."
+	s.inform(localvolume.Restoring{Waiting: s.waiting + " If `muster restore` was interrupted, repeat it."})
 }

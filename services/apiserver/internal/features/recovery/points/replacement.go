@@ -2,6 +2,7 @@ package points
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
@@ -16,7 +17,12 @@ const (
 	table = "_replacements"
 	// copyTimeout keeps a forgotten restore from replacing data much later.
 	copyTimeout = 24 * time.Hour
+	// reportDelay is how long a client may take to learn that a replacement has ended.
+	reportDelay = 5 * time.Second
 )
+
+// Incarnation returns the value of Service.ClusterID. A cluster that is restored with its identity keeps its ID, but not its epoch.
+func Incarnation(cluster string, epoch uint64) string { return fmt.Sprintf("%s/%d", cluster, epoch) }
 
 // ref identifies one instance of a PVC.
 type ref struct {
@@ -70,6 +76,8 @@ type replacement struct {
 	// Former is what belongs to the replaced data.
 	Former    former     `json:"former,omitzero"`
 	Redeploys []redeploy `json:"redeploys,omitempty"`
+	// Repeats means that an interrupted restore has already created the moment with ID.
+	Repeats bool `json:"repeats,omitempty"`
 	// Cutoff is the revision at which Exchanged was set. It is stored with the next change.
 	Cutoff uint64 `json:"cutoff,omitempty"`
 	// Ended is when the volumes were released to their pods, after a success or a failure.
@@ -103,6 +111,11 @@ func (r *replacement) partOf(name string) *part {
 		}
 	}
 	return nil
+}
+
+// concerns is false for a PVC that has only the name of a part, and is too new for the replacement's client to be following it.
+func (r *replacement) concerns(c *claim) bool {
+	return r.partOf(c.Name).Claim.UID == c.UID || r.Ended.IsZero() || c.CreationTimestamp.Sub(r.Ended) < reportDelay
 }
 
 func decodeReplacement(e *state.Entry) (*replacement, bool) {
