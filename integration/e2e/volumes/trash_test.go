@@ -40,12 +40,12 @@ func TestOneCommandBringsAProjectBack(t *testing.T) {
 	m := bootServer(t, "mkdir -p /var/backups; echo 'backup-to: /var/backups' >>/etc/muster/muster.yaml")
 	m.Must(t, machines.Admin+shopProject)
 	for _, script := range []string{
-		"kubectl delete namespace shop; muster undo namespace/shop --yes",
-		"muster compose down --volumes --yes 2>out; $(grep -o 'muster volume trash .*' out); muster compose up",
+		"kubectl delete namespace shop; muster restore namespace/shop",
+		"muster compose down --volumes --yes 2>out; $(grep -o 'muster restore .*' out)",
 		"muster compose down --volumes --yes; muster volume trash restore --project shop; muster compose up",
 		`muster backup host-path include /var/srv; muster backup now
 		muster compose down; rm -r /var/srv/files; muster backup now
-		muster backup host-path restore /var/srv/files; muster compose up`,
+		muster restore /var/srv/files; muster compose up`,
 	} {
 		m.Must(t, machines.Admin+script)
 		m.Wait(t, rows, "precious\nprecious")

@@ -44,8 +44,8 @@ it somewhere that survives the loss of all servers.`,
   # Take a backup before a risky change
   muster backup now
 
-  # Restore one namespace, or the whole cluster
-  muster backup restore --namespace shop
+  # Restore one application, or the whole cluster
+  muster restore shop --at "2 hours ago"
   muster backup restore-cluster FILE`,
 	})
 	c.AddCommand(newBackupList(), newBackupNow(), newBackupSave(), newBackupInspect(), newBackupKey(), newBackupRestore(), newBackupHostPath())

@@ -23,14 +23,14 @@ func newBackupHostPath() *cobra.Command {
 	c := &cobra.Command{
 		Use:        "host-path",
 		SuggestFor: []string{"hostpath", "host-paths"},
-		Short:      "Include the nodes' directories in backups, and restore them",
+		Short:      "Include the nodes' directories in backups",
 		Long: `A host path is a directory of a node that a pod mounts: a hostPath volume, or an
 absolute path in a Compose file. Backups omit a host path until you include it, and it
 counts as unprotected until you include or exclude it.`,
 		Example: `  muster backup host-path list
   muster backup host-path include /srv/postgres
   muster backup host-path exclude /mnt/media
-  muster backup host-path restore /srv/postgres`,
+  muster restore /srv/postgres`,
 	}
 	c.AddCommand(newHostPathList(), newHostPathRestore(), newHostPathAccept())
 	c.AddCommand(newHostPathPolicy(backupv1.HostPathPolicy_HOST_PATH_POLICY_INCLUDE, "included", &cobra.Command{

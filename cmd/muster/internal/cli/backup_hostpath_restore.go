@@ -21,18 +21,15 @@ func newHostPathRestore() *cobra.Command {
 	request := &volumev1.RestoreHostPathRequest{}
 	c := &cobra.Command{
 		Use:   "restore PATH",
-		Short: "Restore a node's directory from a backup",
-		Long: `Restore a directory that you have included in backups.
+		Short: "Restore a node's directory from another cluster's backup",
+		Long: `Restore a directory from a backup that needs --key-file. For this cluster's backups, use
+muster restore /PATH.
 
 Nothing is overwritten: the target must be missing or empty, and no running pod may mount
 it. The directory appears only when it is complete. If you interrupt the command, run it
 again.`,
-		Example: `  # Restore a lost directory
-  muster backup host-path restore /srv/postgres
-
-  # Restore a copy on another node
-  muster backup host-path restore /srv/postgres --to /srv/postgres-copy --to-node worker2`,
-		Args: cmdline.ExactArgs(1),
+		Example: `  muster backup host-path restore /srv/postgres --key-file recovery.key --to-node worker2`,
+		Args:    cmdline.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			if request.Path, err = hostPathArgument(args[0]); err != nil {
 				return err

@@ -30,9 +30,11 @@ func newBackupRestore() *cobra.Command {
 	o := &restoreOptions{request: request}
 	c := &cobra.Command{
 		Use:   "restore --namespace NAMESPACE",
-		Short: "Restore a namespace or a PVC from a backup into the running cluster",
-		Long: `Restore a namespace with its objects and volume data, or one PersistentVolumeClaim
-(PVC), from a backup in the server's destination.
+		Short: "Copy a namespace from a backup, or restore only its missing objects",
+		Long: `To get lost data back, use muster restore. This command is for the other cases: a copy in
+another namespace (--into), another cluster's backup (--key-file), and objects that are
+missing from a namespace whose data must stay (--keep-existing). It restores a namespace,
+or one PersistentVolumeClaim (PVC), from a backup in the server's destination.
 
 Each volume gets the data of the newest backup that has it, and its pods wait for that
 data. A volume is restored once a pod that uses it is scheduled, even if you interrupt
@@ -46,12 +48,14 @@ to a host path or an NFS export, because the copy would use the original's files
 Unfinished Jobs are restored suspended, and checked rollouts at their stable revision.
 
 To restore a whole cluster, use ` + "`muster backup restore-cluster`" + `.`,
-		Example: `  # Preview the restore of a deleted namespace, and then restore it
-  muster backup restore --namespace shop --dry-run
-  muster backup restore --namespace shop
+		Example: `  # Restore a copy alongside the original
+  muster backup restore --namespace shop --into shop-copy
 
-  # Restore a PVC alongside the present one
-  muster backup restore --namespace shop --pvc data-db-0 --as data-old`,
+  # Restore a namespace of another cluster
+  muster backup restore --namespace shop --key-file recovery.key
+
+  # Preview the restore of missing objects
+  muster backup restore --namespace shop --keep-existing --dry-run`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return cmdline.UsageError(errors.New(

@@ -47,7 +47,7 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"get", "nodes"}, 2, "use kubectl for that"},
 		{[]string{"get", "pods", "-o", "wide"}, 2, "use kubectl for that"},
 		{[]string{"server", "list"}, 2, "`muster member list` lists the servers"},
-		{[]string{"restore", "monday.snap"}, 2, "did you mean `muster backup`?"},
+		{[]string{"restore"}, 2, "`muster restore --list` shows the applications"},
 		{[]string{"backup", "restore", "monday.snap"}, 2, "use `muster backup restore-cluster`"},
 		{[]string{"snapshot", "polish"}, 2, `unknown command "polish" for "muster snapshot"`},
 		{[]string{"snapshot", "list"}, 2, "see `muster backup --help`"},

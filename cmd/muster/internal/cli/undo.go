@@ -35,10 +35,12 @@ in the namespace. The creation of a namespace or a CRD can be reverted only by i
 To revert a deployment of a Compose project, of a Git source or of muster apply --prune,
 specify application/NAME. The command then deploys the last earlier revision that has
 succeeded, with its Secrets. It starts no task, and changes no volume's data.
+To roll back the data too, or to bring back a deleted application or namespace, use
+muster restore.
 
 Unless you specify an object, an undo covers all changes of the same run of kubectl or
 muster. Promoting a rollout does not count as a change. To revert a Helm command, use
-helm rollback. You can undo helm uninstall if the release had local volumes.
+helm rollback.
 
 The command shows a diff and what it cannot restore, and asks for confirmation. It then
 commits one transaction, with your permissions and the usual admission checks. The undo
@@ -59,8 +61,7 @@ skipped. Finished Jobs are skipped.`,
   muster undo application/shop
   muster undo application/shop --to-revision 3
 
-  # Restore a deleted namespace, or only one object of it
-  muster undo namespace/shop
+  # Restore only one object of a deleted namespace
   muster undo namespace/shop --only configmap/settings
 
   # Create a PersistentVolumeClaim with an empty volume, if no backup has its data

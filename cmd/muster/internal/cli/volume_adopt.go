@@ -46,7 +46,7 @@ Without arguments, list the orphaned volumes that the nodes have reported. With 
 create a PersistentVolume for it, with the reclaim policy Retain, and a
 PersistentVolumeClaim (PVC). Adopt a volume before you deploy its workload.
 
-muster volume trash lists, restores and purges orphaned volumes too.`,
+muster volume trash lists and purges orphaned volumes too.`,
 		Example: `  muster volume adopt
   muster volume adopt pvc-0b6f1c52-8e0d-4c47-9a57-3d2f6a1e9b10 --namespace shop --pvc data-db-0 --size 10Gi`,
 		Args: cmdline.MaxArgs(1),

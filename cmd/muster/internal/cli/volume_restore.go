@@ -24,9 +24,9 @@ func newVolumeHistory() *cobra.Command {
 		Short: "List the snapshots, backups and deleted data of a PVC",
 		Long: `List the restore points of a PersistentVolumeClaim (PVC), newest first: its snapshots, its
 backups, and its data in the trash. The PVC and its namespace need not exist any more.
-Pass an ID to muster volume restore.`,
-		Example: `  muster volume history data-db-0 -n shop`,
-		Args:    cmdline.ExactArgs(1),
+
+muster restore pvc/NAME --list replaces this command.`,
+		Args: cmdline.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			access, client, err := f.access.Connect()
 			if err != nil {
@@ -61,17 +61,15 @@ func newVolumeRestore() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore PVC ID",
 		Short: "Restore a snapshot, a backup or deleted data of a PVC",
-		Long: `Restore one of the restore points that muster volume history lists. By default, the data
+		Long: `Restore one of the restore points of a PVC, such as snapshot/NAME. By default, the data
 goes into a new PersistentVolumeClaim (PVC), and a deleted PVC gets its former name. A
 missing namespace is created.
 
 With --in-place, the PVC keeps its data until the new PVC is complete. The servers then
 stop the PVC's pods, exchange the data, and move the replaced data to the trash.
-A restore continues if you interrupt this command.`,
-		Example: `  muster volume restore data-db-0 snapshot/data-db-0-before-upgrade -n shop
+A restore continues if you interrupt this command.
 
-  # Roll the volume back
-  muster volume restore data-db-0 snapshot/data-db-0-before-upgrade -n shop --in-place`,
+muster restore replaces this command, and restores all volumes of an application together.`,
 		Args: cmdline.ExactArgs(2),
 		RunE: f.run,
 	}

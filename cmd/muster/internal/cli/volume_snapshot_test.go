@@ -210,7 +210,7 @@ func TestVolumeSnapshots(t *testing.T) {
 	c.agent.mu.Unlock()
 	c.apply(`{apiVersion: v1, kind: Pod, metadata: {name: db, namespace: default}, spec: {containers: [{name: c, image: db}],
   volumes: [{name: a, persistentVolumeClaim: {claimName: data}}, {name: b, persistentVolumeClaim: {claimName: wal}}]}}`)
-	if code, _, errs := run("volume", "snapshot", "db"); code != 1 || !strings.Contains(errs, "muster volume snapshot-api") {
+	if code, _, errs := run("volume", "snapshot", "db", "--set", "first"); code != 0 || !strings.Contains(errs, "Installed the VolumeSnapshot CRDs") {
 		t.Fatalf("without CRDs: code %d, %s", code, errs)
 	}
 	if code, out, errs := run("volume", "snapshot-api"); code != 0 {
@@ -234,7 +234,7 @@ func TestVolumeSnapshots(t *testing.T) {
 	c.contentsCannotBeTakenOver()
 	c.cloneHoldsItsSource()
 	c.readinessFollowsTheData()
-	if batches, _ := c.agent.calls(); !slices.Equal(batches, []int{1, 2}) {
+	if batches, _ := c.agent.calls(); !slices.Equal(batches, []int{1, 2, 2}) {
 		t.Errorf("the agent got batches of %v snapshots, want the pod's volumes together and no retry", batches)
 	}
 }

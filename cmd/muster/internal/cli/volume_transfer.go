@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumetransfer"
 	"github.com/musterhq/muster/internal/text/bytesize"
 	"github.com/musterhq/muster/internal/text/printable"
@@ -124,8 +125,8 @@ such as device files, is omitted with a warning.`,
 				return err
 			}
 			if result.TrashID != "" {
-				c.PrintErrf("The former data is in the trash. To bring it back, run: muster volume trash restore %s -n %s --overwrite\n",
-					printable.Escape(result.TrashID), result.Namespace)
+				c.PrintErrf("The former data is in the trash. To bring it back, run: muster restore pvc/%s -n %s --at %s\n",
+					result.PVC, result.Namespace, printable.Escape(volumeclient.TrashPoint(result.Node, result.TrashID)))
 			}
 			where := fmt.Sprintf("into PVC %s/%s on node %s", result.Namespace, result.PVC, result.Node)
 			return f.print(c.OutOrStdout(), result, "imported", where)

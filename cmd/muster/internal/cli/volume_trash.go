@@ -28,10 +28,12 @@ import (
 func newVolumeTrash() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "trash",
-		Short: "List, restore and purge the data of deleted volumes",
+		Short: "List and purge the data of deleted volumes",
 		Long: `A node keeps the data of a deleted or overwritten local volume in its trash, by default for
 seven days, unless it needs the disk space. The trash also lists orphaned volumes, and
-copies that a failover has set aside. These stay until you purge them.`,
+copies that a failover has set aside. These stay until you purge them.
+
+To bring data back, use muster restore.`,
 	}
 	c.AddCommand(newTrashList(), newTrashRestore(), newTrashPurge())
 	return c
@@ -170,14 +172,7 @@ func newTrashRestore() *cobra.Command {
 newest data. An ID selects any entry of the list, and restores it under its former name
 and namespace, unless you specify others. A missing namespace is created.
 
-To restore a namespace or a PVC together with its workloads, use muster undo.`,
-		Example: `  muster volume trash restore data-db-0 -n shop
-
-  # Revert an import, or replace the empty PVC that a StatefulSet has created
-  muster volume trash restore data-db-0 -n shop --overwrite
-
-  # Revert muster compose down --volumes
-  muster volume trash restore --project shop`,
+muster restore replaces this command, and restores all volumes of an application together.`,
 		RunE: func(c *cobra.Command, names []string) error {
 			size, err := resource.ParseQuantity(cmp.Or(f.size, "0"))
 			switch {

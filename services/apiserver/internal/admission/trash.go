@@ -15,19 +15,19 @@ import (
 // whether the node will keep the data. Muster's own clients have their own report.
 func mentionTrash(r *Request, manager string) {
 	const format = "The data of %s goes to the trash of its node, unless that is disabled or the disk is short of space. " +
-		"To bring it back, run `muster %s`"
+		"To bring it back, run `muster restore %s`"
 	if manager == applyManager || manager == dashboardManager {
 		return
 	}
 	switch obj := r.Old.(type) {
 	case *corev1.PersistentVolumeClaim:
 		if obj.DeletionTimestamp == nil && goesToTrash(r.View.Peek, obj) {
-			r.Warn(fmt.Sprintf(format, "PersistentVolumeClaim "+obj.Name, "volume trash restore "+obj.Name+" -n "+obj.Namespace))
+			r.Warn(fmt.Sprintf(format, "PersistentVolumeClaim "+obj.Name, "pvc/"+obj.Name+" -n "+obj.Namespace))
 		}
 	case *corev1.Namespace:
 		for found := range r.View.List("persistentvolumeclaims", obj.Name) {
 			if claim := decodeFound[corev1.PersistentVolumeClaim](found, true); claim != nil && goesToTrash(r.View.Peek, claim) {
-				r.Warn(fmt.Sprintf(format, "each local volume", "undo namespace/"+obj.Name))
+				r.Warn(fmt.Sprintf(format, "each local volume", "namespace/"+obj.Name))
 				return
 			}
 		}

@@ -24,7 +24,7 @@ spec:
 		var warnings string
 		r := &admission.Request{Operation: admission.Delete, Kind: kind, Namespace: key.Namespace, Name: key.Name, Old: v[key], View: v}
 		r.Warn = func(text string) { warnings += text }
-		if err := admission.GuardData(r, "kubectl"); err != nil || strings.Contains(warnings, "trash restore data") != promised {
+		if err := admission.GuardData(r, "kubectl"); err != nil || strings.Contains(warnings, "muster restore pvc/data -n shop") != promised {
 			t.Errorf("features %q: %q, %v", features, warnings, err)
 		}
 	}

@@ -177,7 +177,7 @@ func (c *Claims) add(pod *corev1.Pod, volume *corev1.Volume, k key) (blocked, re
 
 func lost(claim *corev1.PersistentVolumeClaim) (blocked, remedy string) {
 	return fmt.Sprintf("persistentvolumeclaim %q bound to non-existent persistentvolume %q", claim.Name, claim.Spec.VolumeName),
-		fmt.Sprintf("recreate the PersistentVolume %q, or get its data with `muster volume adopt` or `muster backup restore`", claim.Spec.VolumeName)
+		fmt.Sprintf("recreate the PersistentVolume %q, or get its data with `muster volume adopt` or `muster restore`", claim.Spec.VolumeName)
 }
 
 func (c *Claims) addUnbound(claim *corev1.PersistentVolumeClaim) (blocked, remedy string) {

@@ -167,7 +167,7 @@ func (cfg Config) checkClaimsExist(ctx context.Context, manifests []manifest.Man
 		}
 		_, err := sdk.Get[*corev1.PersistentVolumeClaim](ctx, cfg.Client, cmp.Or(m.Namespace, cfg.Namespace), m.Name)
 		if apierrors.IsNotFound(err) {
-			err = fmt.Errorf("%s no longer exists: restore it first; `muster volume trash list` shows the deleted volumes", inNamespace(m))
+			err = fmt.Errorf("%s no longer exists: restore it first with `muster restore pvc/%s -n %s`", inNamespace(m), m.Name, cmp.Or(m.Namespace, cfg.Namespace))
 		}
 		errs = append(errs, err)
 	}

@@ -87,10 +87,9 @@ func (d *deployment) renewVolumes(ctx context.Context) error {
 	for _, u := range d.Units {
 		u.Replaced = slices.ContainsFunc(stopping, func(old *unit.Unit) bool { return old.Name() == u.Name() })
 	}
-	names, ids := d.client.trashed(ctx, claims)
-	if len(ids) > 0 {
-		_, _ = fmt.Fprintf(d.Report.Log(), "The old data of %s is in the trash. To bring it back, run down, and: "+
-			"muster volume trash restore %s -n %s --overwrite\n", strings.Join(names, ", "), strings.Join(ids, " "), d.Namespace)
+	if names := d.client.trashed(ctx, claims); len(names) > 0 {
+		_, _ = fmt.Fprintf(d.Report.Log(), "The old data of %s is in the trash. To find its restore point, run: muster restore %s -n %s --list\n",
+			strings.Join(names, ", "), d.client.Project, d.Namespace)
 	}
 	return nil
 }

@@ -128,8 +128,8 @@ func (d *deployment) checkVolumesExist() error {
 		for _, volume := range workload.Template(u.Workload).Spec.Volumes {
 			claim := volume.PersistentVolumeClaim
 			if claim != nil && d.Before[watched.Key{Kind: update.ClaimKind, Name: claim.ClaimName}] == nil {
-				errs = append(errs, fmt.Errorf("service %s: volume %s no longer exists: restore it first; `muster volume trash list` shows the deleted volumes",
-					u.Name(), claim.ClaimName))
+				errs = append(errs, fmt.Errorf("service %s: volume %s no longer exists: restore it first with `muster restore pvc/%[2]s -n %s`",
+					u.Name(), claim.ClaimName, d.Namespace))
 			}
 		}
 	}

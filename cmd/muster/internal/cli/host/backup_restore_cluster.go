@@ -39,7 +39,7 @@ machine returns, use --new-machines. The command names the volumes whose data th
 lacks. With --new-machines, it then fails after it has restored everything else, unless
 those volumes are excluded from backups. If the backup includes volumes, the images of the
 built-in registry are restored. Host paths are not: their pods wait until the data is in
-place, for example from ` + "`muster backup host-path restore`" + `.
+place, for example from ` + "`muster restore /PATH`" + `.
 
 The cluster keeps the recovery key of an encrypted backup. After a security breach, run
 ` + "`muster rotate recovery-key FILE`" + `.

@@ -115,8 +115,8 @@ func (s *driftRules) repair(d Drift) (next string, c command) {
 	next, c = s.redeploy(d)
 	for _, difference := range d.Differences {
 		if claim := difference.ref(); difference.Missing && claim.kind == claims {
-			const first = "First undo the deletion of the PVC, or bring it back with `muster restore`, because a deployment creates an empty volume. "
-			return first + next, claims.in(claim.namespace).needs("create", claim.command("muster undo"))
+			const first = "First restore the PVC, because a deployment creates an empty volume. "
+			return first + next, claims.in(claim.namespace).needs("create", commandLine("muster restore %s -n %s", "pvc/"+claim.name, claim.namespace))
 		}
 	}
 	return next, c

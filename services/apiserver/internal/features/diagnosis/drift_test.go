@@ -55,7 +55,7 @@ func TestDrift(t *testing.T) {
 			"FAILING Drift …Target apps of Git source site … | muster git sync site -n shop", "muster git sync"},
 		"removed source": {application.Compose, git, differences{gone}, nil, "FAILING Drift", "muster compose up"},
 		"data first": {application.Compose, git, differences{gone, noClaim}, list{runner},
-			"FAILING Drift … | muster undo persistentvolumeclaim/data -n shop", "empty volume"},
+			"FAILING Drift … | muster restore pvc/data -n shop", "empty volume"},
 		"its route fails": {application.Compose, cli, differences{gone}, list{exposed, ingress("web", 80)},
 			"FAILING Drift …[Ingress/site Service/web Deployment/web] …responds with 503", "muster compose up"},
 		"another problem names it": {application.Compose, cli, differences{noService}, list{ingress("web", 80)},

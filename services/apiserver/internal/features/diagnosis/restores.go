@@ -65,7 +65,7 @@ func (s *volumeRules) inPlaceRestore(claim *corev1.PersistentVolumeClaim) {
 	s.report(p)
 }
 
-// listMoments returns the command that lists the moments to which a PVC can be restored.
+// listMoments returns the command that lists the restore points of a PVC.
 func listMoments(claim ref) command {
 	return claim.needs("get", commandLine("muster restore %s -n %s --list", "pvc/"+claim.name, claim.namespace))
 }

@@ -47,14 +47,14 @@ func (all Endpoints) Lines() string {
 	return text.String()
 }
 
-// Trash has the deleted PVCs whose data can be restored, and the IDs of that data.
+// Trash has the deleted PVCs whose data can be restored.
 type Trash struct {
-	Namespace   string
-	Claims, IDs []string
+	Project, Namespace string
+	Claims             []string
 }
 
 // Lines implements Result.
 func (t Trash) Lines() string {
-	return fmt.Sprintf("The data of %s is in the trash. To bring it back before the next up, run: muster volume trash restore %s -n %s\n",
-		strings.Join(t.Claims, ", "), strings.Join(t.IDs, " "), t.Namespace)
+	return fmt.Sprintf("The data of %s is in the trash. To bring it back, run: muster restore %s -n %s\n",
+		strings.Join(t.Claims, ", "), t.Project, t.Namespace)
 }

@@ -217,6 +217,9 @@ func reasonOf(e *trashv1.Entry) string {
 	}[e.GetReason()]
 }
 
+// TrashPoint returns the value of `muster restore --at` that selects an entry of a node's trash.
+func TrashPoint(node, id string) string { return "trash/" + node + "/" + id }
+
 // NoteNewerTrash tells a user who restores a backup of a namespace, or of one of its PVCs, about data in the trash. The
 // note is only advice, so errors are ignored.
 func NoteNewerTrash(ctx context.Context, client *sdk.Client, out io.Writer, namespace, claim string) {
@@ -227,7 +230,7 @@ func NoteNewerTrash(ctx context.Context, client *sdk.Client, out io.Writer, name
 	for _, e := range entries {
 		if name := e.GetClaim().GetName(); !e.GetEvicted() && (claim == "" || claim == name) {
 			_, _ = fmt.Fprintln(out, printable.Escape(fmt.Sprintf("Note: the trash has the data that PVC %s had when it was deleted, which may be "+
-				"newer than the backup. To use it instead, run: muster volume trash restore %s -n %s --overwrite", name, e.GetId(), namespace)))
+				"newer than the backup. To use it instead, run: muster restore pvc/%[1]s -n %s --at %s", name, namespace, TrashPoint(e.GetNode(), e.GetId()))))
 		}
 	}
 }

@@ -18,7 +18,7 @@ func (c Change) ExchangesVolumes() bool { return slices.ContainsFunc(c.Objects, 
 func (p *planner) rejectExchange(c Change) {
 	if c.ExchangesVolumes() {
 		p.reject("an in-place restore has exchanged the volumes of two PVCs: to get the replaced data back, " +
-			"find it with `muster volume history`, and run `muster volume restore --in-place`")
+			"choose its restore point from `muster restore pvc/NAME --list`")
 	}
 }
 

@@ -44,7 +44,6 @@ func (p *planner) mentionTrash(was *Object) {
 	if pv == nil {
 		return
 	}
-	source, _ := localvolume.SourceOf(pv)
 	p.missing(KeyOf(was), "Its data is in the trash, but a new PVC has its name. "+
-		"Stop that PVC's pods, and run `muster volume trash restore %s -n %s --overwrite`.", source.Trash, was.GetNamespace())
+		"To replace that PVC's data, choose a restore point from `muster restore pvc/%s -n %s --list`.", was.GetName(), was.GetNamespace())
 }

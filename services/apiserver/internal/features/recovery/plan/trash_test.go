@@ -36,8 +36,8 @@ func TestUndoExplainsTheTrashIfNamesAreInUseAgain(t *testing.T) {
 	}}
 	history := deletedNamespace(object("PersistentVolumeClaim/data", "spec: {volumeName: old}"))
 	for want, live := range map[string]objects{
-		"its namespace is new":        nil,
-		"muster volume trash restore": {object("PersistentVolumeClaim/data", "spec: {volumeName: new}")},
+		"its namespace is new":    nil,
+		"muster restore pvc/data": {object("PersistentVolumeClaim/data", "spec: {volumeName: new}")},
 	} {
 		if got := fmt.Sprint(world{history: history, live: live}.describe(t, r)); !strings.Contains(got, want) {
 			t.Errorf("no %q in %s", want, got)

@@ -56,8 +56,8 @@ func (p *planner) rebind(claim, was *Object) bool {
 		reason = cmp.Or(why, reason)
 		unset(claim, "spec", "volumeName")
 		unset(claim, "metadata", "annotations", localvolume.AnnotationRestore)
-		p.skip(claim, "Not restored, because %s. If a backup has the data, do not create the PVC: run `muster backup restore -n %s --pvc %s`.",
-			reason, key.Namespace, key.Name)
+		p.skip(claim, "Not restored, because %s. If a backup has the data, do not create the PVC: run `muster restore pvc/%s -n %s`.",
+			reason, key.Name, key.Namespace)
 		return false
 	}
 	p.reserve(volume, claim)

@@ -113,7 +113,7 @@ func (c Cluster) reportHostPaths(uses []hostpaths.Use, policies hostpaths.Polici
 		policy, decided := policies.For(use.Node, use.Path)
 		if saved, ok := data[hostpaths.Handle(policy.Node, policy.Path)]; ok {
 			c.report("%s: backed up at %s. The pods of %s wait until you run "+
-				"`muster backup host-path restore %s --node %s --to-node NODE`",
+				"`muster restore %[5]s:%[4]s --as NODE:%[4]s`",
 				title, formatTime(saved.Taken), use.Workload(), policy.Path, policy.Node)
 			continue
 		}

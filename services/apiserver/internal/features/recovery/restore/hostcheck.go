@@ -91,9 +91,9 @@ func (n *namespace) inspect(ctx context.Context, node *corev1.Node, path string)
 	case hasData, exists && n.saved.KeepExisting:
 		return ""
 	case exists:
-		return fmt.Sprintf("the host path %s is empty on node %s (if it should have files, see `muster backup host-path restore`)", path, node.Name)
+		return fmt.Sprintf("the host path %s is empty on node %s (if it should have files, see `muster restore %[2]s:%[1]s`)", path, node.Name)
 	default:
-		return fmt.Sprintf("the host path %s is missing on node %s (see `muster backup host-path restore`)", path, node.Name)
+		return fmt.Sprintf("the host path %s is missing on node %s (see `muster restore %[2]s:%[1]s`)", path, node.Name)
 	}
 }
 

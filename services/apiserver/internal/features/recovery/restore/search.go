@@ -98,7 +98,7 @@ func (s *Service) notFound(ctx context.Context, r request, at step) error {
 	}
 	if at.volume.Annotations[localvolume.AnnotationPath] != "" {
 		s.event(ctx, at, corev1.EventTypeWarning, "RestoreIncomplete", "No node has files of the volume, and the backup lacks its data. "+
-			"Unless the volume was empty, join the node that has the data, promote the standby, or use `muster backup restore` with another backup")
+			"Unless the volume was empty, join the node that has the data, promote the standby, or use `muster restore` with another backup")
 	}
 	if at.node == nil {
 		return s.apply(ctx, r.put()...)

@@ -125,7 +125,7 @@ func (s *Service) discard(ctx context.Context, view state.View, r request, at st
 		meta := metav1.ObjectMeta{Namespace: r.Claim.Namespace, Name: r.Claim.Name, UID: r.Claim.UID}
 		about.claim = &corev1.PersistentVolumeClaim{ObjectMeta: meta}
 	}
-	message := fmt.Sprintf("The data from the backup of %s was not restored, because %s. To get the data, run `muster backup restore`",
+	message := fmt.Sprintf("The data from the backup of %s was not restored, because %s. To get the data, use `muster restore`",
 		formatTime(r.Data.Taken), at.reason)
 	s.event(ctx, about, corev1.EventTypeWarning, "RestoreCancelled", message)
 	if at.claim == nil || at.claim.UID != r.Claim.UID {

@@ -38,12 +38,12 @@ func (c *cluster) fromTrash(claim *corev1.PersistentVolumeClaim, was types.UID) 
 	case len(entries) == 0:
 		return nil, "", nil
 	case len(entries) > 1:
-		return nil, "several nodes have its data: choose an ID from `muster volume trash list`", nil
+		return nil, fmt.Sprintf("several nodes have its data: choose a restore point from `muster restore pvc/%s -n %s --list`", claim.Name, claim.Namespace), nil
 	case entries[0].GetEvicted():
 		return nil, fmt.Sprintf("node %s has deleted its data from the trash, because the disk was short of space", entries[0].GetNode()), nil
 	case c.objects.Authorize(c.ctx, "create", objects.Target{Kind: kind}) != nil:
-		return nil, fmt.Sprintf("you may not create PersistentVolumes. Its data is in the trash: first run `muster volume trash restore %s -n %s`",
-			entries[0].GetId(), claim.Namespace), nil
+		return nil, fmt.Sprintf("you may not create PersistentVolumes. Its data is in the trash: first run `muster restore pvc/%s -n %s`",
+			claim.Name, claim.Namespace), nil
 	}
 	if entries[0].GetEarlierNamespace() {
 		reason = "its namespace has been created again, and the users of the new namespace can read that data"
