@@ -55,7 +55,7 @@ spec:
         volumeMounts: [{name: v, mountPath: /v}]
 `
 
-// The steps are those of "Recover a deleted namespace" in docs/how-to/change-history.md.
+// The steps are those of "Volumes outside the trash" in docs/reference/restores.md.
 func TestRecoverDeletedNamespace(t *testing.T) {
 	c, kubectl := harness.NewExampleCluster(t, 3, 1)
 	muster := musterAs(c.Kubeconfig())

@@ -109,9 +109,9 @@ func Features() []Feature {
 		{Alerts, "[alerts](../how-to/alerts.md)"},
 		{DiskFailover, "[promoting a standby after a disk failure](../how-to/volume-failures.md#recover-from-missing-volume-data) while the node is `Ready`"},
 		{HistoryCommands, "[undoing a whole command](history.md#what-one-undo-covers)"},
-		{Trash, "[Restoring from the trash](../how-to/volume-trash.md), and its retention for a StorageClass or a volume"},
+		{Trash, "[Restoring from the trash](volumes.md#trash), and its retention for a StorageClass or a volume"},
 		{InPlaceRestores, "in-place restores"},
-		{HostPathBackups, "[backups of host paths](../how-to/host-paths.md), and their protection from a restored copy"},
+		{HostPathBackups, "[backups of host paths](../how-to/volume-backups.md#include-or-exclude-a-host-path), and their protection from a restored copy"},
 		{GitSources, "[Git sources](git.md)"},
 		{AlertIncidents, "the history of alerts"},
 		{MoreReceivers, "[some receivers](alerts.md#receivers)"},
@@ -120,6 +120,6 @@ func Features() []Feature {
 		{DockerBehaviour, "Docker's [restarts, devices, published ports and network names](docker-annotations.md)"},
 		{IngressHeaders, "[headers and redirects](ingress-annotations.md#headers-and-redirects) of Ingresses"},
 		{Applications, "[Revisions of applications](applications.md)"},
-		{Moments, "restoring several volumes to one moment"},
+		{Moments, "[`muster restore`](../how-to/restore.md)"},
 	}
 }

@@ -97,7 +97,7 @@ func workloadKeys() []Key {
 			"reference/api-limits.md#large-pods"),
 		annotation("muster.io/prune", nil, "`disabled`", "Keep the object when its manifest is removed", "how-to/apply-manifests.md#keep-an-object"),
 		annotation("muster.io/capture-on-update", nil, "`auto`, `always` or `never`", "Capture the application's volumes before an update",
-			"reference/applications.md#the-moment-before-an-update"),
+			"reference/applications.md#the-restore-point-before-an-update"),
 		annotation("muster.io/alert-rules", []string{"ConfigMap", "PrometheusRule.monitoring.coreos.com"}, "`true` or `false`",
 			"Evaluate the object's alerting rules", "how-to/alerts.md#add-custom-rules").asLabel(),
 	}
@@ -109,7 +109,7 @@ func volumeKeys() []Key {
 		annotation("muster.io/backup", volume, "`true` or `false`", "Include the volume in backups",
 			"how-to/volume-backups.md#exclude-a-volume").from("backup"),
 		annotation("muster.io/trash-days", volume, "0 to 365", "The days for which deleted data stays in the trash",
-			"how-to/volume-trash.md#change-the-retention").from("trashDays"),
+			"reference/volumes.md#trash-retention").from("trashDays"),
 		annotation(standby, volume, "`true` or `false`", "Keep a standby copy", page+"#request-a-standby").from("standby"),
 		annotation("muster.io/standby-interval", volume, "A duration", "The time between updates of the standby",
 			page+"#request-a-standby").from("standbyInterval").requires(standby),
