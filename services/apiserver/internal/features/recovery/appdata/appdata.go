@@ -5,13 +5,8 @@ package appdata
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/application"
@@ -28,12 +23,12 @@ const claimKind = "PersistentVolumeClaim"
 func Claims(view state.View, id application.ID) (claims []*corev1.PersistentVolumeClaim) {
 	record := recordOf(view, id)
 	for _, namespace := range namespacesOf(id, record) {
-		users := slices.DeleteFunc(usersIn(view, namespace), func(u user) bool { return u.id != id })
+		users := slices.DeleteFunc(usersIn(view, namespace), func(w Workload) bool { return w.id != id })
 		for claim := range stored.List[corev1.PersistentVolumeClaim](view, "persistentvolumeclaims", namespace) {
 			owner, isDeployed := application.IDOf(claim)
 			isOwn := isDeployed && owner == id
 			isListed := !isDeployed && namespace == id.Namespace && lists(record, claim)
-			isUsed := slices.ContainsFunc(users, func(u user) bool { return u.uses(claim.Name) })
+			isUsed := slices.ContainsFunc(users, func(w Workload) bool { return w.Uses(claim.Name) })
 			if isOwn || isListed || isUsed {
 				claims = append(claims, claim)
 			}
@@ -66,7 +61,7 @@ func Of(view state.View, claim *corev1.PersistentVolumeClaim) (application.ID, b
 		return id, true
 	}
 	for _, u := range usersIn(view, claim.Namespace) {
-		if u.uses(claim.Name) {
+		if u.Uses(claim.Name) {
 			return u.id, true
 		}
 	}
@@ -102,55 +97,4 @@ func namespacesOf(id application.ID, record application.Record) []string {
 
 func lists(record application.Record, claim *corev1.PersistentVolumeClaim) bool {
 	return slices.Contains(record.Objects, application.Object{Kind: claimKind, Namespace: claim.Namespace, Name: claim.Name})
-}
-
-// user is a workload of an application.
-type user struct {
-	id        application.ID
-	locations []poddata.Location
-	// prefixes are followed by an ordinal in the names of a StatefulSet's PVCs.
-	prefixes []string
-}
-
-func (u user) uses(claim string) bool {
-	for _, l := range u.locations {
-		if l.Kind == poddata.Claim && l.Name == claim {
-			return true
-		}
-	}
-	return slices.ContainsFunc(u.prefixes, func(prefix string) bool {
-		ordinal, hasPrefix := strings.CutPrefix(claim, prefix)
-		_, err := strconv.ParseUint(ordinal, 10, 32)
-		return hasPrefix && err == nil
-	})
-}
-
-// usersIn returns the workloads in a namespace that applications have deployed.
-func usersIn(view state.View, namespace string) (users []user) {
-	add := func(o metav1.Object, spec *corev1.PodSpec, prefixes ...string) {
-		if id, isDeployed := application.IDOf(o); isDeployed {
-			users = append(users, user{id: id, locations: poddata.Of(spec), prefixes: prefixes})
-		}
-	}
-	for o := range stored.List[appsv1.StatefulSet](view, "statefulsets.apps", namespace) {
-		add(o, &o.Spec.Template.Spec, prefixesOf(o)...)
-	}
-	for o := range stored.List[appsv1.Deployment](view, "deployments.apps", namespace) {
-		add(o, &o.Spec.Template.Spec)
-	}
-	for o := range stored.List[appsv1.DaemonSet](view, "daemonsets.apps", namespace) {
-		add(o, &o.Spec.Template.Spec)
-	}
-	for o := range stored.List[batchv1.CronJob](view, "cronjobs.batch", namespace) {
-		add(o, &o.Spec.JobTemplate.Spec.Template.Spec)
-	}
-	for o := range stored.List[batchv1.Job](view, "jobs.batch", namespace) {
-		add(o, &o.Spec.Template.Spec)
-	}
-	for o := range stored.List[corev1.Pod](view, "pods", namespace) {
-		if metav1.GetControllerOf(o) == nil {
-			add(o, &o.Spec)
-		}
-	}
-	return users
 }
