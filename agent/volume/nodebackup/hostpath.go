@@ -185,7 +185,7 @@ func (h Host) checkVacant(path, target string) error {
 		return directory.ErrHasData
 	}
 	if mounted, _ := mountinfo.Mounted(target); exists && mounted {
-		return fmt.Errorf("%s is a mount point, which a restore cannot replace: restore into another directory with --to, and copy the files", path)
+		return fmt.Errorf("%s is a mount point, which a restore cannot replace: restore into another directory, and copy the files", path)
 	}
 	for _, pod := range h.Pods() {
 		for _, l := range poddata.Mounts(&pod.Spec) {

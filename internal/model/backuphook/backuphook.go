@@ -17,6 +17,11 @@ const DefaultTimeout = 30 * time.Second
 // Domain is a part of every annotation's name.
 const Domain = "hook.backup.velero.io"
 
+// HasRestoreHook reports whether a pod has a command that Velero would run after a restore. Muster does not run it.
+func HasRestoreHook(pod *corev1.Pod) bool {
+	return pod.Annotations["post.hook.restore.velero.io/command"] != "" || pod.Annotations["init.hook.restore.velero.io/container-image"] != ""
+}
+
 // Phase says when a hook runs.
 type Phase string
 

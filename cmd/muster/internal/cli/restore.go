@@ -178,12 +178,12 @@ func (f *restoreFlags) restore(c *cobra.Command, client history.Client, timeline
 			return err
 		})
 	}
-	if !plan.Replaces {
+	if !plan.NeedsConfirmation() {
 		c.PrintErrln(plan.String())
 	} else if err := f.confirm.AskAbout(c, plan.String()); err != nil {
 		return err
 	}
-	const pending = "the servers continue with the data, as `muster status` shows; repeat the command to complete the restore"
+	const pending = "the servers continue with the data; repeat the command to complete the restore"
 	if err := within(c.Context(), f.timeout, pending, plan.Run); err != nil {
 		return err
 	}

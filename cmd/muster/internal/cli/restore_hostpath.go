@@ -82,7 +82,8 @@ func (f *restoreFlags) backupsOf(c *cobra.Command, dir string) (*recoveryv1.Time
 	timeline := &recoveryv1.Timeline{Target: &recoveryv1.Target{Kind: restore.Directory, Name: dir}, Deleted: true}
 	for _, file := range slices.DeleteFunc(files, func(e backupclient.Entry) bool { return e.Volumes == 0 }) {
 		timeline.Moments = append(timeline.Moments, &recoveryv1.Moment{
-			Id: path.Base(file.File), Time: timestamppb.New(file.Taken), Occasion: recoveryv1.Occasion_OCCASION_BACKUP, Description: "Backup",
+			Id: path.Base(file.File), Time: timestamppb.New(file.Taken), Occasion: recoveryv1.Occasion_OCCASION_BACKUP,
+			Description: "Backup, which may lack the directory",
 		})
 	}
 	return timeline, err

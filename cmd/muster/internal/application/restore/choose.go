@@ -68,6 +68,7 @@ func hasID(m *recoveryv1.Moment, id string) bool {
 
 // obvious returns the last state of a deleted target. After several deletions, the newest data may be that of an empty successor.
 func obvious(t *recoveryv1.Timeline, all []*recoveryv1.Moment) (*recoveryv1.Moment, error) {
+	all = fromLastDeletion(all)
 	if !t.GetDeleted() || len(all) == 0 || all[0].GetUnavailable() != "" {
 		return nil, ErrChoose
 	}
@@ -76,6 +77,23 @@ func obvious(t *recoveryv1.Timeline, all []*recoveryv1.Moment) (*recoveryv1.Mome
 		return nil, ErrChoose
 	}
 	return all[0], nil
+}
+
+// fromLastDeletion omits the newest restore points if they have only PVCs that the last deletion has kept. Backups continue for these PVCs.
+func fromLastDeletion(all []*recoveryv1.Moment) []*recoveryv1.Moment {
+	i := slices.IndexFunc(all, func(m *recoveryv1.Moment) bool { return m.GetOccasion() == deletionOccasion })
+	if i < 0 || all[i].GetChange() == 0 {
+		return all
+	}
+	wasDeleted := func(p *recoveryv1.Point) bool {
+		return slices.ContainsFunc(all[i].GetPoints(), func(deleted *recoveryv1.Point) bool { return deleted.GetClaim() == p.GetClaim() })
+	}
+	for _, later := range all[:i] {
+		if later.GetOccasion() == updateOccasion || slices.ContainsFunc(later.GetPoints(), wasDeleted) {
+			return all
+		}
+	}
+	return all[i:]
 }
 
 // ofRevision returns the last data of a revision. A backup may have begun before the update and ended after it.

@@ -25,6 +25,11 @@ func TestChoose(t *testing.T) {
 	evicted.Unavailable = "The node has deleted the data."
 	deletion := moment("deletion", 3, recoveryv1.Occasion_OCCASION_DELETION, 0)
 	earlier := moment("earlier", 2, recoveryv1.Occasion_OCCASION_DELETION, 0)
+	uninstall := moment("uninstall", 3, recoveryv1.Occasion_OCCASION_DELETION, 0)
+	uninstall.Change = 7
+	kept := moment("kept", 4, recoveryv1.Occasion_OCCASION_BACKUP, 0)
+	kept.Points[0].Claim = "data-db-0"
+	again := moment("again", 4, recoveryv1.Occasion_OCCASION_BACKUP, 0)
 	deployed := &recoveryv1.Timeline{Moments: []*recoveryv1.Moment{
 		moment("replaced", 8, recoveryv1.Occasion_OCCASION_REPLACEMENT, 1),
 		evicted,
@@ -46,6 +51,8 @@ func TestChoose(t *testing.T) {
 		"typo":                       {deployed, restore.At{Text: "bakup"}, "neither a time nor the ID"},
 		"no default while deployed":  {deployed, restore.At{}, "choose a restore point"},
 		"deleted once":               {&recoveryv1.Timeline{Deleted: true, Moments: []*recoveryv1.Moment{deletion}}, restore.At{}, "deletion"},
+		"backup of a kept PVC":       {&recoveryv1.Timeline{Deleted: true, Moments: []*recoveryv1.Moment{kept, uninstall}}, restore.At{}, "uninstall"},
+		"backup of a successor":      {&recoveryv1.Timeline{Deleted: true, Moments: []*recoveryv1.Moment{again, uninstall}}, restore.At{}, "choose a restore point"},
 		"deleted twice":              {&recoveryv1.Timeline{Deleted: true, Moments: []*recoveryv1.Moment{deletion, earlier}}, restore.At{}, "choose a restore point"},
 	} {
 		chosen, err := restore.Choose(c.timeline, c.at)

@@ -157,11 +157,15 @@ func (p *Plan) planSecrets(ctx context.Context) {
 }
 
 func (p *Plan) planRollback(ctx context.Context, t *recoveryv1.Timeline) error {
+	if p.Target.GetKind() != Application {
+		return nil
+	}
 	if t.GetRecord() == "" {
+		p.warn("The application keeps its present images and variables, because it has no revisions. For a Helm release, run `helm rollback` first.")
 		return nil
 	}
 	if p.moment.GetRevision() == 0 {
-		p.warn("The application keeps its present images and variables, because it no longer has the revision of that time.")
+		p.warn("The application keeps its present images and variables, because it has no revision of that time.")
 		return nil
 	}
 	id := application.ID{Namespace: p.Target.GetNamespace(), Kind: application.Kind(t.GetRecord()), Name: p.Target.GetName()}
@@ -230,8 +234,17 @@ func (p *Plan) planObjects(ctx context.Context) error {
 		return fmt.Errorf("%s%w", preview.String(), err)
 	}
 	p.Steps = append(p.Steps, "Create the namespace's missing objects from the backup.\n"+strings.TrimSpace(preview.String()))
+	if p.exceedsTarget() {
+		p.warn("The objects may include other workloads that were deleted since the backup.")
+	}
 	return nil
 }
+
+// exceedsTarget reports whether the restore may create the objects of other targets.
+func (p *Plan) exceedsTarget() bool { return p.objects != nil && p.Target.GetKind() != Namespace }
+
+// NeedsConfirmation is false if the restore only creates what the user has named.
+func (p *Plan) NeedsConfirmation() bool { return p.Replaces || p.exceedsTarget() }
 
 // String describes the restore for a confirmation.
 func (p *Plan) String() string {

@@ -30,7 +30,7 @@ type Captured struct {
 
 // Capture takes the moment before a content replaces the newest revision, if policy/capture calls for one. Call it before
 // Claim: a retry then finds its content claimed, and does not capture what the first attempt has changed. A failure is only
-// a warning. repeatsTasks is as in capture.Update.
+// a warning. An application without a revision may have data from an older client. repeatsTasks is as in capture.Update.
 func (s *Store) Capture(ctx context.Context, r Request, content Content, repeatsTasks bool) Captured {
 	number, mode, isDue := s.planCapture(r, content, repeatsTasks)
 	if !isDue {
@@ -50,6 +50,8 @@ func (s *Store) Capture(ctx context.Context, r Request, content Content, repeats
 		return s.describeCapture(response)
 	case ctx.Err() != nil, code == codes.Unimplemented, code == codes.Aborted: // Claim reports an interruption or a conflict.
 		return Captured{}
+	case number == 0 && code == codes.PermissionDenied: // Every deployment of a user who may not write the record is the first.
+		return Captured{}
 	}
 	return s.describeCapture(&recoveryv1.CaptureResponse{Skipped: recoveryv1.Skip_SKIP_FAILED, Detail: status.Convert(err).Message()})
 }
@@ -58,7 +60,7 @@ func (s *Store) planCapture(r Request, content Content, repeatsTasks bool) (numb
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	number = s.record.Number()
-	if number == 0 || r.SkipCapture || r.Replans != 0 || s.isNewest(content.encode()) {
+	if r.SkipCapture || r.Replans != 0 || s.isNewest(content.encode()) {
 		return number, mode, false
 	}
 	previous, err := s.content(number) // Without it, all workloads count as new.
@@ -112,13 +114,13 @@ func (s *Store) describeCapture(r *recoveryv1.CaptureResponse) (c Captured) {
 }
 
 func (s *Store) describeMoment(r *recoveryv1.CaptureResponse) string {
-	at := r.GetMoment()
+	at := r.GetMoment() // The restore searches for the namespace, which may not be that of the record.
 	if r.GetRevision() != 0 {
-		at = fmt.Sprintf("revision/%d", r.GetRevision())
+		at = fmt.Sprintf("revision/%d -n %s", r.GetRevision(), s.ID.Namespace)
 	}
 	text := "the data is captured"
 	if omitted := r.GetOmitted(); len(omitted) > 0 {
 		text += ", except for PVC " + strings.Join(omitted, ", ")
 	}
-	return printable.Escape(fmt.Sprintf("%s; `muster restore %s --at %s -n %s` returns to it", text, s.ID.Name, at, s.ID.Namespace))
+	return printable.Escape(fmt.Sprintf("%s; `muster restore %s --at %s` returns to it", text, s.ID.Name, at))
 }

@@ -33,7 +33,7 @@ func TestWhichRequestsCapture(t *testing.T) {
 	}{
 		"update":                 {storeWith(old), Request{}, true},
 		"rollback":               {storeWith(old), Request{Restores: 1}, true},
-		"first deployment":       {&Store{}, Request{}, false},
+		"first revision":         {&Store{}, Request{}, true},
 		"retry":                  {storeWith(next), Request{RetryFailed: true}, false},
 		"second plan":            {storeWith(old), Request{Replans: 1}, false},
 		"restore":                {storeWith(old), Request{Restores: 1, SkipCapture: true}, false},

@@ -70,24 +70,23 @@ func claimsByNamespace(volumes []volume) map[string][]string {
 	return claims
 }
 
-// newMoment describes the moment at the end of an application's newest revision.
+// newMoment describes the moment at the end of an application's newest revision, or before its first revision.
 func newMoment(view state.View, id application.ID, number int) (*trashv1.Moment, error) {
-	configMap := stored.Get[corev1.ConfigMap](view, "configmaps", id.Namespace, id.RecordName())
-	if configMap == nil {
-		return nil, status.Errorf(codes.NotFound, "application %s has no revisions", id.Name)
+	var record application.Record
+	if configMap := stored.Get[corev1.ConfigMap](view, "configmaps", id.Namespace, id.RecordName()); configMap != nil {
+		var err error
+		if record, err = application.Of(configMap); err != nil {
+			return nil, status.Error(codes.FailedPrecondition, err.Error())
+		}
 	}
-	record, err := application.Of(configMap)
-	if err != nil {
-		return nil, status.Error(codes.FailedPrecondition, err.Error())
-	}
-	if number == 0 || record.Number() != number {
+	if record.Number() != number {
 		return nil, status.Errorf(codes.Aborted, "the newest revision of application %s is %d, not %d", id.Name, record.Number(), number)
 	}
 	moment := &trashv1.Moment{
 		Id: strings.ToLower(rand.Text()[:8]), Description: fmt.Sprintf("Before revision %d", number+1), Application: string(id.Kind) + "/" + id.Name,
 	}
 	// Otherwise the record does not say what has written the data.
-	if application.IsCurrent(stored.Get[corev1.ConfigMap](view, "configmaps", id.Namespace, id.IndexName())) {
+	if number > 0 && application.IsCurrent(stored.Get[corev1.ConfigMap](view, "configmaps", id.Namespace, id.IndexName())) {
 		moment.Revision = int32(number)
 		moment.RevisionTime = timestamppb.New(record.Newest().Time)
 	}

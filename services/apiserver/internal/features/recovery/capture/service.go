@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -101,6 +102,9 @@ func (s *Service) capture(ctx context.Context, r *recoveryv1.CaptureRequest) (*r
 	c := &capture{Config: s.cfg, parts: parts, pods: podsOf(view, volumes), force: r.GetForce()}
 	response := c.run(ctx, moment)
 	response.Omitted = omitted
+	if slices.ContainsFunc(volumes, func(v volume) bool { return v.claim.Namespace != id.Namespace }) {
+		response.Revision = 0 // A restore finds revisions only in the namespace of the PVCs.
+	}
 	return response, nil
 }
 

@@ -1,6 +1,10 @@
 package plan
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/musterhq/muster/internal/model/metakey"
+)
 
 // exchangesVolume reports whether a PVC got another volume, which only an in-place restore can do.
 func (d Delta) exchangesVolume() bool {
@@ -19,6 +23,19 @@ func (p *planner) rejectExchange(c Change) {
 	if c.ExchangesVolumes() {
 		p.reject("an in-place restore has exchanged the volumes of two PVCs: to get the replaced data back, " +
 			"choose its restore point from `muster restore pvc/NAME --list`")
+	}
+}
+
+// rejectRestore rejects a restore in place. Its undo would keep the restored data, and would stop the workloads that the
+// restore has started. The undo of a restore into a copy deletes the copy.
+func (p *planner) rejectRestore() {
+	updates := slices.ContainsFunc(p.Change.Objects, func(d Delta) bool { return d.Before != nil })
+	for _, d := range p.Change.Objects {
+		isCopy := d.Before == nil && d.Key().Kind == claimKind && d.After.GetAnnotations()[metakey.RestoreCopyOf] != ""
+		if isCopy && (updates || p.peek(d.Key()) == nil) {
+			p.reject("it is a restore, and an undo would not bring back the replaced data: run `muster restore TARGET --list`, and restore the state before it")
+			return
+		}
 	}
 }
 

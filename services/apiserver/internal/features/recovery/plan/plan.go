@@ -100,6 +100,7 @@ func New(r Request, cluster Cluster) (Plan, error) {
 
 func (p *planner) revertAll() {
 	p.rejectExchange(p.Change)
+	p.rejectRestore()
 	p.checkCommand()
 	p.resolveReplacements()
 	p.requireDeletedContainers()

@@ -13,6 +13,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/backuphook"
 	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -78,6 +79,9 @@ func (j *job) describePods() {
 	for _, pod := range running(j.view, j.present) {
 		j.response.Pods = append(j.response.Pods, pod.Name)
 		others = append(others, volumebinding.ClaimNames(pod)...)
+		if backuphook.HasRestoreHook(pod) {
+			j.warn("Pod " + pod.Name + " has a Velero restore hook, which Muster does not run. Run its command after the restore.")
+		}
 		emptyDir = emptyDir || slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.EmptyDir != nil || v.Ephemeral != nil })
 	}
 	if len(j.response.GetPods()) == 0 {

@@ -101,9 +101,7 @@ func (l *listing) pasts(ctx context.Context) (all []*past) {
 	for _, p := range l.points {
 		in(p.GetNamespace()).points = append(in(p.GetNamespace()).points, p)
 	}
-	// Without the history, the data is listed all the same.
-	listed, _ := l.Deletions(ctx, &undov1.ListDeletionsRequest{Namespace: l.request.GetNamespace()})
-	for _, d := range listed.GetDeletions() {
+	for _, d := range l.deletions(ctx) {
 		in(d.GetNamespace()).deletions = append(in(d.GetNamespace()).deletions, d)
 	}
 	if namespace := l.request.GetNamespace(); namespace != "" {
@@ -113,6 +111,17 @@ func (l *listing) pasts(ctx context.Context) (all []*past) {
 		all = append(all, byNamespace[namespace])
 	}
 	return all
+}
+
+// deletions returns the commands that have deleted objects. Without the history, the data is listed all the same.
+func (l *listing) deletions(ctx context.Context) []*undov1.Deletion {
+	listed, err := l.Deletions(ctx, &undov1.ListDeletionsRequest{Namespace: l.request.GetNamespace()})
+	if code := status.Code(err); code == codes.PermissionDenied {
+		l.gap(fromTrash, denied, "Deleted workloads and Secrets are hidden: you need permission to list history.muster.io.")
+	} else if code != codes.OK {
+		l.gap(fromTrash, unreadable, "Deleted workloads and Secrets are missing: "+status.Convert(err).Message())
+	}
+	return listed.GetDeletions()
 }
 
 // set is the points of one moment, newest first.

@@ -73,6 +73,8 @@ type replacement struct {
 	ID      string `json:"id,omitempty"`
 	Cluster string `json:"cluster,omitempty"`
 	More    []part `json:"more,omitempty"`
+	// Source names the target and the moment that is restored, or is empty.
+	Source string `json:"source,omitempty"`
 	// Former is what belongs to the replaced data.
 	Former    former     `json:"former,omitzero"`
 	Redeploys []redeploy `json:"redeploys,omitempty"`

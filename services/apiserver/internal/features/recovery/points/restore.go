@@ -14,6 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/message/cause"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
@@ -43,7 +45,7 @@ type job struct {
 	keepFormer bool
 	// trashDays is for how long the trash keeps that data otherwise.
 	trashDays int
-	// together names the PVCs of a moment. It is nil for a single point.
+	// together names the PVCs of a moment's target. It is nil for a single point.
 	together []string
 	// anyEntry admits an entry of the trash that another PVC had.
 	anyEntry bool
@@ -127,13 +129,21 @@ func (j *job) plan(ctx context.Context) (planned creation, err error) {
 	}
 	changes = append(changes, objects.Change{Target: j.target(claims, r.GetNamespace(), ""), Create: planned.claim})
 	if _, err := j.Objects.Transact(ctx, changes, true); err != nil {
-		return planned, err
+		return planned, j.explainQuota(err)
 	}
 	if r.GetInPlace() {
 		return planned, j.planReplacement(ctx)
 	}
 	j.effect("No data is replaced, and no pod stops.")
 	return planned, nil
+}
+
+// explainQuota says why an in-place restore creates a PVC, if a ResourceQuota has rejected that PVC.
+func (j *job) explainQuota(err error) error {
+	if !j.request.GetInPlace() || cause.OfRejection(err).Code != finding.QuotaExceeded {
+		return err
+	}
+	return rejection("%v. A restore prepares the data of each PVC in a second PVC: raise the quota until the restore is complete", err)
 }
 
 func (j *job) targetName() string {
@@ -173,7 +183,7 @@ func (s *Service) start(ctx context.Context, jobs []*job, r *replacement) error 
 	var inPlace []*job
 	for i, j := range jobs {
 		if err := j.planned.start(ctx); err != nil {
-			return s.abandon(ctx, jobs[:i], err)
+			return s.abandon(ctx, jobs[:i], j.explainQuota(err))
 		}
 		if j.request.GetInPlace() {
 			inPlace = append(inPlace, j)

@@ -3,6 +3,7 @@ package points
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -44,6 +45,9 @@ func (s *Service) RestoreMoment(ctx context.Context, r *recoveryv1.RestoreMoment
 	if err := m.find(ctx); err != nil {
 		return nil, rpc.Refused(err)
 	}
+	if m.join() {
+		return m.response, nil
+	}
 	if err := m.plan(ctx); err != nil {
 		return nil, rpc.Refused(err)
 	}
@@ -70,7 +74,8 @@ func (m *momentJob) find(ctx context.Context) error {
 		return err
 	}
 	if view.Level() < level.Moments {
-		return rejection("this restore requires feature level %d: upgrade all servers, and run `muster upgrade confirm`", level.Moments)
+		return rejection("this restore requires feature level %d: upgrade all servers, and run `muster upgrade confirm`. "+
+			"Until then, `muster volume restore` restores single PVCs", level.Moments)
 	}
 	subjects, _, err := m.subjects(ctx, view, target)
 	if err != nil {
@@ -92,11 +97,31 @@ func (m *momentJob) find(ctx context.Context) error {
 	return nil
 }
 
-func (m *momentJob) plan(ctx context.Context) (err error) {
-	var together []string
-	for _, p := range m.moment.GetPoints() {
-		together = append(together, p.GetClaim())
+// source is the same for all requests that restore one target to one moment.
+func (m *momentJob) source() string { return m.subject.String() + " " + m.moment.GetId() }
+
+// join reports whether the servers are still performing the same restore, and then describes that restore. Its client may be gone.
+func (m *momentJob) join() bool {
+	all := replacements(m.subject.view, m.subject.namespace)
+	i := slices.IndexFunc(all, func(r *replacement) bool { return r.Source == m.source() && r.Failure == "" && r.Ended.IsZero() })
+	if i < 0 || m.request.GetCopy() != "" {
+		return false
 	}
+	for _, p := range m.moment.GetPoints() {
+		if claimOf(m.subject.view, p.GetNamespace(), p.GetClaim()) != nil {
+			m.response.Claims = append(m.response.Claims, p.GetClaim())
+		}
+	}
+	m.response.Replaces = true
+	if !m.request.GetDryRun() {
+		m.response.Replaced = all[i].ID
+	}
+	m.effect("Wait for the same restore, which is already replacing the data of %s.", named("PVC", m.response.GetClaims()))
+	return true
+}
+
+func (m *momentJob) plan(ctx context.Context) (err error) {
+	together := slices.Collect(maps.Keys(m.subject.members)) // describe warns of those that the moment lacks.
 	for _, p := range m.moment.GetPoints() {
 		r := m.requestFor(p)
 		if r == nil {
@@ -115,6 +140,7 @@ func (m *momentJob) plan(ctx context.Context) (err error) {
 	if !m.response.GetReplaces() {
 		return nil
 	}
+	m.replacement.Source = m.source()
 	m.replacement.Former.Change = m.request.GetChange()
 	if newest := m.subject.record.Newest(); newest != nil {
 		m.replacement.Former.Application = string(m.subject.id.Kind) + "/" + m.subject.id.Name

@@ -58,7 +58,7 @@ func (s *Service) restoreHostPath(ctx context.Context, r *volumev1.RestoreHostPa
 	node := stored.Get[corev1.Node](s.replica.Store().View(), "nodes", "", name)
 	switch {
 	case node == nil:
-		return status.Errorf(codes.FailedPrecondition, "node %.253s does not exist: choose a node with --to-node", name)
+		return status.Errorf(codes.FailedPrecondition, "node %.253s does not exist: restore to another node", name)
 	case !handlesHostPaths(node):
 		return status.Errorf(codes.FailedPrecondition, "the agent of node %s is too old to restore host paths: upgrade it", name)
 	}
@@ -91,7 +91,7 @@ func (s *Service) sendHostPath(ctx context.Context, saved savedPath, node *corev
 		return progress(restored, data.Size)
 	case errors.Is(err, remote.ErrHasData):
 		return status.Errorf(codes.FailedPrecondition, "%s has files, and a restore overwrites nothing: "+
-			"stop its pods and rename the directory, or restore into another directory with --to", title)
+			"stop its pods and rename the directory, or restore into another directory", title)
 	case s.config.Failed != nil:
 		s.config.Failed(ctx, data, err)
 	}
@@ -118,7 +118,7 @@ func (s *Service) findHostPath(ctx context.Context, r *volumev1.RestoreHostPathR
 			continue
 		}
 		if err != nil {
-			return found, status.Errorf(codes.FailedPrecondition, "%v; choose another backup with --from", err)
+			return found, status.Errorf(codes.FailedPrecondition, "%v; choose another backup", err)
 		}
 		data, err := selectHostPath(backup.Volumes(view, summary.Server), cmp.Or(r.GetNode(), found.data.Node), path)
 		if err != nil {
@@ -128,7 +128,7 @@ func (s *Service) findHostPath(ctx context.Context, r *volumev1.RestoreHostPathR
 		switch {
 		case errors.Is(err, restic.ErrNoDirectory):
 		case err != nil:
-			return found, status.Errorf(codes.FailedPrecondition, "%s: %s; choose another backup with --from", file.Name, oneLine(err))
+			return found, status.Errorf(codes.FailedPrecondition, "%s: %s; choose another backup", file.Name, oneLine(err))
 		case saved.data.Size > 0:
 			return saved, nil
 		case found.file == "":
