@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import type { Page } from '@playwright/test'
 import { button, dialog, expect, forEachUser, test } from './fixtures'
-import { choose, confirm, expectProjectPage, field, inspect, link, paste, reviewAndDeploy, watchSecret } from './forms'
+import { choose, confirm, expectProjectPage, field, inspect, link, paste, watchSecret } from './forms'
 
 const tag = '@compose'
 const file = readFileSync(new URL('scenario/guestbook.compose.yaml', import.meta.url), 'utf8')
@@ -57,19 +57,9 @@ async function deleteWithVolumes(page: Page) {
   await field(page, 'Type guestbook to confirm').fill('guestbook')
   await inspect(page, 'guestbook-delete')
   await confirm(page, 'Delete')
-  await expect(dialog(page).getByRole('link', { name: 'Restore' })).toBeVisible({ timeout: 90_000 })
+  await expect(dialog(page).getByRole('button', { name: 'Restore' })).toBeVisible({ timeout: 90_000 })
   await inspect(page, 'guestbook-deleted')
   await confirm(page, 'Close')
-}
-
-async function openRestore(page: Page, table: string, namespace: string) {
-  await link(page, 'Volumes').first().click()
-  await page
-    .getByRole('table', { name: table, exact: true })
-    .locator(`a[href^="/volumes/${namespace}/data"]`)
-    .first()
-    .click()
-  await page.getByRole('list', { name: 'Restore points' }).getByRole('button', { name: 'Restore' }).click()
 }
 
 const expectRestored = (page: Page) =>
@@ -81,13 +71,12 @@ test('gets a row back after its project was deleted with its volumes', { tag }, 
   const expectEntries = await sign(page, '8088', 'Ada')
   await deleteWithVolumes(page)
 
-  await openRestore(page, 'Deleted volumes', 'guestbook')
+  await link(page, 'Applications').first().click()
+  const deleted = page.getByRole('table', { name: 'Deleted applications' }).getByRole('row', { name: 'guestbook' })
+  await deleted.getByRole('button', { name: 'Restore' }).click()
   await confirm(page, 'Restore')
   await expectRestored(page)
   await inspect(page, 'guestbook-restored')
-  await link(page, 'Deploy the project again').click()
-  await reviewAndDeploy(page)
-  await expectProjectPage(page, 'guestbook')
   await expectEntries(['Ada'])
   await expectNoLeak()
 })
@@ -108,10 +97,10 @@ forEachUser(() => {
     await expectProjectPage(page, 'guestbook')
     await expectEntries([])
 
-    await openRestore(page, 'Volumes', namespace)
-    await page.getByRole('radio', { name: 'In place' }).check()
-    await field(page, 'Type data to confirm').fill('data')
-    await confirm(page, 'Replace data')
+    await page.getByRole('tab', { name: 'Restore points' }).click()
+    await page.getByRole('listitem').filter({ hasText: 'Before a deletion' }).getByRole('button').click()
+    await field(page, 'Type guestbook to confirm').fill('guestbook')
+    await confirm(page, 'Restore')
     await expectRestored(page)
     await expectEntries(['Grace'])
   })

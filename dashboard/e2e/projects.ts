@@ -105,7 +105,6 @@ export function createManyProjects() {
   const others = Array.from({ length: 197 }, (_, i) =>
     projectWithoutPods(`${teams[Math.floor(i / 40)]}`, `${names[i % names.length]}-${i}`, i),
   )
-  muster(['volume', 'snapshot-api'])
   apply([
     ...teams.map((name) => ({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } })),
     ...helmRelease('apps', 'cache'),

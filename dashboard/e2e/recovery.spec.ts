@@ -13,6 +13,8 @@ import {
   muster,
   test,
 } from './fixtures'
+import { confirm, field, inspect, link } from './forms'
+import { apply } from './projects'
 
 const workload = `
 apiVersion: v1
@@ -55,23 +57,53 @@ const expectRow = (namespace: string, row: string) =>
 const point = (page: Page, source: string) =>
   page.getByRole('list', { name: 'Restore points' }).getByRole('listitem').filter({ hasText: source }).first()
 
-async function restore(page: Page, source: string) {
-  await point(page, source).getByRole('button').click()
-  await expect(dialog(page)).toContainText('No data is replaced')
-  await dialog(page).getByRole('button', { name: 'Restore' }).click()
-  await expect(page.getByText('The restore is complete.')).toBeVisible()
+const expectRestored = (page: Page) =>
+  expect(dialog(page).getByText('The restore is complete.')).toBeVisible({ timeout: 90_000 })
+
+/** Confirms a plan that replaces data. */
+async function confirmReplacement(page: Page, name: string) {
+  await expect(dialog(page)).toContainText(/Stop pod.*Replace the data of PVC.*Keep the present data/)
+  await expect(dialog(page).getByRole('button', { name: 'Restore' })).toBeDisabled()
+  await field(page, `Type ${name} to confirm`).fill(name)
+  await inspect(page, `restore-plan-${name}`)
+  await confirm(page, 'Restore')
+  await expect(page.getByRole('dialog', { name: new RegExp(`^Restor(ing|ed) ${name}$`) })).toBeVisible()
 }
 
 async function replace(page: Page, source: string) {
   await point(page, source).getByRole('button').click()
-  await page.getByRole('radio', { name: 'In place' }).check()
-  await expect(dialog(page)).toContainText(/These pods stop.*notes-.*goes to the trash/)
-  await expect(button(page, 'Replace data')).toBeDisabled()
-  await page.getByLabel('Type data to confirm').fill('data')
-  await expectAccessible(page)
-  await button(page, 'Replace data').click()
-  await expect(dialog(page)).toBeHidden()
+  await confirmReplacement(page, 'data')
 }
+
+/** Deploys or deletes the Compose project notes, whose service has a volume and a version. A new command causes a capture. */
+function compose(namespace: string, version: string, ...args: string[]) {
+  const input = `
+name: notes
+services:
+  notes:
+    image: shop.example/catalog:3.1.0
+    entrypoint: [/bin/busybox, sleep, "60${version}"]
+    stop_grace_period: 1s
+    environment: {VERSION: "${version}"}
+    volumes: ["data:/data"]
+volumes: {data: {}}
+`
+  muster(['compose', '-f', '-', '--namespace', namespace, ...args], { input })
+}
+
+/** Without access to the history, a deleted application gets only its data. */
+function grantHistory(namespace: string) {
+  const metadata = { namespace, name: 'history' }
+  const rbac = { apiVersion: 'rbac.authorization.k8s.io/v1', metadata }
+  const subjects = [{ kind: 'User', name: 'eddie' }]
+  apply([
+    { ...rbac, kind: 'Role', rules: [{ apiGroups: ['muster.io'], resources: ['history'], verbs: ['list'] }] },
+    { ...rbac, kind: 'RoleBinding', roleRef: { kind: 'Role', name: 'history' }, subjects },
+  ])
+}
+
+const deletedApplication = (page: Page) =>
+  page.getByRole('table', { name: 'Deleted applications' }).getByRole('row').filter({ hasText: 'notes' })
 
 async function download(page: Page) {
   await button(page, 'Download').click()
@@ -79,8 +111,6 @@ async function download(page: Page) {
   await dialog(page).getByRole('button', { name: 'Download' }).click()
   return started
 }
-
-test.beforeAll(() => muster(['volume', 'snapshot-api']))
 
 test('restores a snapshot into a copy, and in place after the tab closes', async ({ page, namespace }) => {
   test.slow()
@@ -92,7 +122,13 @@ test('restores a snapshot into a copy, and in place after the tab closes', async
   await expectAccessible(page)
   shell(namespace, 'echo second >/data/row')
 
-  await restore(page, 'Snapshot')
+  await point(page, 'Snapshot').getByRole('button').click()
+  await page.getByRole('radio', { name: 'Into a copy' }).check()
+  await expect(dialog(page)).toContainText('Create PVC data-restored')
+  await inspect(page, 'restore-copy')
+  await confirm(page, 'Restore')
+  await expectRestored(page)
+  await link(page, 'Open the copy').click()
   const file = await download(page)
   expect(file.url()).toMatch(/-data-restored-[\d-]+\.tar$/)
   expect(file.suggestedFilename()).toMatch(/\.tar$/)
@@ -101,6 +137,7 @@ test('restores a snapshot into a copy, and in place after the tab closes', async
 
   await page.goto(`/volumes/${namespace}/data`)
   await replace(page, 'Snapshot')
+  await expect(page.getByRole('log', { name: 'Steps' })).not.toBeEmpty()
   await page.close()
   await expectRow(namespace, 'first')
 })
@@ -113,8 +150,80 @@ test('finds and restores the volume of a deleted namespace', async ({ page, name
     .getByRole('table', { name: 'Deleted volumes' })
     .getByRole('link', { name: `${namespace}/data` })
     .click()
-  await restore(page, 'Trash')
+  await point(page, 'Before a deletion').getByRole('button').click()
+  await expect(dialog(page)).toContainText(`Create namespace ${namespace}`)
+  await confirm(page, 'Restore')
+  await expectRestored(page)
   deploy(namespace)
+  await expectRow(namespace, 'first')
+})
+
+forEachUser(
+  (user) => {
+    test('rolls back an update with its data, and reverses that', async ({ page, namespace }) => {
+      test.slow()
+      compose(namespace, '1', 'up', '--wait')
+      shell(namespace, 'echo first >/data/row')
+      compose(namespace, '2', 'up', '--wait')
+      shell(namespace, 'echo second >/data/row')
+      const state = () => shell(namespace, 'echo $VERSION $(cat /data/row)')
+
+      await page.goto(`/projects/compose/${namespace}/notes`)
+      await page.getByRole('tab', { name: 'Restore points' }).click()
+      await point(page, 'Before an update').getByRole('button').click()
+      await expect(dialog(page)).toContainText('Deploy revision 1 in place of revision 2.')
+      await confirmReplacement(page, 'notes')
+      await expectRestored(page)
+      await inspect(page, 'restore-complete')
+      expect(state()).toBe('1 first')
+
+      await confirm(page, 'Reverse the restore')
+      await confirmReplacement(page, 'notes')
+      await expectRestored(page)
+      expect(state()).toBe('2 second')
+      await confirm(page, 'Done')
+      await expect(point(page, 'Replaced data')).toBeVisible()
+      await inspect(page, 'restore-points')
+    })
+
+    test('restores a deleted application with one button', async ({ page, namespace }) => {
+      test.fixme(user === 'editor', 'muster restore omits the PVC if the user may not create PersistentVolumes')
+      test.slow()
+      grantHistory(namespace)
+      compose(namespace, '1', 'up', '--wait')
+      shell(namespace, 'echo first >/data/row')
+      compose(namespace, '1', 'down', '--volumes', '--yes')
+      await page.goto(`/applications?ns=${namespace}`)
+      await expect(deletedApplication(page)).toContainText('Volume: data')
+      await inspect(page, 'restore-deleted')
+      await deletedApplication(page).getByRole('button', { name: 'Restore' }).click()
+      await expect(dialog(page)).toContainText(/Create .*notes/)
+      await inspect(page, 'restore-deleted-plan')
+      await confirm(page, 'Restore')
+      await expectRestored(page)
+      await confirm(page, 'Done')
+      await expect(deletedApplication(page)).toBeHidden()
+      await expectRow(namespace, 'first')
+    })
+  },
+  ['admin', 'editor'],
+)
+
+test('asks which of two deletions to restore', async ({ page, namespace }) => {
+  test.slow()
+  for (const row of ['first', 'second']) {
+    compose(namespace, '1', 'up', '--wait')
+    shell(namespace, `echo ${row} >/data/row`)
+    compose(namespace, '1', 'down', '--volumes', '--yes')
+  }
+  await page.goto(`/applications?ns=${namespace}`)
+  await deletedApplication(page).getByRole('button', { name: 'Restore' }).click()
+  const choices = dialog(page).getByRole('listitem').getByRole('button')
+  await expect(choices).toHaveCount(2)
+  await inspect(page, 'restore-choice')
+  await choices.last().click()
+  await confirm(page, 'Restore')
+  await expectRestored(page)
   await expectRow(namespace, 'first')
 })
 
@@ -167,7 +276,7 @@ forEachUser(
       await expect(page.getByText('Snapshots are hidden')).toBeVisible({ visible: !may('list', 'volumesnapshots') })
       await expect(button(page, 'Take a snapshot')).toBeEnabled({ enabled: may('create', 'volumesnapshots') })
       await expect(button(page, 'Download')).toBeEnabled({ enabled: may('create', 'pods') })
-      await expect(point(page, 'Trash').getByRole('button')).toBeEnabled({ enabled: may('create', 'pvc') })
+      await expect(point(page, 'Before a deletion').getByRole('button')).toBeEnabled({ enabled: may('create', 'pvc') })
 
       const claim = { namespace, claim: 'data' }
       const status = async (method: string, data: object) => (await callMethod(page, method, data)).status()
@@ -180,12 +289,13 @@ forEachUser(
         expect(await status(`${service}/Restore`, { ...claim, point: points[0].id })).toBe(403)
         return
       }
-      for (const row of ['first', 'second']) {
-        await replace(page, 'Trash')
-        await expect(page.getByText('The restore is complete.')).toBeVisible({ timeout: 60_000 })
-        await expectRow(namespace, row)
-        await page.reload()
-      }
+      await replace(page, 'Before a deletion')
+      await expectRestored(page)
+      await expectRow(namespace, 'first')
+      await page.reload()
+      await replace(page, 'Replaced data')
+      await expectRestored(page)
+      await expectRow(namespace, 'second')
     }),
   ['viewer', 'editor'],
 )

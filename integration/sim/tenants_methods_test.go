@@ -173,6 +173,8 @@ func (c tenants) probes(t *testing.T) map[string][]probe {
 		"project.ProjectService/DeployCompose": each(`{"namespace": "victim", "input": {"file": "x"}, "dryRun": true}`),
 		"project.ProjectService/AddGitSource":  each(`{"name": "victim", "settings": {"url": "x"}, "dryRun": true}`),
 		"project.ProjectService/Act":           each(`{"kind": "KIND_COMPOSE", "namespace": "victim", "name": "x", "action": "ACTION_DELETE"}`),
+		"project.ProjectService/RestoreTarget": each(`{"target": {"kind": "pvc", "namespace": "victim", "name": "x"}}`),
+		"project.ProjectService/TakeSnapshot":  each(`{"namespace": "victim", "claim": "x", "set": "x"}`),
 		"project.ProjectService/GetInput":      each(`{"kind": "KIND_COMPOSE", "namespace": "victim", "name": "x"}`),
 
 		"volume.ReplicaService/Replicate": each(&volumev1.ReplicateRequest{Volumes: ref}),

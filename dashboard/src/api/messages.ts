@@ -21,9 +21,13 @@ export interface Methods {
   'muster.project.v1.ProjectService/DeployCompose': [project.DeployComposeRequest, project.DeployComposeResponse]
   'muster.project.v1.ProjectService/AddGitSource': [project.AddGitSourceRequest, project.AddGitSourceResponse]
   'muster.project.v1.ProjectService/Act': [project.ActRequest, project.ActResponse]
+  'muster.project.v1.ProjectService/RestoreTarget': [project.RestoreTargetRequest, project.RestoreTargetResponse]
+  'muster.project.v1.ProjectService/TakeSnapshot': [project.TakeSnapshotRequest, project.TakeSnapshotResponse]
   'muster.project.v1.ProjectService/GetInput': [project.GetInputRequest, project.GetInputResponse]
   'muster.recovery.v1.RecoveryService/ListPoints': [recovery.ListPointsRequest, recovery.ListPointsResponse]
   'muster.recovery.v1.RecoveryService/Restore': [recovery.RestoreRequest, recovery.RestoreResponse]
+  'muster.recovery.v1.RecoveryService/ListMoments': [recovery.ListMomentsRequest, recovery.ListMomentsResponse]
+  'muster.recovery.v1.RecoveryService/RestoreMoment': [recovery.RestoreMomentRequest, recovery.RestoreMomentResponse]
   'muster.recovery.v1.RecoveryService/GetProgress': [recovery.GetProgressRequest, recovery.GetProgressResponse]
   'muster.transfer.v1.TransferService/Export': [transfer.ExportRequest, transfer.ExportResponse]
   'muster.session.v1.SessionService/CreateLoginCode': [session.CreateLoginCodeRequest, session.CreateLoginCodeResponse]
@@ -599,6 +603,22 @@ export declare namespace project {
     subject: string
     text: string
   }
+  type Restore = {
+    moment?: recovery.Moment
+    steps: string[]
+    replaces: boolean
+    replaced: string
+    awaitsPod: boolean
+  }
+  type RestoreTargetRequest = {
+    target?: recovery.Target
+    moment: string
+    copy: string
+    confirm: string
+  }
+  type RestoreTargetResponse = {
+    event?: project.Event
+  }
   type Result = {
     name: string
     namespace: string
@@ -614,7 +634,14 @@ export declare namespace project {
     deployKey: string
     hostKeys: project.HostKey[]
     deployed: boolean
+    restore?: project.Restore
   }
+  type TakeSnapshotRequest = {
+    namespace: string
+    claim: string
+    set: string
+  }
+  type TakeSnapshotResponse = Record<string, never>
   type Variable = {
     name: string
     required: boolean
@@ -643,6 +670,13 @@ export declare namespace recovery {
     copy: string
     volume: string
   }
+  type ListMomentsRequest = {
+    target?: recovery.Target
+  }
+  type ListMomentsResponse = {
+    timelines: recovery.Timeline[]
+    gaps: recovery.Gap[]
+  }
   type ListPointsRequest = {
     namespace: string
     claim: string
@@ -652,7 +686,19 @@ export declare namespace recovery {
     points: recovery.Point[]
     gaps: recovery.Gap[]
   }
-  type Phase = 'PHASE_UNSPECIFIED' | 'PHASE_IDLE' | 'PHASE_AWAITING_POD' | 'PHASE_COPYING' | 'PHASE_RESTARTING' | 'PHASE_FAILED'
+  type Moment = {
+    id: string
+    time?: string
+    occasion: recovery.Occasion
+    description: string
+    points: recovery.Point[]
+    revision: number
+    change: string
+    inconsistent: boolean
+    unavailable: string
+  }
+  type Occasion = 'OCCASION_UNSPECIFIED' | 'OCCASION_BACKUP' | 'OCCASION_SNAPSHOT' | 'OCCASION_UPDATE' | 'OCCASION_DELETION' | 'OCCASION_REPLACEMENT' | 'OCCASION_OTHER'
+  type Phase = 'PHASE_UNSPECIFIED' | 'PHASE_IDLE' | 'PHASE_AWAITING_POD' | 'PHASE_COPYING' | 'PHASE_RESTARTING' | 'PHASE_FAILED' | 'PHASE_AWAITING_DEPLOYMENT'
   type Point = {
     id: string
     source: recovery.Source
@@ -665,6 +711,22 @@ export declare namespace recovery {
     description: string
     unavailable: string
     denied: string
+  }
+  type RestoreMomentRequest = {
+    target?: recovery.Target
+    moment: string
+    copy: string
+    dryRun: boolean
+    redeploys: string[]
+    skipMissing: boolean
+    change: string
+  }
+  type RestoreMomentResponse = {
+    claims: string[]
+    replaced: string
+    effects: string[]
+    warnings: string[]
+    replaces: boolean
   }
   type RestoreRequest = {
     namespace: string
@@ -682,6 +744,17 @@ export declare namespace recovery {
     warnings: string[]
   }
   type Source = 'SOURCE_UNSPECIFIED' | 'SOURCE_SNAPSHOT' | 'SOURCE_BACKUP' | 'SOURCE_TRASH' | 'SOURCE_COPY'
+  type Target = {
+    namespace: string
+    kind: string
+    name: string
+  }
+  type Timeline = {
+    target?: recovery.Target
+    deleted: boolean
+    moments: recovery.Moment[]
+    record: string
+  }
 }
 
 export declare namespace scheduler {

@@ -48,6 +48,9 @@ export function objectLink(ref: Ref): string {
   return detailsLink(ref)
 }
 
+/** The restore points of a project or a workload. */
+export const restoreLink = (ref: Ref) => `${objectLink(ref)}?tab=restore`
+
 /** The page with the logs of a pod or a workload. */
 export const logsLink = ({ resource, namespace, name }: Ref) =>
   `/logs${query(resource === 'pods' ? { ns: namespace, pod: name } : { ns: namespace, kind: workloadKinds[resource], workload: name })}`

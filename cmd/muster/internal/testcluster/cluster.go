@@ -40,7 +40,9 @@ type Options struct {
 	CompleteJobs bool
 	// LoadBalancers gives Services of type LoadBalancer an address, if there are simulated nodes.
 	LoadBalancers bool
-	Logger        *slog.Logger
+	// History enables the change history, which is kept in the temporary directory.
+	History apiserver.HistoryConfig
+	Logger  *slog.Logger
 }
 
 // selection always includes the finalizer of CRDs, which is a part of kube-apiserver.
@@ -99,6 +101,7 @@ func (c *cluster) configure() (err error) {
 	s.Name, s.ClusterID, s.AdvertiseAddress, s.Logger, s.Dial = name, name, loopback, c.Logger, dialNode
 	s.Bootstrap, s.InMemory, s.Networking = true, true, s.Networking.OrDefault()
 	s.NoLocalStorage = c.Nodes == 0 || !c.runs("persistentvolumeclaim")
+	s.History = c.History
 	s.TestCluster.NoDNS, s.TestCluster.EmptyNamespaces, s.TestCluster.DeletionPause = true, !c.runs("namespace"), 5*time.Millisecond
 	for _, listener := range []*net.Listener{&s.RESTListener, &s.GRPCListener, &s.RaftListener} {
 		if *listener == nil {

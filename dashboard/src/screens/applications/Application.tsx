@@ -1,5 +1,5 @@
 import { Box, SearchX } from 'lucide-react'
-import { useState } from 'react'
+import { type ReactNode, useState } from 'react'
 import { Link, Redirect, useParams } from 'wouter'
 import type { ApiError } from '../../api/errors'
 import { query } from '../../api/http'
@@ -18,6 +18,8 @@ import { Empty, Loaded, Stale } from '../../ui/States'
 import { Age, TimeRangePicker, useRangeSince, useTimeRange } from '../../ui/Time'
 import { LogView } from '../logs/LogView'
 import { projectParents } from '../projects/project'
+import { targetOf } from '../restore/moments'
+import { RestorePoints } from '../restore/RestorePoints'
 import { Actions } from './Actions'
 import { recordedAs } from './charts'
 import { RolloutCard } from './RolloutCard'
@@ -67,6 +69,13 @@ function Pods({ app: { ref, podSelector } }: { app: App }) {
       />
     </div>
   )
+}
+
+function restoreTabs(object: Required<Ref>, workload: Workload): [string, string, ReactNode][] {
+  const target = targetOf(object, workload)
+  if (!target) return []
+  const title = target.kind === 'application' ? `Restore points of the application ${target.name}` : undefined
+  return [['restore', 'Restore points', <RestorePoints key="restore" target={target} title={title} />]]
 }
 
 function Present({
@@ -139,6 +148,7 @@ function Present({
               <ChangeList object={object} />
             </Card>,
           ],
+          ...restoreTabs(object, workload),
           ['details', 'Details', details],
           ['yaml', 'YAML', <ObjectYaml key="yaml" object={workload} />],
         ]}

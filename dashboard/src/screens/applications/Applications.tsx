@@ -5,6 +5,7 @@ import { ObjectTable } from '../../objects/ObjectTable'
 import { ButtonLink } from '../../ui/Button'
 import { Page } from '../../ui/Page'
 import { Empty } from '../../ui/States'
+import { DeletedApplications } from '../restore/DeletedApplications'
 
 export default function Applications() {
   const namespace = useNamespace()
@@ -46,6 +47,7 @@ export default function Applications() {
       fill
     >
       <ObjectTable resource="applications" noun="applications" namespace={namespace} empty={empty} />
+      <DeletedApplications namespace={namespace} />
     </Page>
   )
 }

@@ -1,11 +1,11 @@
-import { SearchX } from 'lucide-react'
+import { History, SearchX } from 'lucide-react'
 import type { ReactNode } from 'react'
 import { Link, useParams } from 'wouter'
 import { query } from '../../api/http'
 import type { history, view } from '../../api/messages'
 import { useStream } from '../../api/remote'
 import { useProblems } from '../../api/views'
-import { objectLink } from '../../lib/links'
+import { objectLink, restoreLink } from '../../lib/links'
 import { useParameter } from '../../lib/url'
 import { ChangeList } from '../../objects/Changes'
 import { parseObject } from '../../objects/history'
@@ -14,6 +14,8 @@ import { ButtonLink } from '../../ui/Button'
 import { Card, Page, Tabs } from '../../ui/Page'
 import { Empty, Loaded } from '../../ui/States'
 import { Age } from '../../ui/Time'
+import { applicationTarget } from '../restore/moments'
+import { RestorePoints } from '../restore/RestorePoints'
 import { VolumeTable } from '../volumes/VolumeTable'
 import { ProjectActions } from './actions/ProjectActions'
 import { ProjectLogs } from './ProjectLogs'
@@ -22,6 +24,7 @@ import { Release } from './Release'
 import { Revisions } from './Revisions'
 import { Services } from './Services'
 import { Commit, Source } from './Source'
+import { TargetPicker } from './TargetPicker'
 import './project.css'
 
 function Description({ project: { kind, git, helm, created } }: { project: Project }) {
@@ -53,12 +56,16 @@ function Description({ project: { kind, git, helm, created } }: { project: Proje
   )
 }
 
-const Missing = ({ project: { kind, namespace } }: { project: Project }) => (
+const Missing = ({ project: { kind, namespace, name } }: { project: Project }) => (
   <Card>
     <Empty
       icon={SearchX}
       title={`This ${projectTitles[kind]} is not deployed`}
-      action={<ButtonLink href={`/volumes${query({ ns: namespace })}`}>Find deleted volumes</ButtonLink>}
+      action={
+        kind !== 'git' && (
+          <ButtonLink href={restoreLink({ resource: kind, namespace, name })}>Show the restore points</ButtonLink>
+        )
+      }
     >
       Check the name and the namespace, or look for its deletion under Changes.
     </Empty>
@@ -100,6 +107,22 @@ function Changes({ project }: { project: Project }) {
   )
 }
 
+function ProjectRestorePoints({ project }: { project: Project }) {
+  if (project.kind !== 'git') return <RestorePoints target={applicationTarget(project)} />
+  const none = (
+    <Card>
+      <Empty icon={History} title="No restore points">
+        This source has deployed nothing yet.
+      </Empty>
+    </Card>
+  )
+  return (
+    <TargetPicker project={project} none={none}>
+      {(application) => <RestorePoints target={applicationTarget(application)} />}
+    </TargetPicker>
+  )
+}
+
 const revisionsTab = (project: Project): [string, string, ReactNode] => [
   'revisions',
   'Revisions',
@@ -136,6 +159,7 @@ export default function ProjectPage() {
             tabs={[
               ['overview', 'Overview', <Overview key="overview" project={project} problems={problems} />],
               ...(kind === 'helm' ? [] : [revisionsTab(project)]),
+              ['restore', 'Restore points', <ProjectRestorePoints key="restore" project={project} />],
               ['logs', 'Logs', <ProjectLogs key="logs" project={project} />],
               ['changes', 'Changes', <Changes key="changes" project={project} />],
             ]}

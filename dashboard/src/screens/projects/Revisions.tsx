@@ -2,10 +2,8 @@ import { History } from 'lucide-react'
 import type { view } from '../../api/messages'
 import type { Ref } from '../../api/objects'
 import { useProject } from '../../api/views'
-import { useParameter } from '../../lib/url'
 import { Button } from '../../ui/Button'
 import { openDialog } from '../../ui/Dialog'
-import { Select } from '../../ui/Field'
 import { Card, SimpleTable } from '../../ui/Page'
 import { Empty, Loaded, Notice } from '../../ui/States'
 import { Tag } from '../../ui/Status'
@@ -13,7 +11,7 @@ import { Age } from '../../ui/Time'
 import { RollBackDialog } from './actions/RollBackDialog'
 import type { Project } from './project'
 import { Outcome, RevisionChanges } from './Revision'
-import { directory } from './Source'
+import { TargetPicker } from './TargetPicker'
 
 const None = () => (
   <Card>
@@ -70,32 +68,23 @@ function RevisionTable({ application: { resource, namespace, name }, title, reco
   )
 }
 
-/** Follows one target at a time, because a source can have many. */
-function TargetRevisions({ project }: { project: Project }) {
-  const [selected, select] = useParameter('target')
-  const targets = project.git?.targets.filter(({ application }) => application) ?? []
-  const target = targets.find(({ path }) => path === selected) ?? targets[0]
-  const remote = useProject(target?.application ?? null)
-  if (!target?.application) return <None />
-  const { application, path } = target
-  const title = path === '.' ? project.name : path
+function TargetRevisions({ application, title }: Omit<TableProps, 'record'>) {
+  const remote = useProject(application)
   return (
-    <>
-      {targets.length > 1 && (
-        <div className="row project-service-picker">
-          <Select label="Target" value={path} onChange={select} options={targets.map((t) => [t.path, directory(t)])} />
-        </div>
-      )}
-      <Loaded remote={remote}>
-        {({ record }) => <RevisionTable application={application} title={title} record={record} />}
-      </Loaded>
-    </>
+    <Loaded remote={remote}>
+      {({ record }) => <RevisionTable application={application} title={title} record={record} />}
+    </Loaded>
   )
 }
 
 /** The revisions of a Compose project, or of each target of a Git source. */
 export function Revisions({ project }: { project: Project }) {
   const { kind, namespace, name, record } = project
-  if (kind === 'git') return <TargetRevisions project={project} />
-  return <RevisionTable application={{ resource: kind, namespace, name }} title={name} record={record} />
+  if (kind !== 'git')
+    return <RevisionTable application={{ resource: kind, namespace, name }} title={name} record={record} />
+  return (
+    <TargetPicker project={project} none={<None />}>
+      {(application, title) => <TargetRevisions application={application} title={title} />}
+    </TargetPicker>
+  )
 }

@@ -1,31 +1,19 @@
 import { Camera } from 'lucide-react'
 import { useState } from 'react'
-import { query, request } from '../../api/http'
-import { fieldManager } from '../../api/objects'
-import { Button, Command } from '../../ui/Button'
+import { rpc } from '../../api/http'
+import { Button } from '../../ui/Button'
 import { Dialog, openDialog } from '../../ui/Dialog'
 import { Field } from '../../ui/Field'
+import { reloadPoints } from '../restore/load'
 import { timeStamp } from './points'
 import type { ClaimName } from './volumes'
 
-const group = 'snapshot.storage.k8s.io'
-
-interface Props {
-  claim: ClaimName
-  onCreated(): void
-}
-
-function SnapshotDialog({ claim, onCreated }: Props) {
-  const [name, setName] = useState(`${claim.name}-${timeStamp(new Date())}`)
+function SnapshotDialog({ claim }: { claim: ClaimName }) {
+  const [name, setName] = useState(timeStamp(new Date()))
   const run = async () => {
-    const body = {
-      apiVersion: `${group}/v1`,
-      kind: 'VolumeSnapshot',
-      metadata: { name: name.trim() },
-      spec: { source: { persistentVolumeClaimName: claim.name } },
-    }
-    await request(`/apis/${group}/v1/namespaces/${claim.namespace}/volumesnapshots${query({ fieldManager })}`, { body })
-    onCreated()
+    const request = { namespace: claim.namespace, claim: claim.name, set: name.trim() }
+    await rpc('muster.project.v1.ProjectService/TakeSnapshot', request)
+    reloadPoints()
   }
   return (
     <Dialog title={`Take a snapshot of ${claim.name}`} action={{ label: 'Take snapshot', run, disabled: !name.trim() }}>
@@ -38,18 +26,11 @@ function SnapshotDialog({ claim, onCreated }: Props) {
   )
 }
 
-const NotInstalled = () => (
-  <Dialog title="Snapshots are not enabled">
-    <p>An administrator installs the VolumeSnapshot CRDs once for the cluster:</p>
-    <Command>muster volume snapshot-api</Command>
-  </Dialog>
-)
-
-export const SnapshotButton = ({ installed, ...props }: Props & { installed: boolean }) => (
+export const SnapshotButton = ({ claim }: { claim: ClaimName }) => (
   <Button
     icon={Camera}
-    needs={{ verb: 'create', resource: `volumesnapshots.${group}`, namespace: props.claim.namespace }}
-    onPress={() => openDialog(installed ? <SnapshotDialog {...props} /> : <NotInstalled />)}
+    needs={{ verb: 'create', resource: 'volumesnapshots.snapshot.storage.k8s.io', namespace: claim.namespace }}
+    onPress={() => openDialog(<SnapshotDialog claim={claim} />)}
   >
     Take a snapshot
   </Button>

@@ -4,16 +4,17 @@ import { query } from '../../api/http'
 import { useObject } from '../../api/objects'
 import { Events } from '../../objects/Events'
 import { ObjectMenu } from '../../objects/ObjectMenu'
-import { Card, Page } from '../../ui/Page'
+import { Page } from '../../ui/Page'
 import { Loaded, Notice } from '../../ui/States'
 import { Status } from '../../ui/Status'
+import { useMoments } from '../restore/load'
+import { RestorePointsCard } from '../restore/RestorePoints'
 import { VolumeStatus } from './Cells'
 import { DownloadButton } from './Download'
-import { usePoints, useVolumes } from './load'
+import { useVolumes } from './load'
 import { Progress, useProgress } from './Progress'
 import { SnapshotButton } from './Snapshot'
 import { Details, Protection } from './Summary'
-import { Timeline } from './Timeline'
 
 /** The page of a PVC. The PVC and its namespace need not exist. */
 export default function Volume() {
@@ -25,19 +26,14 @@ export default function Volume() {
   const [volume] = described.volumes
   const progress = useProgress(ref, !!claim && !claim.metadata?.deletionTimestamp)
   const restoring = progress?.phase === 'PHASE_COPYING' || progress?.phase === 'PHASE_RESTARTING'
-  const points = usePoints(claim === undefined ? null : { namespace, claim: name }, [
-    claim?.spec?.volumeName,
-    restoring,
-  ])
-  const installed = !points.data?.gaps.some(
-    (gap) => gap.source === 'SOURCE_SNAPSHOT' && gap.cause === 'CAUSE_NOT_INSTALLED',
-  )
-  const recoverable = !!points.data?.points.length
+  const target = { namespace, kind: 'pvc', name }
+  const points = useMoments(claim === undefined ? null : target, [claim?.spec?.volumeName, restoring])
+  const recoverable = !!points.data?.timelines[0]?.moments.length
   const actions = claim && (
     <>
       {claim.status?.phase === 'Bound' && (
         <>
-          <SnapshotButton claim={ref} installed={installed} onCreated={points.reload} />
+          <SnapshotButton claim={ref} />
           <DownloadButton claim={ref} />
         </>
       )}
@@ -62,7 +58,7 @@ export default function Volume() {
       <Loaded remote={remote}>
         {() => (
           <>
-            {progress && <Progress namespace={namespace} progress={progress} />}
+            {progress && <Progress claim={ref} progress={progress} />}
             {claim && volume ? (
               <div className="columns">
                 <Details volume={volume} claim={claim} />
@@ -71,13 +67,11 @@ export default function Volume() {
             ) : (
               <Notice>
                 {recoverable
-                  ? 'This volume was deleted. Restore it under its former name, and then deploy its application again.'
+                  ? 'This volume was deleted. If its application was deleted too, restore the application under Applications instead.'
                   : 'No volume has this name now.'}
               </Notice>
             )}
-            <Card title="Restore points" flush>
-              <Loaded remote={points}>{(data) => <Timeline {...data} exists={!!claim} />}</Loaded>
-            </Card>
+            <RestorePointsCard title="Restore points" target={target} remote={points} />
             {claim && <Events object={ref} />}
           </>
         )}

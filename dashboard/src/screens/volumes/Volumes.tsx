@@ -6,9 +6,10 @@ import { useNamespace, useParameter } from '../../lib/url'
 import { SearchField } from '../../ui/Field'
 import { Card, Page, SimpleTable } from '../../ui/Page'
 import { Empty, Loaded, Notice } from '../../ui/States'
+import { listPoints, useListing } from '../restore/load'
 import { Backup, Claim, Standby, Usage, VolumeStatus } from './Cells'
 import { DeletedVolumes } from './Deleted'
-import { usePoints, useUsage, useVolumes } from './load'
+import { useUsage, useVolumes } from './load'
 import { PromoteButton, useReadyHosts } from './Promote'
 import { groupByClaim } from './points'
 import { keyOf, maxRows, type Volume } from './volumes'
@@ -83,7 +84,7 @@ function Existing({ claims, namespace }: { claims: PersistentVolumeClaim[]; name
 export default function Volumes() {
   const namespace = useNamespace()
   const claims = useObjects<PersistentVolumeClaim>('persistentvolumeclaims', { namespace })
-  const deleted = usePoints(claims.data ? { namespace, deleted: true } : null, claims.data?.length)
+  const deleted = useListing(listPoints, claims.data ? { namespace, deleted: true } : null, claims.data?.length)
   const recoverable = groupByClaim(deleted.data?.points ?? []).length
   return (
     <Page

@@ -1,10 +1,9 @@
 import type { PersistentVolume, PersistentVolumeClaim } from 'kubernetes-types/core/v1'
-import { rpc } from '../../api/http'
-import type { backup, recovery } from '../../api/messages'
+import type { backup } from '../../api/messages'
 import { latest, selector, useMetrics } from '../../api/metrics'
 import { named, useObjects } from '../../api/objects'
 import { useAllowed, useUser } from '../../api/permissions'
-import { sleep, useRemote, useRpc } from '../../api/remote'
+import { useRpc } from '../../api/remote'
 import { describeVolume } from './volumes'
 
 /** Describes PVCs with as much of their PersistentVolumes and backups as the user may see. */
@@ -34,16 +33,3 @@ export function useUsage(namespace: string) {
   )
   return { usage, used }
 }
-
-/** Lists restore points. Each list queries all nodes, so lists become rarer until `changed` changes. */
-export const usePoints = (request: Partial<recovery.ListPointsRequest> | null, changed: unknown) =>
-  useRemote<recovery.ListPointsResponse>(
-    request && [request, changed],
-    async (publish, signal) => {
-      for (let delay = 2000; !signal.aborted; delay = Math.min(1.5 * delay, 60_000)) {
-        publish(await rpc('muster.recovery.v1.RecoveryService/ListPoints', request ?? {}, signal))
-        await sleep(delay, signal)
-      }
-    },
-    { refresh: 2000, keepWhile: request },
-  )

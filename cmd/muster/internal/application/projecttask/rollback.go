@@ -24,12 +24,8 @@ func (t *task) rollBack(ctx context.Context, r *projectv1.ActRequest) error {
 	if err != nil {
 		return err
 	}
-	executors := revert.Executors{
-		Compose: func(id application.ID) *compose.Client { return t.composeClient(id.Namespace, id.Name) },
-		Client:  application.Dashboard,
-		Out:     t,
-		DryRun:  r.Confirm == "",
-	}
+	executors := t.executors()
+	executors.DryRun = r.Confirm == ""
 	if executors.DryRun {
 		if err := plan.Run(ctx, executors); err != nil {
 			return err
@@ -40,6 +36,14 @@ func (t *task) rollBack(ctx context.Context, r *projectv1.ActRequest) error {
 		return err
 	}
 	return plan.Run(ctx, executors)
+}
+
+func (t *task) executors() revert.Executors {
+	return revert.Executors{
+		Compose: func(id application.ID) *compose.Client { return t.composeClient(id.Namespace, id.Name) },
+		Client:  application.Dashboard,
+		Out:     t,
+	}
 }
 
 func (t *task) describeRollback(plan *revert.Plan) {

@@ -1,4 +1,4 @@
-// Package projecttask runs a request of ProjectService with the workflows of `muster compose` and `muster git`.
+// Package projecttask runs a request of ProjectService with the workflows of `muster compose`, `muster git` and `muster restore`.
 package projecttask
 
 import (
@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource"
+	"github.com/musterhq/muster/cmd/muster/internal/application/restore"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 	"github.com/musterhq/muster/sdk"
@@ -53,6 +54,10 @@ func Run(ctx context.Context, config Config, request *projectv1.Task) error {
 	switch {
 	case request.GetInput != nil:
 		return t.getInput(ctx, request.GetInput)
+	case request.TakeSnapshot != nil:
+		return t.takeSnapshot(ctx, request.TakeSnapshot)
+	case request.RestoreTarget != nil:
+		err = t.restore(ctx, request.RestoreTarget)
 	case request.DeployCompose != nil:
 		err = t.deployCompose(ctx, request.DeployCompose)
 	case request.AddGitSource != nil:
@@ -65,7 +70,7 @@ func Run(ctx context.Context, config Config, request *projectv1.Task) error {
 		err = t.actOnCompose(ctx, request.Act)
 	}
 	t.send(&projectv1.Event{Result: t.result})
-	if errors.Is(err, errUnconfirmed) || errors.Is(err, gitsource.ErrHostKeysOffered) {
+	if errors.Is(err, errUnconfirmed) || errors.Is(err, restore.ErrChoose) || errors.Is(err, gitsource.ErrHostKeysOffered) {
 		return nil
 	}
 	return err

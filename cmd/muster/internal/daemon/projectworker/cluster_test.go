@@ -26,6 +26,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/testcluster"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/services/apiserver"
 )
 
 // TestMain starts one cluster with a simulated node, whose server runs this binary as its worker.
@@ -34,6 +35,7 @@ func TestMain(m *testing.M) {
 	probeIfInvoked()
 	syscall.Umask(0o022) // The CLI's files must have the modes of the worker's files.
 	options := testcluster.Options{Controllers: []string{"all"}, Scheduler: true, Nodes: 1, LoadBalancers: true, Logger: slog.New(slog.DiscardHandler)}
+	options.History = apiserver.HistoryConfig{Days: 1, SizeMiB: 16}
 	err := testcluster.Run(context.Background(), options, "", func(_ context.Context, path, _ string) error {
 		if err := os.Setenv("KUBECONFIG", path); err != nil {
 			return err

@@ -29,11 +29,11 @@ const hint = 'Paste a Compose file, or drop compose.yaml here with its .env and 
 
 const EmptyVolumesNotice = ({ namespace }: { namespace: string }) => (
   <Notice>
-    The project was deleted, and any new volume starts empty. To continue with the old data, first{' '}
-    <Link className="deploy-example" href={`/volumes${query({ ns: namespace })}`}>
-      restore the deleted volumes
-    </Link>
-    .
+    The project was deleted, and any new volume starts empty. To continue with the old data,{' '}
+    <Link className="deploy-example" href={`/applications${query({ ns: namespace })}`}>
+      restore the project
+    </Link>{' '}
+    instead.
   </Notice>
 )
 

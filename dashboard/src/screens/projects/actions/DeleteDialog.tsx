@@ -3,12 +3,13 @@ import { useState } from 'react'
 import type { project } from '../../../api/messages'
 import { useLoad } from '../../../api/remote'
 import { count } from '../../../lib/format'
-import { volumeLink } from '../../../lib/links'
-import { ButtonLink } from '../../../ui/Button'
+import { Button } from '../../../ui/Button'
 import { Dialog } from '../../../ui/Dialog'
 import { Checkbox } from '../../../ui/Field'
 import { Loading, Notice } from '../../../ui/States'
 import { Status } from '../../../ui/Status'
+import { applicationTarget } from '../../restore/moments'
+import { openRestore } from '../../restore/RestoreDialog'
 import { perform, type Target } from './perform'
 import { Rejection, Warnings } from './RunReport'
 import type { Run } from './run'
@@ -20,18 +21,13 @@ function Fate({ volume }: { volume: project.Volume }) {
   return <Status health="HEALTH_FAILING">Deleted, not in the trash</Status>
 }
 
-const VolumeRow = ({ volume, restoreIn }: { volume: project.Volume; restoreIn?: string }) => (
+const VolumeRow = ({ volume }: { volume: project.Volume }) => (
   <li className="row wrap">
     <HardDrive />
     <span className="grow">
       Volume <strong>{volume.name}</strong>
     </span>
     <Fate volume={volume} />
-    {restoreIn && volume.deleted && (
-      <ButtonLink icon={ArchiveRestore} href={volumeLink(restoreIn, volume.name)}>
-        Restore
-      </ButtonLink>
-    )}
   </li>
 )
 
@@ -43,7 +39,7 @@ function TrashNotices({ volumes }: { volumes: project.Volume[] }) {
       {deleted.length > unprotected.length && (
         <Notice>
           The trash keeps the data for seven days by default, or until the node needs the space. You can restore the
-          data on the Volumes page.
+          project with its data under Applications.
         </Notice>
       )}
       {unprotected.length > 0 && (
@@ -76,17 +72,22 @@ const Plan = ({ result: { services, volumes } }: { result: project.Result }) => 
   </>
 )
 
-function Deleted({ run, namespace }: { run: Run; namespace: string }) {
+function Deleted({ run, target }: { run: Run; target: Target }) {
   const volumes = run.result?.volumes ?? []
   return (
     <>
       <ul className="run-list" aria-label="Volumes">
         {volumes.map((volume) => (
-          <VolumeRow key={volume.name} volume={volume} restoreIn={namespace} />
+          <VolumeRow key={volume.name} volume={volume} />
         ))}
       </ul>
       <TrashNotices volumes={volumes} />
       <Warnings run={run} />
+      <div className="row">
+        <Button icon={ArchiveRestore} onPress={() => openRestore(applicationTarget(target))}>
+          Restore
+        </Button>
+      </div>
     </>
   )
 }
@@ -101,7 +102,7 @@ export function DeleteDialog({ target }: { target: Target }) {
   const confirm = result?.confirmation?.digest
   const compose = target.kind === 'KIND_COMPOSE'
   const losesData = result?.volumes.some((volume) => volume.deleted)
-  const summary = losesData ? (run: Run) => <Deleted run={run} namespace={target.namespace} /> : undefined
+  const summary = losesData ? (run: Run) => <Deleted run={run} target={target} /> : undefined
   return (
     <Dialog
       title={`Delete the ${compose ? 'project' : 'Git source'} ${target.name}?`}

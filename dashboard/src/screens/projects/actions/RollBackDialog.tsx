@@ -40,7 +40,12 @@ export function RollBackDialog({ target, title, revision }: Props) {
         </ul>
       )}
       {plan && <Warnings run={plan} />}
-      {result && <p className="muted">The data in volumes stays as it is, and no migration or other task runs.</p>}
+      {result && (
+        <p className="muted">
+          The data in volumes stays as it is, and no migration or other task runs. To roll back the data too, use the
+          tab Restore points.
+        </p>
+      )}
     </Dialog>
   )
 }

@@ -7,8 +7,9 @@ import { newRun, type Run, withEvent } from './run'
 export const deployCompose = 'muster.project.v1.ProjectService/DeployCompose'
 export const addGitSource = 'muster.project.v1.ProjectService/AddGitSource'
 export const act = 'muster.project.v1.ProjectService/Act'
+export const restoreTarget = 'muster.project.v1.ProjectService/RestoreTarget'
 
-type WorkflowMethod = typeof deployCompose | typeof addGitSource | typeof act
+type WorkflowMethod = typeof deployCompose | typeof addGitSource | typeof act | typeof restoreTarget
 
 export interface Workflow {
   state: Store<Run>

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/model/volumebinding"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -90,6 +91,45 @@ func (s *Service) Act(r *projectv1.ActRequest, stream projectv1.ProjectService_A
 		c.invalid = errors.New("the action is missing or unknown")
 	}
 	return s.serve(stream.Context(), c)
+}
+
+// RestoreTarget implements ProjectService.
+func (s *Service) RestoreTarget(r *projectv1.RestoreTargetRequest, stream projectv1.ProjectService_RestoreTargetServer) error {
+	target := r.GetTarget()
+	c := call{
+		method:    projectv1.ProjectService_RestoreTarget_FullMethodName,
+		task:      &projectv1.Task{RestoreTarget: r},
+		verb:      "create",
+		resource:  "persistentvolumeclaims",
+		namespace: target.GetNamespace(),
+		readOnly:  r.Confirm == "",
+		send: func(o *projectv1.TaskOutput) error {
+			return stream.Send(&projectv1.RestoreTargetResponse{Event: o.Event})
+		},
+	}
+	switch {
+	case target.GetNamespace() == "", target.GetKind() == "", target.GetName() == "":
+		c.invalid = errors.New("the target needs a namespace, a kind and a name")
+	case target.GetKind() == "namespace" && target.GetName() != target.GetNamespace():
+		c.invalid = errors.New("the target needs a name, which for a namespace is that namespace")
+	}
+	return s.serve(stream.Context(), c)
+}
+
+// TakeSnapshot implements ProjectService.
+func (s *Service) TakeSnapshot(ctx context.Context, r *projectv1.TakeSnapshotRequest) (*projectv1.TakeSnapshotResponse, error) {
+	c := call{
+		method:    projectv1.ProjectService_TakeSnapshot_FullMethodName,
+		task:      &projectv1.Task{TakeSnapshot: r},
+		verb:      "create",
+		resource:  "volumesnapshots." + volumebinding.SnapshotGroup,
+		namespace: r.Namespace,
+		send:      func(*projectv1.TaskOutput) error { return nil },
+	}
+	if r.Namespace == "" || r.Claim == "" || r.Set == "" {
+		c.invalid = errors.New("a snapshot needs a namespace, a PVC and the name of its set")
+	}
+	return &projectv1.TakeSnapshotResponse{}, s.serve(ctx, c)
 }
 
 // GetInput implements ProjectService.
