@@ -137,7 +137,7 @@ test('restores a snapshot into a copy, and in place after the tab closes', async
 
   await page.goto(`/volumes/${namespace}/data`)
   await replace(page, 'Snapshot')
-  await expect(page.getByRole('log', { name: 'Steps' })).not.toBeEmpty()
+  await expect(dialog(page)).toContainText(/PVC data|Pod notes|is complete/)
   await page.close()
   await expectRow(namespace, 'first')
 })

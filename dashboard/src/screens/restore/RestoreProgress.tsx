@@ -7,7 +7,7 @@ import { useStore } from '../../lib/store'
 import { Button, ButtonLink, Command } from '../../ui/Button'
 import { closeDialog, Dialog, openDialog } from '../../ui/Dialog'
 import { toast } from '../../ui/Toasts'
-import { RunReport } from '../projects/actions/RunReport'
+import { RunReport, Warnings } from '../projects/actions/RunReport'
 import type { Run } from '../projects/actions/run'
 import { restoreTarget, start, type Workflow } from '../projects/actions/workflow'
 import { reloadPoints } from './load'
@@ -85,7 +85,7 @@ function RestoreProgress({ request, workflow, review }: { request: Request; work
   }, [workflow])
   return (
     <Dialog title={headline(request, run)} wide>
-      <RunReport run={run} />
+      {run.finished && !run.error ? <Warnings run={run} /> : <RunReport run={run} />}
       {run.finished ? (
         <Outcome request={request} run={run} review={review} />
       ) : (

@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource"
 	"github.com/musterhq/muster/cmd/muster/internal/application/restore"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/internal/model/clientinfo"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -45,7 +46,9 @@ type task struct {
 
 // Run sends the outputs of a valid request. The last output has the result, also after an error.
 func Run(ctx context.Context, config Config, request *projectv1.Task) error {
-	api, err := sdk.Dial(config.Access.Client())
+	client := config.Access.Client()
+	client.UserAgent = clientinfo.NewCommand(client.UserAgent) // An undo or a restore then covers all writes of the request.
+	api, err := sdk.Dial(client)
 	if err != nil {
 		return err
 	}

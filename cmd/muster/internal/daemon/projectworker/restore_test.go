@@ -19,15 +19,19 @@ func TestADeletedApplicationIsRestoredAfterItsPreview(t *testing.T) {
 	t.Parallel()
 	u := newAdmin(t)
 	u.ok(u.deploy(shop(), false))
-	u.muster("compose -p my_shop down")
+	deletion := &projectv1.ActRequest{Action: projectv1.Action_ACTION_DELETE}
+	deletion.Confirm = u.ok(u.act(compose, deletion)).Confirmation.Digest
+	u.ok(u.act(compose, deletion))
 	var preview outcome
 	poll.NoError(t, func() error {
 		preview = u.restore("", "")
 		return preview.err
 	})
 	plan := preview.GetRestore()
-	if !strings.Contains(strings.Join(plan.GetSteps(), ""), "db") || plan.GetReplaces() || strings.Contains(preview.text, password) {
-		t.Fatalf("want a plan that only creates db, got:\n%s", preview.text)
+	for _, object := range []string{"deployment/db", "service/db"} { // Separate transactions have deleted them.
+		if !strings.Contains(strings.Join(plan.GetSteps(), ""), object) || plan.GetReplaces() || strings.Contains(preview.text, password) {
+			t.Fatalf("want a plan that creates %s and replaces nothing, got:\n%s", object, preview.text)
+		}
 	}
 
 	moment := plan.GetMoment().GetId()
