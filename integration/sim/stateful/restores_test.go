@@ -27,7 +27,7 @@ var faultFlag = flag.String("fault", "", "the only fault of TestRestores, such a
 //   - progress: without faults, a restore succeeds, and the application runs.
 func TestRestores(t *testing.T) {
 	reached := coverage{}
-	all := randtest.Seeds(t, cmp.Or(*seedsFlag, randtest.Iterations(4, 10*shopsPerCluster)))
+	all := randtest.Seeds(t, cmp.Or(*seedsFlag, randtest.Iterations(shopsPerCluster, 10*shopsPerCluster)))
 	for seeds := range slices.Chunk(all, shopsPerCluster) {
 		t.Run(fmt.Sprint(seeds[0]), func(t *testing.T) {
 			for i, result := range simulateRestores(t, seeds) {
