@@ -18,7 +18,7 @@ import (
 func decide(view state.View, r *replacement, cluster string, now time.Time) *step {
 	s := newStep(view, r, now)
 	switch {
-	case r.ID == "" && (isDeleted(s.pairs[0].target) || !r.Exchanged && isDeleted(s.pairs[0].copied)):
+	case r.ID == "" && (isDeleted(s.pairs[0].target) || (!r.Exchanged && isDeleted(s.pairs[0].copied))):
 		s.end() // Stopping the pods would complete the PVC's deletion.
 	case r.Failure != "":
 		s.expire()
