@@ -56,7 +56,7 @@ func TestChoose(t *testing.T) {
 		"deleted twice":              {&recoveryv1.Timeline{Deleted: true, Moments: []*recoveryv1.Moment{deletion, earlier}}, restore.At{}, "choose a restore point"},
 	} {
 		chosen, err := restore.Choose(c.timeline, c.at)
-		if err == nil && chosen.GetId() != c.want || err != nil && (!strings.Contains(c.want, " ") || !strings.Contains(err.Error(), c.want)) {
+		if (err == nil && chosen.GetId() != c.want) || (err != nil && (!strings.Contains(c.want, " ") || !strings.Contains(err.Error(), c.want))) {
 			t.Errorf("%s: got %q and the error %v, want %q", name, chosen.GetId(), err, c.want)
 		}
 	}

@@ -80,7 +80,7 @@ func (q Query) candidates() (all []*recoveryv1.Target) {
 			}
 		}
 	}
-	if q.Kind == Namespace || q.Kind == "" && (!q.Explicit || q.Namespace == q.Name) {
+	if q.Kind == Namespace || (q.Kind == "" && (!q.Explicit || q.Namespace == q.Name)) {
 		all = append(all, &recoveryv1.Target{Namespace: q.Name, Kind: Namespace, Name: q.Name})
 	}
 	return all
