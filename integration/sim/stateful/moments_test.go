@@ -83,6 +83,21 @@ func TestRestoreOfADeletedNamespaceWithoutATrash(t *testing.T) {
 	})
 }
 
+func TestRestorePrefersARetainedVolumeToABackup(t *testing.T) {
+	for _, target := range []string{"shop", "pvc/" + shopClaim} {
+		withShop(t, 7, func(s *shop) {
+			retain := map[string]any{"spec": map[string]string{"persistentVolumeReclaimPolicy": "Retain"}}
+			must(sdk.MergePatch[*corev1.PersistentVolume](s.ctx, s.Client, "", s.volume().Name, "", retain))
+			s.run("", "backup", "now")
+			s.write("second")
+			s.deleteNamespace()
+			s.run("", "restore", target)
+			time.Sleep(10 * time.Second)
+			s.expectIn(shopClaim, "second")
+		})
+	}
+}
+
 func TestRestoreAfterTheNamespaceWasDeployedAgain(t *testing.T) {
 	withShop(t, 7, func(s *shop) {
 		s.deleteNamespace()

@@ -50,7 +50,8 @@ func Choose(t *recoveryv1.Timeline, at At) (*recoveryv1.Moment, error) {
 	case isRevision:
 		return ofRevision(t, all, number)
 	case at.Time.IsZero():
-		return nil, fmt.Errorf("--at %q is neither a time nor the ID of a restore point of %s: --list shows the IDs", at.Text, title(t.GetTarget()))
+		return nil, fmt.Errorf("--at %q is neither a time nor the ID of a restore point of %s: --list shows the IDs, "+
+			"and a time looks like \"2 hours ago\" or \"2026-01-31 08:00\"", at.Text, title(t.GetTarget()))
 	}
 	for _, m := range all {
 		isUsable := m.GetUnavailable() == "" && (len(m.GetPoints()) > 0 || t.GetDeleted())

@@ -63,7 +63,8 @@ func Prepare(ctx context.Context, cfg Config, t *recoveryv1.Timeline, m *recover
 	p := &Plan{Target: t.GetTarget(), ID: m.GetId(), cfg: cfg, moment: m}
 	p.cfg.Executors.SkipCapture = true // The restore keeps the present data.
 	p.data = &recoveryv1.RestoreMomentRequest{Target: p.Target, Moment: m.GetId(), Copy: copyName}
-	hasObjects := copyName == "" && p.Target.GetKind() != Claim
+	// A PVC's deletion has no point if its volume was retained.
+	hasObjects := copyName == "" && (p.Target.GetKind() != Claim || len(m.GetPoints()) == 0)
 	var err error
 	switch {
 	case !hasObjects, m.GetUnavailable() != "": // The server rejects an unavailable restore point.
@@ -101,17 +102,20 @@ func (p *Plan) planUndo(ctx context.Context, request *undov1.PlanRequest) (*undo
 	return &undo{request, plan}, err
 }
 
-func (u *undo) objects() string {
-	var names []string
+func (u *undo) objects() (names []string) {
 	for _, step := range u.plan.GetSteps() {
 		names = append(names, step.GetObject())
 	}
-	return strings.Join(names, ", ")
+	return names
 }
 
 // planDeleted undoes the deletion, which also takes the PVCs' data from the trash.
 func (p *Plan) planDeleted(ctx context.Context) error {
-	u, err := p.planUndo(ctx, &undov1.PlanRequest{Namespace: p.Target.GetNamespace(), Id: p.moment.GetChange()})
+	request := &undov1.PlanRequest{Namespace: p.Target.GetNamespace(), Id: p.moment.GetChange()}
+	if p.Target.GetKind() == Claim {
+		request.Only = []*undov1.Selector{{Resource: "persistentvolumeclaims", Name: p.Target.GetName()}}
+	}
+	u, err := p.planUndo(ctx, request)
 	if err == nil && len(u.plan.GetSteps()) == 0 {
 		err = errors.New("none of the deleted objects can be created again")
 	}
@@ -124,7 +128,7 @@ func (p *Plan) planDeleted(ctx context.Context) error {
 	}
 	p.deleted = u
 	p.data = nil
-	p.Steps = append(p.Steps, "Create "+u.objects()+".")
+	p.Steps = append(p.Steps, "Create the deleted objects.\n"+strings.Join(u.objects(), "\n"))
 	for _, note := range u.plan.GetNotes() {
 		p.note(note)
 	}
@@ -152,7 +156,7 @@ func (p *Plan) planSecrets(ctx context.Context) {
 	case len(u.plan.GetSteps()) > 0:
 		p.secrets = u
 		p.Replaces = true
-		p.Steps = append(p.Steps, "Restore the values of "+u.objects()+".")
+		p.Steps = append(p.Steps, "Restore the values of "+strings.Join(u.objects(), ", ")+".")
 	}
 }
 

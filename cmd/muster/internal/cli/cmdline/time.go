@@ -63,8 +63,11 @@ type Time struct {
 
 var spelledOut = regexp.MustCompile(`^([0-9.]+) ?(second|minute|hour|day)s?$`)
 
-// abbreviate turns "2 hours ago" and "2h ago" into "2h".
+// abbreviate turns "2 hours ago" and "2h ago" into "2h", and "now" into "0s".
 func abbreviate(text string) string {
+	if text == "now" {
+		return "0s"
+	}
 	text = strings.TrimSuffix(text, " ago")
 	if match := spelledOut.FindStringSubmatch(text); match != nil {
 		return match[1] + match[2][:1]

@@ -259,7 +259,7 @@ func (s *subject) moment(of *set) *recoveryv1.Moment {
 func (s *subject) lostBy(d *undov1.Deletion) []string {
 	return slices.DeleteFunc(slices.Clone(d.GetClaims()), func(claim string) bool {
 		hadData := slices.ContainsFunc(s.points, func(p point) bool { return p.GetClaim() == claim && p.occasion != deletionOccasion })
-		return !hadData || claimOf(s.view, s.namespace, claim) != nil
+		return !hadData || claimOf(s.view, s.namespace, claim) != nil || retainedVolume(s.view, s.namespace, claim) != ""
 	})
 }
 

@@ -124,6 +124,9 @@ func (j *job) plan(ctx context.Context) (planned creation, err error) {
 	if err != nil {
 		return planned, err
 	}
+	if j.present == nil && retainedVolume(j.view, r.GetNamespace(), r.GetClaim()) != "" {
+		j.warn("A retained PersistentVolume has the data that PVC " + r.GetClaim() + " had when it was deleted, which may be newer.")
+	}
 	if planned.claim.Name != r.GetClaim() {
 		metav1.SetMetaDataAnnotation(&planned.claim.ObjectMeta, annotationCopyOf, r.GetClaim())
 	}

@@ -129,12 +129,27 @@ func (s *subject) isOnlySubjectOf(d *undov1.Deletion) bool {
 	return len(d.GetWorkloads()) == 1 && s.selects(d.GetWorkloads()[0], "")
 }
 
-// isDeletedBy reports whether a command has deleted objects of the target, other than its PVCs.
+// isDeletedBy reports whether a command has deleted objects of the target that the trash does not bring back.
 func (s *subject) isDeletedBy(d *undov1.Deletion) bool {
-	if s.target.GetKind() == applicationKind {
-		return len(d.GetWorkloads()) > 0 && slices.Contains(d.GetApplications(), s.target.GetName())
+	switch name := s.target.GetName(); s.target.GetKind() {
+	case applicationKind:
+		return len(d.GetWorkloads()) > 0 && slices.Contains(d.GetApplications(), name)
+	case claimKind:
+		return !s.exists && slices.Contains(d.GetClaims(), name) && retainedVolume(s.view, s.namespace, name) != ""
 	}
 	return slices.ContainsFunc(d.GetWorkloads(), func(w string) bool { return s.selects(w, "") })
+}
+
+// retainedVolume returns the PersistentVolume that still has the data of a deleted PVC, or "".
+func retainedVolume(view state.View, namespace, name string) string {
+	for pv := range stored.List[corev1.PersistentVolume](view, volumes, "") {
+		was := pv.Spec.ClaimRef
+		isRetained := pv.Status.Phase == corev1.VolumeReleased && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
+		if isRetained && was != nil && was.Namespace == namespace && was.Name == name {
+			return pv.Name
+		}
+	}
+	return ""
 }
 
 func (s *subject) readRecord() {
