@@ -113,7 +113,7 @@ func Print(out, steps io.Writer, request *volumev1.RestoreNamespaceRequest, dryR
 		case volumev1.RestoreNamespaceResponse_STATE_EXISTS:
 			// A PVC has kept other data instead of the backup's.
 			isClaim := strings.HasPrefix(r.GetSubject(), "PersistentVolumeClaim/")
-			if transferring[r.GetSubject()] || request.GetClaim() != "" && r.GetMessage() != "" && isClaim {
+			if transferring[r.GetSubject()] || (request.GetClaim() != "" && r.GetMessage() != "" && isClaim) {
 				failures[r.GetSubject()] = true
 			}
 		case volumev1.RestoreNamespaceResponse_STATE_FAILED:
