@@ -197,7 +197,7 @@ forEachUser(
       await expect(deletedApplication(page)).toContainText('Volume: data')
       await inspect(page, 'restore-deleted')
       await deletedApplication(page).getByRole('button', { name: 'Restore' }).click()
-      await expect(dialog(page)).toContainText(/Create .*notes/)
+      await expect(dialog(page)).toContainText('deployment/notes')
       await inspect(page, 'restore-deleted-plan')
       await confirm(page, 'Restore')
       await expectRestored(page)
