@@ -187,7 +187,6 @@ forEachUser(
     })
 
     test('restores a deleted application with one button', async ({ page, namespace }) => {
-      test.fixme(user === 'editor', 'muster restore omits the PVC if the user may not create PersistentVolumes')
       test.slow()
       grantHistory(namespace)
       compose(namespace, '1', 'up', '--wait')
@@ -197,11 +196,16 @@ forEachUser(
       await expect(deletedApplication(page)).toContainText('Volume: data')
       await inspect(page, 'restore-deleted')
       await deletedApplication(page).getByRole('button', { name: 'Restore' }).click()
-      await expect(dialog(page)).toContainText('deployment/notes')
+      // An editor may not create the PersistentVolume with which the workloads would return.
+      await expect(dialog(page)).toContainText(user === 'editor' ? 'deploy the workloads again' : 'deployment/notes')
       await inspect(page, 'restore-deleted-plan')
       await confirm(page, 'Restore')
       await expectRestored(page)
       await confirm(page, 'Done')
+      if (user === 'editor') {
+        compose(namespace, '1', 'up', '--wait')
+        await page.reload()
+      }
       await expect(deletedApplication(page)).toBeHidden()
       await expectRow(namespace, 'first')
     })

@@ -261,10 +261,10 @@ func (a *tenant) restoreDuringFault() {
 	a.current = a.restore(m, volumes, limit)
 }
 
-// cancel deletes a PVC of the restore, as the message of a second restore advises.
+// cancel deletes a PVC of the restore, as the message of a second restore advises while the data is being prepared.
 func (a *tenant) cancel() {
 	progress := a.progress(volumeNames[0])
-	if progress.GetPhase() != recoveryv1.Phase_PHASE_FAILED && progress.GetCopy() != "" {
+	if progress.GetPhase() == recoveryv1.Phase_PHASE_COPYING && progress.GetCopy() != "" {
 		err := sdk.Delete[*corev1.PersistentVolumeClaim](a.mall.ctx, a.mall.Client, a.namespace, progress.GetCopy(), sdk.DeleteOptions{})
 		a.log("delete PVC %s (error: %v)", progress.GetCopy(), err)
 		a.reach(cancelled)

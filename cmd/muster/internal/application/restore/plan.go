@@ -119,6 +119,9 @@ func (p *Plan) planDeleted(ctx context.Context) error {
 	if err == nil && len(u.plan.GetSteps()) == 0 {
 		err = errors.New("none of the deleted objects can be created again")
 	}
+	if err == nil {
+		err = p.checkClaims(u)
+	}
 	switch {
 	case err != nil && len(p.moment.GetPoints()) == 0:
 		return err
@@ -131,6 +134,24 @@ func (p *Plan) planDeleted(ctx context.Context) error {
 	p.Steps = append(p.Steps, "Create the deleted objects.\n"+strings.Join(u.objects(), "\n"))
 	for _, note := range u.plan.GetNotes() {
 		p.note(note)
+	}
+	return nil
+}
+
+// checkClaims returns why an undo omits one of the restore point's PVCs. The workloads of that PVC would stay stopped.
+func (p *Plan) checkClaims(u *undo) error {
+	for _, point := range p.moment.GetPoints() {
+		object := "persistentvolumeclaim/" + point.GetClaim()
+		if slices.Contains(u.objects(), object) {
+			continue
+		}
+		why := "It exists again."
+		for _, note := range u.plan.GetNotes() {
+			if note.GetObject() == object {
+				why = note.GetMessage()
+			}
+		}
+		return fmt.Errorf("%s cannot return together with them. %s", object, why)
 	}
 	return nil
 }

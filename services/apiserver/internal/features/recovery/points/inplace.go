@@ -38,6 +38,9 @@ func (j *job) planReplacement(ctx context.Context) error {
 		return rejection("an in-place restore requires feature level %d: upgrade all servers, and run `muster upgrade confirm`", level.InPlaceRestores)
 	}
 	if p := activePart(j.view, c); p != nil {
+		if replacementOf(j.view, c.Namespace, p.Claim.Name).Exchanged { // The copy may have the former data by now.
+			return rejection("PVC %s is already being restored through PVC %s: wait for that restore", p.Claim.Name, p.Copy.Name)
+		}
 		return rejection("PVC %s is already being restored through PVC %s: wait for that restore, or delete PVC %[2]s to cancel it", p.Claim.Name, p.Copy.Name)
 	}
 	if err := checkReplaceable(j.view, c); err != nil {

@@ -91,7 +91,7 @@ func (l *listing) pasts(ctx context.Context) (all []*past) {
 	byNamespace := map[string]*past{}
 	in := func(namespace string) *past {
 		if byNamespace[namespace] == nil {
-			byNamespace[namespace] = &past{view: l.view, namespace: namespace}
+			byNamespace[namespace] = &past{view: l.view, namespace: namespace, lacksTrash: l.lacksTrash}
 		}
 		return byNamespace[namespace]
 	}
@@ -246,7 +246,7 @@ func (s *subject) moment(of *set) *recoveryv1.Moment {
 	} else if m.GetOccasion() == deletionOccasion {
 		m.Description = "Before a deletion"
 	}
-	for _, claim := range slices.Concat(recorded.GetClaims(), s.lostBy(of.deletion)) {
+	for _, claim := range slices.Concat(recorded.GetClaims(), s.deletedAt(m, of.deletion)) {
 		if s.members[claim] && !of.has(claim) {
 			m.Unavailable = cmp.Or(m.GetUnavailable(), "The trash lacks the data of PVC "+claim+".")
 		}
@@ -255,11 +255,25 @@ func (s *subject) moment(of *set) *recoveryv1.Moment {
 	return m
 }
 
-// lostBy returns the PVCs of a deletion, which may be nil, that are gone and are known to have had data.
-func (s *subject) lostBy(d *undov1.Deletion) []string {
-	return slices.DeleteFunc(slices.Clone(d.GetClaims()), func(claim string) bool {
-		hadData := slices.ContainsFunc(s.points, func(p point) bool { return p.GetClaim() == claim && p.occasion != deletionOccasion })
-		return !hadData || claimOf(s.view, s.namespace, claim) != nil || retainedVolume(s.view, s.namespace, claim) != ""
+// deletedAt returns the PVCs whose data the moment of a deletion must have. A PVC that was never mounted has no entry in the
+// trash, so a PVC counts only if it is known to have had data, or if a node's trash is missing.
+func (s *subject) deletedAt(m *recoveryv1.Moment, d *undov1.Deletion) []string {
+	if m.GetOccasion() != deletionOccasion {
+		return nil
+	}
+	names := slices.Clone(d.GetClaims())
+	if d == nil && s.lacksTrash {
+		names = slices.Sorted(maps.Keys(s.members))
+	}
+	deleted := m.GetTime().AsTime()
+	return slices.DeleteFunc(names, func(name string) bool {
+		hadData := slices.ContainsFunc(s.points, func(p point) bool {
+			return p.GetClaim() == name && p.occasion != deletionOccasion && p.GetTime().AsTime().Before(deleted)
+		})
+		present := claimOf(s.view, s.namespace, name)
+		hasSurvived := present != nil && present.CreationTimestamp.Unix() < deleted.Unix()
+		isInDoubt := hadData || s.lacksTrash
+		return !isInDoubt || hasSurvived || retainedVolume(s.view, s.namespace, name) != ""
 	})
 }
 

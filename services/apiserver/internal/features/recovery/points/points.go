@@ -66,6 +66,8 @@ type listing struct {
 	// points are ordered newest first.
 	points []point
 	gaps   []*recoveryv1.Gap
+	// lacksTrash is true if a node's trash could not be read.
+	lacksTrash bool
 }
 
 // ListPoints implements RecoveryService.
@@ -208,10 +210,12 @@ func (l *listing) addBackups(ctx context.Context) {
 func (l *listing) addTrash(ctx context.Context) {
 	listed, err := l.Trash.List(ctx, &trashv1.ListRequest{Namespace: l.request.GetNamespace(), Captured: true})
 	if err != nil {
+		l.lacksTrash = true
 		l.gap(fromTrash, unreadable, "The trash is missing: "+status.Convert(err).Message())
 		return
 	}
 	if silent := listed.GetSilentNodes(); len(silent) > 0 {
+		l.lacksTrash = true
 		l.gap(fromTrash, unreadable, "The trash of these nodes is missing, because they do not respond: "+strings.Join(silent, ", ")+".")
 	}
 	if old := listed.GetOldNodes(); len(old) > 0 {

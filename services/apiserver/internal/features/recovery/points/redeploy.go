@@ -108,7 +108,9 @@ func (m *momentJob) planRedeploys(ctx context.Context, view state.View, namespac
 func (m *momentJob) inheritID(all []*replacement) {
 	for _, r := range all {
 		awaitsDeployment := r.Failure == "" && !r.Ended.IsZero()
-		isOther := func(j *job) bool { return j.present == nil || r.partOf(j.present.Name) == nil || !r.concerns(j.present) }
+		isOther := func(j *job) bool {
+			return j.present == nil || r.partOf(j.present.Name) == nil || !r.concerns(j.present)
+		}
 		if awaitsDeployment && !slices.ContainsFunc(m.jobs, isOther) {
 			m.replacement.ID = r.ID
 			m.replacement.Repeats = true

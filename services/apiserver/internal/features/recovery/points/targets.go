@@ -29,6 +29,8 @@ func targetKinds() []string {
 type past struct {
 	view      state.View
 	namespace string
+	// lacksTrash is that of the listing.
+	lacksTrash bool
 	// points and deletions are ordered newest first.
 	points    []point
 	deletions []*undov1.Deletion
