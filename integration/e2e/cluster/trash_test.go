@@ -20,12 +20,13 @@ echo first >in/rows
 muster volume import data in -n trash --size 1Mi
 echo second >in/rows
 muster volume import data in -n trash --overwrite 2>out
-$(grep -o 'muster volume trash .*' out)
+$(grep -o 'muster restore .*' out) --yes
 test "$(content)" = first
 
 kubectl delete namespace trash 2>out
-$(grep -o 'muster undo [a-z/]*' out) --yes
-test "$(muster volume trash list -n trash | grep -c 'trash (earlier)')" = 1
+$(grep -o 'muster restore [a-z/]*' out)
+# The data that the import and its reversal have replaced.
+test "$(muster volume trash list -n trash | grep -c 'trash (earlier)')" = 2
 
 kubectl wait --for=jsonpath={.status.phase}=Bound pvc/data -n trash
 volume=$(kubectl get pvc data -n trash -o jsonpath={.spec.volumeName})
