@@ -1,11 +1,9 @@
 package backup
 
 import (
-	"encoding/json"
 	"slices"
 	"time"
 
-	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -41,26 +39,4 @@ func (k *RecoveryKeys) Rotate(newer ...Key) {
 	all := slices.Concat(newer, k.Keys)
 	k.Keys = all[:min(len(all), maxKeys)]
 	k.Next = ""
-}
-
-// laterRotations returns the operations that repeat the rotations which key files show and a state lacks. A restore must
-// not bring back a key that was rotated because it had leaked.
-func laterRotations(view state.View, files [][]Key) []*storev1.Operation {
-	var keys RecoveryKeys
-	entry, ok := view.Get(RecoveryKeysEntry())
-	if !ok || json.Unmarshal(entry.Value(), &keys) != nil {
-		return nil
-	}
-	saved := keys.Current()
-	for _, file := range files {
-		if at := slices.Index(file, keys.Current()); at > 0 {
-			keys.Rotate(file[:at]...)
-		}
-	}
-	if keys.Current() == saved {
-		return nil
-	}
-	value, _ := json.Marshal(keys) // It was just decoded.
-	key := &storev1.Key{Resource: entry.Key.Resource, Name: entry.Key.Name}
-	return []*storev1.Operation{{Key: key, Action: storev1.Action_ACTION_PUT, Value: value}}
 }

@@ -3,11 +3,13 @@
 package backup
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/musterhq/muster/internal/process/failpoint"
@@ -178,4 +180,26 @@ func (i *Identity) resumed(now time.Time) (*Identity, error) {
 	next := *i
 	next.Epoch = max(i.Epoch+1, uint64(max(0, now.Unix())))
 	return &next, nil
+}
+
+// laterRotations returns the operations that repeat the rotations which key files show and a state lacks. A restore must
+// not bring back a key that was rotated because it had leaked.
+func laterRotations(view state.View, files [][]Key) []*storev1.Operation {
+	var keys RecoveryKeys
+	entry, ok := view.Get(RecoveryKeysEntry())
+	if !ok || json.Unmarshal(entry.Value(), &keys) != nil {
+		return nil
+	}
+	saved := keys.Current()
+	for _, file := range files {
+		if at := slices.Index(file, keys.Current()); at > 0 {
+			keys.Rotate(file[:at]...)
+		}
+	}
+	if keys.Current() == saved {
+		return nil
+	}
+	value, _ := json.Marshal(keys) // It was just decoded.
+	key := &storev1.Key{Resource: entry.Key.Resource, Name: entry.Key.Name}
+	return []*storev1.Operation{{Key: key, Action: storev1.Action_ACTION_PUT, Value: value}}
 }

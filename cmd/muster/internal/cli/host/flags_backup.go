@@ -14,7 +14,8 @@ func addBackupFlags(c *cobra.Command, config *apiserver.BackupConfig) {
 	f := c.Flags()
 	f.DurationVar(&config.Every, "backup-every", 12*time.Hour, "interval between automatic backups; 0 disables the schedule, but not muster backup now")
 	f.IntVar(&config.Keep, "backup-keep", 0,
-		"number of backups to keep; 0 keeps recent, daily and weekly backups for about a month, or 5 in a destination from before feature level 6")
+		"number of backups to keep; unless you set it, a destination that is first used at feature level 6 keeps recent, daily and weekly backups instead")
+	f.Lookup("backup-keep").DefValue = "5" // The server uses that number for an unset value, except in a new destination.
 	f.StringVar(&config.Storage.Location, "backup-to", "", "`DESTINATION` for backups: a directory, or s3://BUCKET/PREFIX (default: the backups directory in the server's data directory)")
 	f.BoolVar(&config.Volumes, "backup-volumes", true, "include the data of local volumes and the built-in registry in backups; takes effect only if --backup-to is set")
 	f.IntVar(&config.VerifyMiB, "backup-verify-mib", 1024,
