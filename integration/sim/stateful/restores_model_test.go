@@ -74,6 +74,8 @@ type attempt struct {
 	id, failure string
 	// lost means that a failover has followed the end of the restore.
 	lost bool
+	// resembled means that a promoted standby has had the same data, so that arrived proves no replacement.
+	resembled bool
 }
 
 // ledger knows all data that the application has had. Its methods are safe for concurrent use.
@@ -167,6 +169,7 @@ func (l *ledger) explain(i int, found content, stamp string) {
 		if found != l.live[i] || a.arrived[i] == "" {
 			a.arrived[i] = found
 			a.former[i] = l.live[i]
+			a.resembled = a.resembled || wasPromoted
 		}
 		isNew := found != l.live[i] && !wasPromoted
 		if isNew && found.stamp() != stamp && !a.migrates && a.failure == "" {
@@ -294,7 +297,7 @@ func (l *ledger) fail(a *attempt, failure string) {
 		return
 	}
 	clear(a.pending[:])
-	if a.arrived != a.former {
+	if a.arrived != a.former && !a.resembled {
 		l.violate("replaced", "the restore has replaced data, and denies that")
 	}
 }
