@@ -257,7 +257,9 @@ func (l *ledger) begin(m *recoveryv1.Moment) *attempt {
 	defer l.state.Unlock()
 	a := &attempt{moment: m, allowed: l.allowedFor(m)}
 	for _, p := range m.GetPoints() {
-		a.covers[slices.Index(volumeNames[:], p.GetClaim())] = true
+		if i := slices.Index(volumeNames[:], p.GetClaim()); i >= 0 { // A deleted namespace may have had the copies of a restore.
+			a.covers[i] = true
+		}
 	}
 	a.pending = a.covers
 	l.attempts = append(l.attempts, a)
