@@ -188,7 +188,7 @@ func allocate(t *testing.T, path string, size int64) {
 	}
 	defer f.Close()
 	if err := unix.Fallocate(int(f.Fd()), 0, 0, size); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 }
 

@@ -255,7 +255,7 @@ type Moment struct {
 	Application string `protobuf:"bytes,3,opt,name=application,proto3" json:"application,omitempty"`
 	// revision is the application's revision that has written the data, or 0.
 	Revision int32 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
-	// revision_time is the time of that revision. An application that is deployed anew uses its numbers again.
+	// revision_time is the time of that revision. An application that is deployed again after its deletion reuses its numbers.
 	RevisionTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=revision_time,json=revisionTime,proto3" json:"revision_time,omitempty"`
 	// claims names all PVCs of the set, so that a missing entry is noticed.
 	Claims []string `protobuf:"bytes,6,rep,name=claims,proto3" json:"claims,omitempty"`
