@@ -41,6 +41,7 @@ type Writer struct {
 	latest  *corev1.PodStatus // submitted last
 	version string            // resourceVersion after the last write
 	merged  string            // resourceVersion after the last write that found another component's change
+	seen    string            // resourceVersion of the pod that was submitted last
 	idle    chan struct{}     // closed while nothing is pending or being written
 
 	rewriting   bool // pending is a rewrite
@@ -60,6 +61,7 @@ func sameStatus(a, b corev1.PodStatus) bool { return equality.Semantic.DeepEqual
 func (s *Writer) write(pod *corev1.Pod, status corev1.PodStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.observe(pod)
 	if s.latest != nil && sameStatus(*s.latest, status) {
 		return
 	}
@@ -76,11 +78,22 @@ func (s *Writer) write(pod *corev1.Pod, status corev1.PodStatus) {
 func (s *Writer) rewrite(pod *corev1.Pod, status corev1.PodStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.observe(pod)
 	if s.latest != nil && sameStatus(*s.latest, status) && newer(pod.ResourceVersion, s.version) == s.version {
 		return
 	}
 	s.store(pod, status)
 	s.rewriting = true
+}
+
+// observe forgets the earlier writes if a cluster restore has returned the pod to an older version; the lock is held.
+func (s *Writer) observe(pod *corev1.Pod) {
+	if s.seen != "" && newer(pod.ResourceVersion, s.seen) != pod.ResourceVersion {
+		s.latest = nil
+		s.version = ""
+		s.merged = ""
+	}
+	s.seen = pod.ResourceVersion
 }
 
 // store hands a status to Run; the lock is held.

@@ -104,3 +104,24 @@ func TestWritesFromAStalePodKeepOtherConditions(t *testing.T) {
 		}
 	})
 }
+
+func TestStatusIsWrittenAgainAfterAClusterRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := make(slowAPI)
+		running := corev1.PodStatus{Phase: corev1.PodRunning}
+		pending := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "10"}}
+		w := NewWriter(api, slog.New(slog.DiscardHandler))
+		go w.Run(t.Context())
+		w.write(pending, running)
+		api.respond("11")
+		w.write(pending, running)
+		w.write(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "11"}, Status: running}, running)
+		if api.respond("12") {
+			t.Fatal("an unchanged status was written again")
+		}
+		w.write(pending, running)
+		if !api.respond("12") {
+			t.Error("the pod stays pending after its return to an older version")
+		}
+	})
+}
