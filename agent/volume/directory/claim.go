@@ -34,13 +34,20 @@ type MountedClaim struct {
 	// Size is in bytes.
 	Size int64 `json:"size,omitempty"`
 	// Ephemeral is true for a generic ephemeral volume, which is meant to end with its pod.
-	Ephemeral bool `json:"ephemeral,omitempty"`
+	Ephemeral    bool   `json:"ephemeral,omitempty"`
+	StorageClass string `json:"storageClass,omitempty"`
 }
 
 // SetMountedClaim records the PVC of a volume that a pod mounts. It omits annotations, and then labels, that do not fit.
 func (d Driver) SetMountedClaim(handle string, claim *corev1.PersistentVolumeClaim, ephemeral bool) {
 	d.SetClaim(handle, claim.Namespace+"/"+claim.Name)
-	m := MountedClaim{claim.Labels, volumebinding.UserAnnotations(claim), claim.Status.Capacity.Storage().Value(), ephemeral}
+	m := MountedClaim{
+		Labels:       claim.Labels,
+		Annotations:  volumebinding.UserAnnotations(claim),
+		Size:         claim.Status.Capacity.Storage().Value(),
+		Ephemeral:    ephemeral,
+		StorageClass: volumebinding.ClaimClass(claim),
+	}
 	for _, omit := range []*map[string]string{&m.Annotations, &m.Labels} {
 		if len(m.encode()) > maxAttribute {
 			*omit = nil

@@ -1,6 +1,7 @@
 package trash
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -120,7 +121,7 @@ func (t *Trash) lastingEntry(dir, handle string, reason trashv1.Reason) *trashv1
 		Id: t.idOf(dir), Node: t.cfg.Node, Path: t.cfg.Local.Path(dir), Reason: reason,
 		Claim: &trashv1.Claim{Namespace: namespace, Name: name, Labels: mounted.Labels, Annotations: mounted.Annotations},
 		Volume: &trashv1.Volume{
-			Handle: handle, Size: mounted.Size, StorageClass: volumebinding.LocalClass,
+			Handle: handle, Size: mounted.Size, StorageClass: cmp.Or(mounted.StorageClass, volumebinding.LocalClass),
 			AccessModes: []string{string(corev1.ReadWriteOnce)}, ReclaimPolicy: string(corev1.PersistentVolumeReclaimRetain),
 		},
 	}
