@@ -23,7 +23,7 @@ type Config struct {
 	// Executors deploy the revision that belongs to the data.
 	Executors revert.Executors
 	// FromBackup creates a namespace's missing objects from a backup, or reports to out what it would create.
-	FromBackup func(ctx context.Context, out io.Writer, r *volumev1.RestoreNamespaceRequest, dryRun bool) error
+	FromBackup func(ctx context.Context, out io.Writer, r *volumev1.RestoreNamespaceRequest, dryRun bool) (awaitsPod bool, _ error)
 	// Progress receives one line for each step.
 	Progress io.Writer
 }
@@ -255,7 +255,7 @@ func (p *Plan) planObjects(ctx context.Context) error {
 		return nil
 	}
 	var preview strings.Builder
-	if err := p.cfg.FromBackup(ctx, &preview, p.objects, true); err != nil {
+	if _, err := p.cfg.FromBackup(ctx, &preview, p.objects, true); err != nil {
 		return fmt.Errorf("%s%w", preview.String(), err)
 	}
 	p.Steps = append(p.Steps, "Create the namespace's missing objects from the backup.\n"+strings.TrimSpace(preview.String()))

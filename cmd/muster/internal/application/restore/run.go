@@ -29,7 +29,9 @@ func (p *Plan) Run(ctx context.Context) error {
 		return err
 	}
 	if p.objects != nil {
-		return p.cfg.FromBackup(ctx, p.cfg.Progress, p.objects, false)
+		awaitsPod, err := p.cfg.FromBackup(ctx, p.cfg.Progress, p.objects, false)
+		p.AwaitsPod = p.AwaitsPod || awaitsPod
+		return err
 	}
 	if p.rollback == nil {
 		return nil

@@ -38,16 +38,22 @@ func Start(ctx context.Context, client volumev1.RestoreServiceClient, request *v
 	}, err
 }
 
-// Missing returns a function that restores what a namespace lacks. Its output omits the objects that exist.
-func Missing(client *sdk.Client) func(context.Context, io.Writer, *volumev1.RestoreNamespaceRequest, bool) error {
-	return func(ctx context.Context, out io.Writer, request *volumev1.RestoreNamespaceRequest, dryRun bool) error {
+// Missing returns a function that restores what a namespace lacks, and reports whether a PVC waits for a pod. Its output
+// omits the objects that exist.
+func Missing(client *sdk.Client) func(context.Context, io.Writer, *volumev1.RestoreNamespaceRequest, bool) (bool, error) {
+	return func(ctx context.Context, out io.Writer, request *volumev1.RestoreNamespaceRequest, dryRun bool) (bool, error) {
 		next, err := Start(ctx, volumev1.NewRestoreServiceClient(client.Conn()), request, dryRun)
 		if err != nil {
-			return grpccall.Wrap("restore", err)
+			return false, grpccall.Wrap("restore", err)
 		}
+		waiting := map[string]bool{}
 		changes := func() (*volumev1.RestoreNamespaceResponse, error) {
 			for {
 				r, err := next()
+				delete(waiting, r.GetSubject())
+				if r.GetState() == volumev1.RestoreNamespaceResponse_STATE_WAITING {
+					waiting[r.GetSubject()] = true
+				}
 				isUnchanged := r.GetState() == volumev1.RestoreNamespaceResponse_STATE_EXISTS && r.GetTaken() == nil
 				if !isUnchanged && r.GetState() != volumev1.RestoreNamespaceResponse_STATE_SELECTED {
 					return r, err
@@ -55,12 +61,13 @@ func Missing(client *sdk.Client) func(context.Context, io.Writer, *volumev1.Rest
 			}
 		}
 		if !dryRun {
-			return Print(out, out, request, false, changes)
+			err = Print(out, out, request, false, changes)
+			return len(waiting) > 0, err
 		}
 		var preview strings.Builder
 		err = Print(&preview, &preview, request, true, changes)
 		_, _ = io.WriteString(out, strings.TrimSuffix(preview.String(), dryRunNotice+"\n"))
-		return err
+		return false, err
 	}
 }
 

@@ -8,6 +8,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/metakey"
 )
 
 // Backup is what one backup has of a namespace. Its objects have the names that they are to be restored with.
@@ -116,9 +119,19 @@ func (p *planner) collectSaved() {
 	for _, c := range p.choices {
 		if earlier(c) {
 			p.omitEarlier(c, base.Name, otherLoss)
+		} else if !needed[KeyOf(c.claim)] {
+			provisionCopy(c.claim)
 		}
 	}
 	p.addEarlierSecrets(base.Namespace)
+}
+
+// provisionCopy requests the volume of a PVC in which a restore has kept data. No pod will, and the PVC is a restore
+// point only while it has its data.
+func provisionCopy(claim *Object) {
+	if claim.GetAnnotations()[metakey.RestoreCopyOf] != "" {
+		set(claim, localvolume.AnyNode, "metadata", "annotations", localvolume.AnnotationProvisionOn)
+	}
 }
 
 // neededClaims returns the PVCs of the saved and the existing workloads. It reports those that are nowhere.
