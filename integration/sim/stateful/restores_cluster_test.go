@@ -132,7 +132,6 @@ func (m *mall) play(rounds []round) {
 		m.each((*tenant).takeCalmStep)
 		if r.backup {
 			m.backUp()
-			time.Sleep(2 * time.Second) // An update within the same second would get the backup.
 		}
 		m.each((*tenant).takeCalmStep)
 		m.each(func(a *tenant) { a.prepareFor(r) })
@@ -240,9 +239,5 @@ func (m *mall) restoreCluster(*sim.Node) {
 	})
 	server.Start()
 	server.WaitReady()
-	for _, n := range m.Nodes { // A running agent does not correct the status of a pod that was pending in the backup.
-		n.Stop()
-		n.Start()
-	}
 	time.Sleep(30 * time.Second)
 }

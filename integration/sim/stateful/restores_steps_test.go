@@ -122,7 +122,7 @@ func (a *tenant) takeStep(step string) bool {
 		a.isDeleted = true
 		defer func() { a.isDeleted = false }()
 		m := a.choose()
-		if m == nil || m.GetOccasion() == recoveryv1.Occasion_OCCASION_OTHER { // Data that was set aside has no StorageClass.
+		if m == nil || m.GetOccasion() == recoveryv1.Occasion_OCCASION_OTHER { // A node records the StorageClass of such data in an attribute that needs privileges.
 			a.deploy()
 			return false
 		}

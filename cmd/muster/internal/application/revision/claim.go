@@ -221,7 +221,7 @@ func (s *Store) writeChanged(ctx context.Context, next application.Record, conte
 
 func (s *Store) newRevision(ctx context.Context, r Request, base int, content Content) application.Revision {
 	revision := application.Revision{
-		Time:     time.Now().UTC().Truncate(time.Second),
+		Time:     time.Now().UTC().Truncate(time.Millisecond),
 		Client:   r.Client.Client,
 		Commit:   r.Commit,
 		Restores: r.Restores,
