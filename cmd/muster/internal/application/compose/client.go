@@ -20,6 +20,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workstation"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/containerfiles"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -32,6 +34,8 @@ type Client struct {
 	Registry dirimage.Registry
 	// LastLines returns the last log lines of a container's current or previous run.
 	LastLines func(ctx context.Context, namespace, pod, container string, previous bool) []string
+	// OpenFiles replaces containerfiles.Of. It may be nil.
+	OpenFiles func(podexec.Container) containerfiles.Files
 	// Grace is the value of --timeout: the seconds that a container gets to stop. It is nil for each service's own period.
 	Grace  *int64
 	Report *report.Output

@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/containerfiles"
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/imagevolume"
@@ -32,6 +33,14 @@ type CopyTarget struct {
 	Service, Path string
 	Index         int
 	OneOffs       bool
+}
+
+// Files returns the files of a container that Copy or RunningContainers has provided.
+func (c *Client) Files(container podexec.Container) containerfiles.Files {
+	if c.OpenFiles != nil {
+		return c.OpenFiles(container)
+	}
+	return containerfiles.Of(container)
 }
 
 // Copy calls transfer with the service's running containers. If none runs, a temporary pod provides the service's volumes.
