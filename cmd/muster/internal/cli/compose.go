@@ -128,7 +128,7 @@ func (f *composeFlags) connect(c *cobra.Command, name string, do func(context.Co
 		Access:    access,
 		LastLines: apply.TailLogs(access),
 		Report:    report.To(report.Terminal{Out: c.OutOrStdout(), Err: c.ErrOrStderr()}),
-		Local:     &workstation.Machine{},
+		Local:     &workstation.Machine{Conflicts: conflictPolicy(c)},
 	}
 	if err := client.Locate(c.Context()); err != nil {
 		return err

@@ -80,7 +80,7 @@ func (f *composeRunFlags) addUpFlags(c *cobra.Command) {
 	var up cobra.Command
 	f.up.addCreateFlags(&up)
 	for name := range strings.FieldsSeq(`build builder quiet-build pull quiet-pull no-deps remove-orphans
-		skip node docker-volumes ignore-local-changes`) {
+		skip node docker-volumes ignore-local-changes prefer-local-changes`) {
 		c.Flags().AddFlag(up.Flags().Lookup(name))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/conflict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/internal/text/shell"
@@ -115,8 +116,7 @@ func (f *composeUpFlags) addCreateFlags(c *cobra.Command) {
 			"which must be a node (default: the project's last mode, or copy)")
 	flags.BoolVarP(&f.RenewAnonymous, "renew-anon-volumes", "V", false,
 		"replace the services' pods and anonymous volumes; the old data goes to the trash")
-	flags.BoolVar(&f.IgnoreLocalChanges, "ignore-local-changes", false,
-		"keep the data of a PVC although the relative directory or the Docker volume that it was copied from has changed since")
+	addConflictFlags(c)
 	addRemoveOrphans(c, &f.RemoveOrphans)
 	addTranslationFlags(c, &f.Domains, &f.Skip, &f.Node)
 	f.add(c)
@@ -191,6 +191,7 @@ func (f *composeUpFlags) run(c *cobra.Command, services []string) error {
 // complete sets the options that up and run derive from their flags.
 func (f *composeUpFlags) complete(c *cobra.Command, file *compose.File, args []string) error {
 	f.Command = commandLine(c, args)
+	f.IgnoreLocalChanges = cmdline.IsSet(c, conflict.KeepFlag)
 	f.RemoveOrphans = removesOrphans(c, file)
 	f.IgnoreOrphans, _ = strconv.ParseBool(cmdline.Boolean(file.Environment["COMPOSE_IGNORE_ORPHANS"]))
 	f.Pull = f.pull == "always"

@@ -6,11 +6,15 @@ import (
 	"errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/builder"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/conflict"
 )
 
 // Machine is the user's machine, with its container tools, registry logins, files and network. A Git source and the dashboard
 // run in the cluster, where the Machine is nil. A nil Machine has no tool, volume or container, and runs no program.
-type Machine struct{}
+type Machine struct {
+	// Conflicts decides about the files that both the user and a service have changed.
+	Conflicts conflict.Policy
+}
 
 var errAbsent = errors.New("the command does not run on the user's machine")
 
