@@ -28,6 +28,7 @@ type Options struct {
 	Healthcheck *Healthcheck `json:"healthcheck,omitempty"`
 
 	Level5Options
+	Level6Options
 }
 
 // Level5Options are the options that need feature level 5.

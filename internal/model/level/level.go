@@ -71,6 +71,8 @@ const (
 	Applications = 6
 	// Moments cover the sets of trash entries, the restores that keep a volume's identity, and the kept Secrets of deleted data.
 	Moments = 6
+	// DockerContainers covers the identity of replicas, tmpfs mounts, edited files, and the agent's exec as another user.
+	DockerContainers = 6
 )
 
 // Feature is an entry of the manual's table.
@@ -121,5 +123,6 @@ func Features() []Feature {
 		{IngressHeaders, "[headers and redirects](ingress-annotations.md#headers-and-redirects) of Ingresses"},
 		{Applications, "[Revisions of applications](applications.md)"},
 		{Moments, "[`muster restore`](../how-to/restore.md)"},
+		{DockerContainers, "Docker's [hostnames, tmpfs mounts and edited files](compose.md)"},
 	}
 }

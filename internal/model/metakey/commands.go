@@ -15,6 +15,7 @@ const (
 	ComposeUnfilled       = "muster-compose/unfilled"
 	ComposeFilesOf        = "muster-compose/files-of"
 	ComposeUnusedSince    = "muster-compose/unused-since"
+	ComposeCopiedFiles    = "muster-compose/copied-files"
 	ComposeInput          = "muster-compose/input"
 	ComposeFollowedTags   = "muster-compose/followed-tags"
 	RestoreCopyOf         = "muster-restore/copy-of"
@@ -37,6 +38,7 @@ func commandKeys() []Key {
 		written(Annotation, ComposeUnfilled, claim, "The first copy into the PVC has not finished"),
 		written(Label, ComposeFilesOf, secret, "The project whose uploaded directory the Secret records"),
 		written(Annotation, ComposeUnusedSince, secret, "Since when no workload has used the uploaded directory"),
+		written(Value, ComposeCopiedFiles, secret, "The `type` of the list of the local files that a PVC has received"),
 		written(Value, ComposeInput, secret, "The `type` of a project's pasted files"),
 		written(Label, ComposeFollowedTags, []string{"ConfigMap"}, "The ConfigMap records a Git source's checks of image tags"),
 		written(Annotation, RestoreCopyOf, claim, "The PVC among whose restore points this copy is listed"),

@@ -149,12 +149,19 @@ func networkKeys() []Key {
 
 func dockerKeys() []Key {
 	const page = "reference/docker-annotations.md"
+	numbered := []string{"Deployment.apps", "ReplicaSet.apps", "DaemonSet.apps", "Job.batch"}
 	return []Key{
 		annotation("muster.io/all-ports", service, "`true` or `false`", "Forward every port of the cluster IP", page+"#services"),
 		annotation("muster.io/dns-aliases", service, "DNS names", "Add names for the Service within its namespace", page+"#services"),
 		annotation("muster.io/not-ready-fallback", service, "`true` or `false`", "Use running pods while none is ready", page+"#services"),
 		annotation("muster.io/published", service, "`true` or `false`", "Serve the ports like host ports on the nodes with a pod", page+"#services"),
 		annotation("muster.io/networks", service, "JSON", "Add names for the members of Docker networks", page+"#services"),
+		annotation("muster.io/source-address", service, "`true` or `false`", "Connect from the cluster IP", page+"#services"),
+		annotation("muster.io/replica-name", numbered, "A name", "Give each pod a number and a stable hostname", page+"#workloads"),
+		annotation("muster.io/replica-hostnames", numbered, "Hostnames", "Replace the hostnames of the first replicas",
+			page+"#workloads").requires("muster.io/replica-name"),
+		written(Label, "muster.io/replica", pod, "The pod's number among the replicas of its workload"),
+		annotation("muster.io/live-files", secret, "JSON", "Update the Secret's files in running containers", page+"#secrets"),
 		annotation("muster.io/host-names", pod, "DNS names", "Map names to the pod's own IP in `/etc/hosts`", page+"#pods"),
 		annotation("muster.io/keep-completed", pod, "`true` or `false`", "Do not replace the pod after it has succeeded", page+"#pods"),
 		annotation("muster.io/container-options", pod, "JSON", "Set user names, ulimits, health checks and volume contents", page+"#containers"),

@@ -42,7 +42,7 @@ const level4 = "MusterLevel4"
 // Level5 is declared by an agent that takes part in the features of feature level 5.
 const Level5 = "MusterLevel5"
 
-// level6 is declared by an agent whose binary, as the runner of a Git source, keeps the records of applications.
+// level6 is declared by an agent that takes part in the features of feature level 6.
 const level6 = "MusterLevel6"
 
 // Level returns the highest feature level whose features a node's agent supports, or 0 for a kubelet. The agents of
@@ -91,6 +91,9 @@ func Required(pod *corev1.Pod) []string {
 	}
 	if dockercompat.NeedsLevel5(pod.Annotations) || pod.Annotations[dockercompat.ContainerRequests] != "" {
 		list = append(list, Level5)
+	}
+	if dockercompat.NeedsLevel6(pod.Annotations) {
+		list = append(list, level6)
 	}
 	return list
 }

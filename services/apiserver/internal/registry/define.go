@@ -72,6 +72,7 @@ type Definition[T Object] struct {
 	ValidateLevel2       func(obj T) field.ErrorList
 	ValidateLevel3       func(obj T) field.ErrorList
 	ValidateLevel4       func(obj T) field.ErrorList
+	ValidateLevel5       func(obj T) field.ErrorList
 	ValidateUpdate       func(obj, old T) field.ErrorList
 	ValidateStatusUpdate func(obj, old T) field.ErrorList
 	ValidateName         func(name string, prefix bool) []string
@@ -164,6 +165,7 @@ func define[P Object](gv schema.GroupVersion, list runtime.Object, d Definition[
 		ValidateLevel2:       adaptResult(d.ValidateLevel2),
 		ValidateLevel3:       adaptResult(d.ValidateLevel3),
 		ValidateLevel4:       adaptResult(d.ValidateLevel4),
+		ValidateLevel5:       adaptResult(d.ValidateLevel5),
 		ValidateUpdate:       adaptCheck(d.ValidateUpdate),
 		ValidateStatusUpdate: adaptCheck(d.ValidateStatusUpdate),
 		ValidateName:         d.ValidateName,

@@ -150,6 +150,8 @@ type Kind struct {
 	ValidateLevel3 func(obj Object) field.ErrorList
 	// ValidateLevel4 is ValidateLevel1 for release v0.4.0, which supports feature level 4.
 	ValidateLevel4 func(obj Object) field.ErrorList
+	// ValidateLevel5 is ValidateLevel1 for release v0.5.0, which supports feature level 5.
+	ValidateLevel5 func(obj Object) field.ErrorList
 	// ValidateUpdate checks a change, immutable fields included. Validate is
 	// called as well.
 	ValidateUpdate func(obj, old Object) field.ErrorList

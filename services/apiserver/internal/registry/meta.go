@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
@@ -122,7 +123,16 @@ func (k *Kind) ValidateLevel(obj Object, level uint32) field.ErrorList {
 		}
 	}
 	if level <= 4 && k.ValidateLevel4 != nil {
-		return k.ValidateLevel4(obj)
+		if errs := k.ValidateLevel4(obj); len(errs) > 0 {
+			return errs
+		}
 	}
-	return nil
+	if level > 5 {
+		return nil
+	}
+	errs := validators.WithoutAnnotations(obj.GetAnnotations(), dockercompat.Level6Keys(), field.NewPath("metadata"))
+	if k.ValidateLevel5 != nil {
+		errs = append(errs, k.ValidateLevel5(obj)...)
+	}
+	return errs
 }

@@ -47,6 +47,9 @@ func (d *Definition[T]) addTemplateRules() {
 	d.ValidateLevel4 = chain(d.ValidateLevel4, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
 		return dockercompat.ValidateLevel4(t.Annotations, metadata.Child("annotations"))
 	}))
+	d.ValidateLevel5 = chain(d.ValidateLevel5, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
+		return dockercompat.ValidateLevel5(t.Annotations, metadata.Child("annotations"))
+	}))
 }
 
 // ratchet adds the ratcheted rules to the validation of creates and updates.

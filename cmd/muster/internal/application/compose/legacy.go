@@ -16,60 +16,109 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/sdk"
 )
 
 // translation is the type of File.Translate.
 type translation = func(translate.Options) (*translate.Plan, error)
 
-// keepingTemplates returns a translation that suits the cluster's feature level, and keeps the pod templates of v0.4.0 for
-// unchanged services. A new template would restart databases and rerun finished tasks.
+// keepingTemplates returns a translation that suits the cluster's feature level, and keeps the pod templates of earlier
+// releases for unchanged services. A new template would restart databases and rerun finished tasks.
 func (d *deployment) keepingTemplates(ctx context.Context, plain translation) translation {
 	remedy := d.level5Remedy(ctx)
+	belowLevel6 := d.BelowLevel6(ctx)
+	k := keeper{client: d.client, plain: plain}
 	return func(options translate.Options) (*translate.Plan, error) {
 		options.BelowLevel5 = remedy != ""
-		if !options.BelowLevel5 {
-			options.Kept = d.unchangedServices(ctx, plain, options, d.legacyUnits())
-		}
-		plan, err := plain(options)
+		options.BelowLevel6 = belowLevel6
+		options.Hostnames = d.remembered.Hostnames
+		plan, kept, err := k.translate(ctx, options, d.lastingUnits())
 		switch {
 		case err != nil:
 			return nil, err
 		case options.BelowLevel5:
 			plan.Warnings = append(plan.Warnings, "the services behave as with Muster v0.4.0, for example in their restarts, because "+remedy)
-		case len(options.Kept) > 0 && !d.remembered.AdvisedRecreate:
+		case len(kept) > 0 && !d.remembered.AdvisedRecreate:
 			d.remembered.AdvisedRecreate = true
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf("to avoid a restart, unchanged services (%s) keep the behaviour of Muster "+
-				"v0.4.0, such as its restart delays and KUBERNETES_ variables: for Docker's behaviour, change a service, or run "+
-				"`muster compose up --force-recreate SERVICE`", strings.Join(options.Kept, ", ")))
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("to avoid a restart, unchanged services (%s) keep the behaviour of the Muster "+
+				"version that deployed them: for Docker's behaviour, run `muster compose up --force-recreate SERVICE`", strings.Join(kept, ", ")))
 		}
 		return plan, nil
 	}
 }
 
-// legacyUnits returns the deployed units that have a template of v0.4.0, unless the flags recreate them.
-func (d *deployment) legacyUnits() []*unit.Unit {
+// lastingUnits returns the deployed units, unless the flags recreate them.
+func (d *deployment) lastingUnits() []*unit.Unit {
 	return slices.DeleteFunc(d.Deployed(d.Before), func(u *unit.Unit) bool {
-		return !unit.IsLegacy(u) || u.Workload.GetDeletionTimestamp() != nil || d.recreates(u)
+		return u.Workload.GetDeletionTimestamp() != nil || d.recreates(u)
 	})
 }
 
-// unchangedServices returns the services of the units whose translation for v0.4.0 is the deployed one.
-func (d *deployment) unchangedServices(ctx context.Context, plain translation, options translate.Options, units []*unit.Unit) (names []string) {
+// keeper finds the services that keep the pod template of an earlier release.
+type keeper struct {
+	client *Client
+	plain  translation
+}
+
+// translate also returns the services that keep their templates.
+func (k keeper) translate(ctx context.Context, options translate.Options, deployed []*unit.Unit) (_ *translate.Plan, kept []string, _ error) {
+	if !options.BelowLevel5 {
+		legacy := slices.DeleteFunc(slices.Clone(deployed), func(u *unit.Unit) bool { return !unit.IsLegacy(u) })
+		options.Kept = k.unchanged(ctx, legacy, func(names []string) translate.Options {
+			trial := options
+			trial.Kept = names
+			return trial
+		})
+	}
+	plan, err := k.plain(options)
+	if err != nil || options.BelowLevel6 {
+		return plan, options.Kept, err
+	}
+	candidates := slices.DeleteFunc(slices.Clone(deployed), func(u *unit.Unit) bool {
+		return hasLevel6Template(u.Workload) || unit.IsLegacy(u) || !plansLevel6Template(plan, u)
+	})
+	options.KeptAtLevel5 = k.unchanged(ctx, candidates, func(names []string) translate.Options {
+		trial := options
+		trial.KeptAtLevel5 = names
+		return trial
+	})
+	if len(options.KeptAtLevel5) > 0 {
+		plan, err = k.plain(options)
+	}
+	return plan, slices.Concat(options.Kept, options.KeptAtLevel5), err
+}
+
+func hasLevel6Template(o sdk.Object) bool {
+	return dockercompat.NeedsLevel6(workload.Template(o).Annotations)
+}
+
+func plansLevel6Template(plan *translate.Plan, u *unit.Unit) bool {
+	i := slices.IndexFunc(plan.Services, func(s translate.Service) bool { return s.Name == u.Name() })
+	if i < 0 {
+		return false
+	}
+	m, err := txn.NewManifest(plan.Services[i].Workload)
+	return err == nil && hasLevel6Template(m.Typed)
+}
+
+// unchanged returns the services of the units whose translation for an earlier release is the deployed one. keeping
+// returns the options for that translation.
+func (k keeper) unchanged(ctx context.Context, units []*unit.Unit, keeping func([]string) translate.Options) (names []string) {
 	if len(units) == 0 {
 		return nil
 	}
-	options.Kept = nil
+	var all []string
 	for _, u := range units {
-		options.Kept = append(options.Kept, u.Name())
+		all = append(all, u.Name())
 	}
-	plan, err := plain(options)
-	if err != nil && len(units) == 1 { // The service has a setting that v0.4.0 rejects, or the caller reports the error.
+	plan, err := k.plain(keeping(all))
+	if err != nil && len(units) == 1 { // The service has a setting that the release rejects, or the caller reports the error.
 		return nil
 	}
 	if err != nil {
 		half := len(units) / 2
-		return append(d.unchangedServices(ctx, plain, options, units[:half]), d.unchangedServices(ctx, plain, options, units[half:])...)
+		return append(k.unchanged(ctx, units[:half], keeping), k.unchanged(ctx, units[half:], keeping)...)
 	}
 	for _, s := range plan.Services {
 		m, err := txn.NewManifest(s.Workload)
@@ -77,7 +126,7 @@ func (d *deployment) unchangedServices(ctx context.Context, plain translation, o
 			continue
 		}
 		i := slices.IndexFunc(units, func(u *unit.Unit) bool { return watched.KeyOf(u.Workload) == m.Key() })
-		if i >= 0 && !d.client.changesTemplate(ctx, units[i].Workload, m) {
+		if i >= 0 && !k.client.changesTemplate(ctx, units[i].Workload, m) {
 			names = append(names, s.Name)
 		}
 	}

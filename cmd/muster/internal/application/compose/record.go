@@ -36,8 +36,14 @@ type record struct {
 	Unset   []string `json:"unset,omitempty"`
 	// InPlace is the project's directory on Node, if relative paths are mounted in place.
 	InPlace string `json:"inPlace,omitempty"`
+	// Skip has the values of --skip.
+	Skip []string `json:"skip,omitempty"`
+	// Warned has the digests of the warnings about the files that `up` has printed.
+	Warned []string `json:"warned,omitempty"`
+	// Hostnames has, by service, the hostnames that its replicas had before they had numbers.
+	Hostnames map[string][]string `json:"hostnames,omitempty"`
 	images.Record
-	// AdvisedRecreate is true once `up` has said that services keep their templates of v0.4.0.
+	// AdvisedRecreate is true once `up` has said that services keep the templates of an earlier release.
 	AdvisedRecreate bool `json:"advisedRecreate,omitempty"`
 	// recorded is true if the last deployment was a revision.
 	recorded bool

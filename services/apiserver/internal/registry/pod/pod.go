@@ -55,6 +55,9 @@ func Pod() *registry.Kind {
 		ValidateLevel4: func(obj *corev1.Pod) field.ErrorList {
 			return dockercompat.ValidateLevel4(obj.Annotations, field.NewPath("metadata", "annotations"))
 		},
+		ValidateLevel5: func(obj *corev1.Pod) field.ErrorList {
+			return dockercompat.ValidateLevel5(obj.Annotations, field.NewPath("metadata", "annotations"))
+		},
 		Ratcheted: func(obj *corev1.Pod) field.ErrorList {
 			errs := podspec.ValidateRatcheted(&obj.Spec, field.NewPath("spec"))
 			return append(errs, dockercompat.ValidatePod(obj.Annotations, &obj.Spec, field.NewPath("metadata", "annotations"))...)

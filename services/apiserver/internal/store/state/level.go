@@ -26,7 +26,8 @@ import (
 //	   the commands of transactions' authors
 //	5  data that release v0.4.0 does not support: the values that registry.Kind.ValidateLevel4 lists,
 //	   and the fields that registry.Kind.Level4 removes; the Git commits of transactions' authors
-//	6  data that release v0.5.0 does not support: the records of applications
+//	6  data that release v0.5.0 does not support: the records of applications, and the values that
+//	   registry.Kind.ValidateLevel lists for level 5
 const LevelMax = level.Max
 
 // Level is the state's feature level. Only a log entry raises it, and it never decreases.

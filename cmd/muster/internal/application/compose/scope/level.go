@@ -33,6 +33,12 @@ func (sc *Scope) BelowLevel5(ctx context.Context, s watched.Snapshot, prerequisi
 	return levelprobe.Rejected(err)
 }
 
+// BelowLevel6 reports whether the cluster is below feature level 6. Any error is left to the caller's own writes.
+func (sc *Scope) BelowLevel6(ctx context.Context) bool {
+	current, err := sc.API.FeatureLevel(ctx)
+	return err == nil && current < level.DockerContainers
+}
+
 // MayBeOutdated uses the cluster's feature level if the user cannot read the Node.
 func (sc *Scope) MayBeOutdated(ctx context.Context, s watched.Snapshot, name string) bool {
 	node, err := sdk.Get[*corev1.Node](ctx, sc.API, "", name)

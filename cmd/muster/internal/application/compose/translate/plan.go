@@ -65,6 +65,12 @@ type Options struct {
 	BelowLevel5 bool
 	// Kept lists the services that keep the pod templates of v0.4.0. The first service of a pod decides.
 	Kept []string
+	// BelowLevel6 is true if the cluster lacks feature level 6. BelowLevel5 implies that.
+	BelowLevel6 bool
+	// KeptAtLevel5 lists the services that keep the pod templates of v0.5.0. The first service of a pod decides.
+	KeptAtLevel5 []string
+	// Hostnames has, by service, the hostnames that replace those of its first replicas.
+	Hostnames map[string][]string
 }
 
 // ImageVolumes has the absolute paths that a service's image declares as VOLUME.

@@ -27,6 +27,8 @@ type pod struct {
 	isJob     bool
 	// legacy is true if the pod must get the template of v0.4.0.
 	legacy bool
+	// level6 is true if the pod's template may have dockercompat.Level6Options.
+	level6 bool
 	// node is the only node that can run the pod, or "".
 	node   string
 	claims []*claim
@@ -83,6 +85,7 @@ func (t *translator) groupPods() (ordered []*pod) {
 		}
 		s.pod.members = append(s.pod.members, s)
 		s.pod.legacy = t.options.BelowLevel5 || slices.Contains(t.options.Kept, s.pod.first().Name)
+		s.pod.level6 = !s.pod.legacy && !t.options.BelowLevel6 && !slices.Contains(t.options.KeptAtLevel5, s.pod.first().Name)
 	}
 	for _, s := range t.active {
 		join(s)

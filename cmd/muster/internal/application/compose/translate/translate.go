@@ -55,6 +55,7 @@ type service struct {
 // that Muster cannot honour.
 func Translate(p *project.Project, options Options) (*Plan, error) {
 	options.Namespace = cmp.Or(options.Namespace, Name(p.Name))
+	options.BelowLevel6 = options.BelowLevel6 || options.BelowLevel5
 	t := &translator{
 		project: p,
 		options: options,
