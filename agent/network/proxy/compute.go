@@ -27,6 +27,7 @@ type serviceRules struct {
 	services []Service // sorted
 	guards   []Guard
 	claims   []claim
+	sources  []sourceClaim
 }
 
 func serviceRulesOf(s *corev1.Service, endpointSlices []*discoveryv1.EndpointSlice, node *Options) *serviceRules {
@@ -38,6 +39,7 @@ func serviceRulesOf(s *corev1.Service, endpointSlices []*discoveryv1.EndpointSli
 		out.services = append(out.services, allPorts(s, out.services, endpointSlices, node)...)
 	}
 	slices.SortFunc(out.services, compareServices)
+	out.sources = sourceClaims(s, endpointSlices, node)
 	return out
 }
 
@@ -59,11 +61,14 @@ func combine(perService []*serviceRules, node *Options) Rules {
 	}
 	rules.Services = slices.Grow(rules.Services, total)
 	var claimed []claim
+	var sources []sourceClaim
 	for _, s := range perService {
 		rules.Services = append(rules.Services, s.services...)
 		rules.Guards = append(rules.Guards, s.guards...)
 		claimed = append(claimed, s.claims...)
+		sources = append(sources, s.sources...)
 	}
+	rules.Sources = chooseSources(sources)
 	rules.resolveConflicts(claimed)
 	slices.SortFunc(rules.Guards, func(a, b Guard) int {
 		return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), a.Address.Compare(b.Address))

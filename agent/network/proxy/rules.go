@@ -44,6 +44,8 @@ type Rules struct {
 	Further []netip.Prefix
 	// Guards restrict the clients of load balancer addresses.
 	Guards []Guard
+	// Sources are sorted by the pod's address.
+	Sources []SourceAddress `json:",omitzero"`
 }
 
 // ServiceRanges returns all Service CIDRs.
@@ -83,15 +85,18 @@ type Service struct {
 
 // Equal reports whether both rules result in the same kernel rules.
 func (r Rules) Equal(o Rules) bool {
+	if !slices.Equal(r.Sources, o.Sources) {
+		return false
+	}
 	services, others := r.Services, o.Services
-	r.Services, o.Services = nil, nil
+	r.Services, o.Services, r.Sources, o.Sources = nil, nil, nil, nil
 	return slices.EqualFunc(services, others, func(a, b Service) bool { return a.Equal(&b) }) && reflect.DeepEqual(r, o)
 }
 
-// Split separates the services for in-cluster clients from the others.
+// Split separates the services for in-cluster clients, and the source addresses, from the other rules.
 func (r Rules) Split() (others, inside Rules) {
 	others, inside = r, r
-	inside.Services, inside.Guards = nil, nil
+	inside.Services, inside.Guards, others.Sources = nil, nil, nil
 	if !slices.ContainsFunc(r.Services, func(s Service) bool { return s.Inside }) {
 		return others, inside
 	}

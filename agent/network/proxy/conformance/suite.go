@@ -30,6 +30,8 @@ func Run(t *testing.T, suite Suite) {
 	}{
 		{"ClusterIP", testClusterIP},
 		{"SourceAddress", testSourceAddress},
+		{"ClusterIPAsSource", testClusterIPAsSource},
+		{"PeerFollowsSource", testPeerFollowsSource},
 		{"Hairpin", testHairpin},
 		{"WithoutBridgeNetfilter", testWithoutBridgeNetfilter},
 		{"NodePort", testNodePort},

@@ -12,10 +12,11 @@ import (
 	"maps"
 	"net/netip"
 
-	"github.com/musterhq/muster/agent/network/flows"
-	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/musterhq/muster/agent/network/flows"
+	"github.com/musterhq/muster/agent/network/proxy"
 )
 
 // TCP_CONNTRACK_SYN_SENT and TCP_CONNTRACK_CLOSE of linux/netfilter/nf_conntrack_tcp.h.
@@ -28,15 +29,17 @@ const (
 // expected one, the entry keeps its state, and only this timeout shows that the connection is over.
 const resetTimeout = 10
 
-// DeleteStale deletes flows to the Services in old and rules whose endpoint is not in rules. It does nothing
-// if no endpoint was removed. Pass the zero Rules as old if the previous rules are unknown.
+// DeleteStale deletes flows to the Services in old and rules whose endpoint is not in rules, and those with a
+// source address that only old has. It does nothing if neither was removed. Pass the zero Rules as old if the previous rules are unknown.
 func DeleteStale(old, rules proxy.Rules) error {
+	sources := retiredSources(old.Sources, rules.Sources)
 	known := len(old.Services) > 0
 	if known { // Only changed Services can have stale flows.
 		old, rules = proxy.Changes(old, rules)
 	}
 	before, now := frontends(old), frontends(rules)
-	if known && !mayBeStale(before, now) || len(before)+len(now) == 0 {
+	isCurrent := known && !mayBeStale(before, now) || len(before)+len(now) == 0
+	if isCurrent && len(sources) == 0 {
 		return nil
 	}
 	for f := range before {
@@ -48,7 +51,7 @@ func DeleteStale(old, rules proxy.Rules) error {
 	if rules.ServiceCIDR.Addr().Is6() {
 		family = unix.AF_INET6
 	}
-	return flows.Delete(family, stale(now).matches)
+	return flows.Delete(family, func(flow *netlink.ConntrackFlow) bool { return stale(now).matches(flow) || sources.matches(flow) })
 }
 
 // frontend is an address on which a Service is served. Port 0 stands for all other ports of the address, and with UDP also

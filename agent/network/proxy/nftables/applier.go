@@ -10,6 +10,7 @@ import (
 	"log/slog"
 
 	"github.com/google/nftables"
+
 	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/agent/network/proxy/conntrack"
@@ -60,7 +61,7 @@ func newApplier(cfg Config, name string, priority *nftables.ChainPriority) (*App
 	if cfg.IPv6 {
 		f = ipv6
 	}
-	table, err := nft.NewTableOf(f.Table, name, cfg.Logger.With("component", "proxy-nftables"), f.sets()...)
+	table, err := nft.NewTableOf(f.Table, name, cfg.Logger.With("component", "proxy-nftables"), append(f.sets(), f.sourceSets()...)...)
 	if err != nil {
 		return nil, fmt.Errorf("new nftables applier: %w", err)
 	}
@@ -121,6 +122,7 @@ func (a *Applier) apply(rules proxy.Rules) error {
 		content.Chains[name] = nft.Chain{Chain: &nftables.Chain{Name: name}, Rules: c.rules(a.family, a.table, rules.ClusterCIDR)}
 	}
 	Guard{a.family.Family}.AddTo(&content, a.table, rules)
+	a.family.addSources(&content, a.table, rules.Sources)
 	return a.table.Apply(content)
 }
 

@@ -9,7 +9,7 @@ import (
 // InCluster applies the services for in-cluster clients, in both proxy modes. Such clients get different
 // endpoints than external clients of the same node port, and can reach all ports of a cluster IP. IPVS can
 // express neither. The rules have a separate table, which comes after host ports and before the main table,
-// and exists only while there are such services.
+// and exists only while there are such services, or pods with a proxy.SourceAddress.
 type InCluster struct{ *Applier }
 
 // NewInCluster checks that the kernel has nftables.
@@ -26,7 +26,7 @@ func NewInCluster(cfg Config) (*InCluster, error) {
 // last, so an in-cluster client sees either the old or the new rules.
 func (i *InCluster) Around(rules proxy.Rules, others func(proxy.Rules) error) error {
 	rest, inside := rules.Split()
-	if len(inside.Services) > 0 {
+	if len(inside.Services)+len(inside.Sources) > 0 {
 		if err := i.apply(inside); err != nil {
 			return err
 		}

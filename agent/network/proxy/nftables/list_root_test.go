@@ -32,6 +32,7 @@ func TestTableIsReadable(t *testing.T) {
 	stickyAll := all
 	stickyAll.ClusterIP, stickyAll.Affinity = all.ClusterIP.Next(), time.Hour
 	rules.Services = append(rules.Services, all, stickyAll)
+	rules.Sources = []proxy.SourceAddress{{Pod: netip.MustParseAddr("10.244.1.2"), ClusterIP: all.ClusterIP, Local: true}}
 	node.Do(t, func() error {
 		a, err := nftables.New(nftables.Config{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
@@ -50,6 +51,7 @@ func TestTableIsReadable(t *testing.T) {
 		"10.244.1.2 . 8000",
 		"ip saddr . ip daddr @hairpin masquerade fully-random",
 		"numgen inc mod 2",
+		"ip daddr @destinations snat to ip saddr map @sources",
 	} {
 		if !strings.Contains(listed, want) {
 			t.Errorf("nft does not list %q in:\n%s", want, listed)
