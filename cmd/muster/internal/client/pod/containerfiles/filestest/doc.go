@@ -1,0 +1,2 @@
+// Package filestest lets a local directory stand for the root directory of a container.
+package filestest
