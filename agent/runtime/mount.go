@@ -1,6 +1,6 @@
 package runtime
 
-// Mount is a bind mount, or a tmpfs if Host is empty. Parents are mounted before their children, in whatever
+// Mount is a bind mount, or a new tmpfs if Host is empty. Parents are mounted before their children, in whatever
 // order they are given.
 type Mount struct {
 	Host, Container string
@@ -15,6 +15,12 @@ type Mount struct {
 	// Memory first mounts a tmpfs on Host unless there is one, for memory that a pod's containers share. The
 	// caller must unmount it.
 	Memory bool
+	// Renew empties the Memory first, unless one of the containers with the names in SharedWith runs.
+	Renew      bool
+	SharedWith []string
+	// Options are the mount options of a tmpfs or of the Memory, separated by commas. They override nosuid, nodev and noexec,
+	// which Memory always has. The caller has validated them.
+	Options string
 	// Shifted means that the files' owners are already those of the pod's user namespace, so the mount is not ID-mapped.
 	Shifted bool
 }

@@ -2,11 +2,15 @@ package volume
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 // MakeMountPoint creates a mount point inside a volume. The container runtime does that too, but fails if the
@@ -51,8 +55,8 @@ func realDirs(pod *corev1.Pod, volume string, files []file) map[string]bool {
 			if m.Name != volume || m.SubPath != "" {
 				continue
 			}
-			for _, below := range c.VolumeMounts {
-				point, err := filepath.Rel(filepath.Join("/", m.MountPath), filepath.Join("/", below.MountPath))
+			for _, below := range mountPaths(pod, &c) {
+				point, err := filepath.Rel(filepath.Join("/", m.MountPath), filepath.Join("/", below))
 				if err != nil || !filepath.IsLocal(point) {
 					continue
 				}
@@ -76,4 +80,12 @@ func Containers(pod *corev1.Pod) []corev1.Container {
 		all = append(all, corev1.Container(e.EphemeralContainerCommon))
 	}
 	return all
+}
+
+func mountPaths(pod *corev1.Pod, c *corev1.Container) []string {
+	paths := slices.Collect(maps.Keys(dockercompat.OptionsOf(pod.Annotations, c.Name).Tmpfs))
+	for _, m := range c.VolumeMounts {
+		paths = append(paths, m.MountPath)
+	}
+	return paths
 }

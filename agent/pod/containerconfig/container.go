@@ -89,7 +89,8 @@ func (b *Builder) Container(ctx context.Context, pod *corev1.Pod, in Instance) (
 	cfg.Ulimits, cfg.ClearEntrypoint = options.Ulimits, options.ClearEntrypoint
 	cfg.AwaitAttach = options.AwaitAttach
 	cfg.KeepFiles = options.Restart != nil
-	cfg.PrivatePID, cfg.PrivateIPC = options.PrivatePID, options.PrivateIPC
+	cfg.PrivatePID = options.PrivatePID
+	cfg.PrivateIPC = options.PrivateIPC || renewsIPC(pod, c, options)
 	vars, err := b.Environment(ctx, pod, c, in.Resumes)
 	if err != nil {
 		return cfg, err

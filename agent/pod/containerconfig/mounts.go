@@ -23,14 +23,7 @@ import (
 	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
-// sharedMemory is the pod's shared memory. sharedDir is its directory among the pod's volumes, and is not a
-// valid volume name.
-const (
-	sharedMemory = "/dev/shm"
-	sharedDir    = ".shm"
-)
-
-// mounts returns a container's mounts: volumes, the files in /etc, the termination message file, shared
+// mounts returns a container's mounts: volumes, tmpfs, the files in /etc, the termination message file, shared
 // memory, and the image's VOLUMEs. The pod's own volumeMounts override the others.
 func (b *Builder) mounts(ctx context.Context, pod *corev1.Pod, in Instance, options dockercompat.Options,
 	vars *env.Variables) (out []runtime.Mount, err error) {
@@ -41,6 +34,11 @@ func (b *Builder) mounts(ctx context.Context, pod *corev1.Pod, in Instance, opti
 	if err != nil {
 		return nil, err
 	}
+	inMemory, err := tmpfsMounts(options, image)
+	if err != nil {
+		return nil, err
+	}
+	out = append(out, inMemory...)
 	taken := map[string]bool{}
 	for _, mount := range out {
 		taken[mount.Container] = true
@@ -52,8 +50,8 @@ func (b *Builder) mounts(ctx context.Context, pod *corev1.Pod, in Instance, opti
 			out = append(out, runtime.Mount{Host: filepath.Join(b.Dir, file), Container: target, ReadOnly: fixed && file != "hosts"})
 		}
 	}
-	if !taken[sharedMemory] && !options.PrivateIPC { // The runtime's default is a dedicated /dev/shm.
-		out = append(out, b.memoryMount(pod))
+	if !taken[dockercompat.SharedMemory] {
+		out = append(out, b.memoryMounts(pod, c, options)...)
 	}
 	message, err := b.messageMount(c, in.Attempt)
 	if err != nil {
@@ -71,11 +69,12 @@ func (b *Builder) mounts(ctx context.Context, pod *corev1.Pod, in Instance, opti
 
 func depth(path string) int { return strings.Count(strings.TrimSuffix(path, "/"), "/") }
 
-// makeMountPoints creates the mount points inside read-only volumes. It does not modify a read-only hostPath.
+// makeMountPoints creates the mount points inside read-only volumes. It does not modify a read-only hostPath, and
+// leaves a tmpfs to the runtime.
 func makeMountPoints(pod *corev1.Pod, c *corev1.Container, sorted []runtime.Mount) error {
 	for i, m := range sorted {
 		parent := parentOf(m, sorted[:i])
-		if parent == nil || !parent.ReadOnly || isHostPath(pod, c, parent.Container) {
+		if parent == nil || !parent.ReadOnly || parent.Host == "" || isHostPath(pod, c, parent.Container) {
 			continue
 		}
 		inside, err := filepath.Rel(parent.Container, m.Container)
@@ -116,14 +115,6 @@ func isHostPath(pod *corev1.Pod, c *corev1.Container, target string) bool {
 		}
 	}
 	return false
-}
-
-// memoryMount returns /dev/shm, which containers share along with their IPC namespace.
-func (b *Builder) memoryMount(pod *corev1.Pod) runtime.Mount {
-	if pod.Spec.HostIPC {
-		return runtime.Mount{Host: sharedMemory, Container: sharedMemory}
-	}
-	return runtime.Mount{Host: filepath.Join(b.VolumesDir(), sharedDir), Container: sharedMemory, Memory: true}
 }
 
 // messageMount is the file for the container's termination message.

@@ -51,7 +51,7 @@ func (r *Runtime) CreateAndStart(ctx context.Context, podUID string, c runtime.C
 	} else if !errdefs.IsNotFound(err) {
 		return runtime.Container{}, fmt.Errorf("look up container %s: %w", c.Name, err)
 	}
-	mounts, release, err := r.mapMounts(sandbox, id, c.Mounts)
+	mounts, release, err := r.stageMounts(ctx, sandbox, id, c.Mounts)
 	if err != nil {
 		return runtime.Container{}, fmt.Errorf("create container %s: %w", c.Name, err)
 	}
@@ -79,9 +79,6 @@ func (r *Runtime) create(ctx context.Context, s sandboxRecord, id string, c runt
 	}
 	parsed, err := r.imageStore.parse(ctx, img)
 	if err != nil {
-		return nil, err
-	}
-	if err := mountMemory(c.Mounts); err != nil {
 		return nil, err
 	}
 	specOpts, err := r.specOpts(ctx, s, id, c, parsed.config)

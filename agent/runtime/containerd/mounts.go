@@ -18,6 +18,7 @@ import (
 
 	"github.com/musterhq/muster/agent/host/tmpfs"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 // sharedMemory is what every CRI runtime gives a pod at /dev/shm.
@@ -25,10 +26,12 @@ const sharedMemory = "mode=1777,size=64m"
 
 func mountMemory(mounts []runtime.Mount) error {
 	for _, m := range mounts {
-		if m.Memory {
-			if err := tmpfs.Ensure(m.Host, sharedMemory); err != nil {
-				return err
-			}
+		if !m.Memory {
+			continue
+		}
+		settings := slices.DeleteFunc(dockercompat.TmpfsOptions(m.Options), func(o string) bool { return !strings.Contains(o, "=") })
+		if err := tmpfs.Ensure(m.Host, strings.Join(append([]string{sharedMemory}, settings...), ",")); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -56,9 +59,7 @@ func withMounts(mounts []runtime.Mount, recursiveReadOnly func() bool, flags fun
 				return fmt.Errorf("%s cannot be read-only recursively: this needs Linux 5.12, and runc 1.1 or another OCI runtime that supports it", target)
 			}
 			mount := specMount(m, target, recursiveReadOnly)
-			if m.Host != "" {
-				mount.Options = append(mount.Options, flags(m)...)
-			}
+			mount.Options = append(mount.Options, flags(m)...)
 			s.Mounts = append(s.Mounts, mount)
 		}
 		slices.SortStableFunc(s.Mounts[standard:], func(a, b specs.Mount) int { return depth(a.Destination) - depth(b.Destination) })
@@ -69,9 +70,6 @@ func withMounts(mounts []runtime.Mount, recursiveReadOnly func() bool, flags fun
 // hostSource resolves symlinks on the host. runc would resolve them as the container's process, for which
 // /proc/net differs. A missing path is recreated as a directory.
 func hostSource(name string) (string, error) {
-	if name == "" {
-		return "", nil
-	}
 	if _, err := os.Stat(name); errors.Is(err, os.ErrNotExist) {
 		if err := os.MkdirAll(name, 0o755); err != nil {
 			return "", err
@@ -91,9 +89,6 @@ func specMount(m runtime.Mount, target string, recursiveReadOnly func() bool) sp
 	mount := specs.Mount{Destination: target, Source: m.Host, Type: "bind", Options: []string{"rbind", cmp.Or(m.Propagation, "rprivate")}}
 	if m.Memory {
 		mount.Options = append(mount.Options, "nosuid", "nodev", "noexec")
-	}
-	if m.Host == "" {
-		mount.Type, mount.Source, mount.Options = "tmpfs", "tmpfs", []string{"nosuid", "nodev", "mode=1777"}
 	}
 	access := "rw"
 	if m.ReadOnly {

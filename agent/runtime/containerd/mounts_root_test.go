@@ -63,6 +63,15 @@ func TestVolumesOfAContainer(t *testing.T) {
 			runtime.ContainerConfig{Mounts: []runtime.Mount{{Host: child, Container: "/data/below"}, {Host: parent, Container: "/data"}}}},
 		{"memory", "echo shared >/dev/shm/x; busybox grep -c 'shm.*noexec.*size=65536k' /proc/mounts", "1", runtime.ContainerConfig{Mounts: shared}},
 		{"the same memory", "cat /dev/shm/x", "shared", runtime.ContainerConfig{Mounts: shared}},
+		{"renewed memory", "busybox ls /dev/shm; busybox grep -c 'shm.*size=1024k' /proc/mounts", "1", runtime.ContainerConfig{Mounts: []runtime.Mount{
+			{Host: memory, Container: "/dev/shm", Memory: true, Renew: true, SharedWith: []string{"main"}, Options: "size=1m"},
+		}}},
+		{"a tmpfs", "touch /etc/x; busybox stat -c %a:%u /etc; busybox grep -c ' /etc tmpfs rw,nosuid,nodev,noexec' /proc/mounts", "750:7\n1",
+			runtime.ContainerConfig{Mounts: []runtime.Mount{{Container: "/etc", Options: "mode=750,uid=7"}}}},
+		{"a read-only tmpfs with mounts below", "touch /t/x /t/a/b/x 2>/dev/null; busybox find /t -type f | busybox sort", "/t/a/b/x\n/t/mark",
+			runtime.ContainerConfig{Mounts: []runtime.Mount{
+				{Container: "/t", ReadOnly: true, Options: "ro"}, {Container: "/t/a/b"}, {Host: filepath.Join(child, "mark"), Container: "/t/mark"},
+			}}},
 		{"what is mounted below a read-only volume", "touch /data/below/x 2>/dev/null || echo refused", "refused",
 			runtime.ContainerConfig{Mounts: []runtime.Mount{{Host: parent, Container: "/data", ReadOnly: true, RecursiveReadOnly: runtime.ReadOnlyAlways}}}},
 		{"the same where nobody asks for it", "touch /data/below/x && echo written", "written",

@@ -29,7 +29,7 @@ func (r *Runtime) resume(ctx context.Context, s sandboxRecord, id string, c runt
 	if err != nil || state.State == runtime.Running {
 		return state, err
 	}
-	mounts, release, err := r.mapMounts(s, id, c.Mounts)
+	mounts, release, err := r.stageMounts(ctx, s, id, c.Mounts)
 	if err != nil {
 		return runtime.Container{}, fmt.Errorf("resume container %s: %w", c.Name, err)
 	}
@@ -73,12 +73,9 @@ func (r *Runtime) reset(ctx context.Context, s sandboxRecord, ctr client.Contain
 
 // updateSources points a spec's bind mounts at their present sources. Some exist only while a container starts.
 func updateSources(spec *specs.Spec, mounts []runtime.Mount) (err error) {
-	if err := mountMemory(mounts); err != nil {
-		return err
-	}
 	for _, m := range mounts {
 		i := slices.IndexFunc(spec.Mounts, func(d specs.Mount) bool { return d.Destination == path.Clean(m.Container) })
-		if i < 0 || m.Host == "" {
+		if i < 0 {
 			continue
 		}
 		if spec.Mounts[i].Source, err = hostSource(m.Host); err != nil {

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/runtime"
-	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
 // idsPerPod is the number of user and group IDs in a pod's user namespace, which is what images expect.
@@ -121,26 +120,7 @@ func end(child *exec.Cmd) error {
 	return nil
 }
 
-// mapMounts creates ID-mapped mounts for a container in a user namespace, so that files have the same owners
-// as on the host. The staging mounts are needed only until the container is created.
-func (r *Runtime) mapMounts(s sandboxRecord, id string, mounts []runtime.Mount) (mapped []runtime.Mount, release func() error, err error) {
-	if s.FirstUser == 0 {
-		return mounts, func() error { return nil }, nil
-	}
-	dir := filepath.Join(r.state.podDir(s.PodUID), "mapped", id)
-	release = func() error { return safedir.Remove(dir) }
-	if err := release(); err != nil { // Remove the leftovers of an interrupted call.
-		return nil, nil, err
-	}
-	if err := mountMemory(mounts); err != nil {
-		return nil, nil, err
-	}
-	if mapped, err = mapAll(mounts, dir, r.state.nsPath(s.PodUID, "user")); err != nil {
-		return nil, nil, errors.Join(err, release())
-	}
-	return mapped, release, nil
-}
-
+// mapAll creates ID-mapped mounts in dir for a container in a user namespace, so that files have the same owners as on the host.
 func mapAll(mounts []runtime.Mount, dir, namespace string) ([]runtime.Mount, error) {
 	users, err := os.Open(namespace)
 	if err != nil {
@@ -149,7 +129,7 @@ func mapAll(mounts []runtime.Mount, dir, namespace string) ([]runtime.Mount, err
 	defer users.Close()
 	var mapped []runtime.Mount
 	for i, m := range mounts {
-		if m.Host != "" && !m.Shifted {
+		if !m.Shifted {
 			m.Host, err = mapMount(m.Host, filepath.Join(dir, strconv.Itoa(i)), users)
 		}
 		if err != nil {

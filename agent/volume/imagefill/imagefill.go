@@ -58,6 +58,19 @@ func (mount Image) directory(path string) (string, error) {
 	return source, err
 }
 
+// Mode returns the permissions of a directory of the image, with the sticky, setuid and setgid bits.
+func (mount Image) Mode(path string) (mode uint32, found bool, err error) {
+	source, err := mount.directory(path)
+	if source == "" || err != nil {
+		return 0, false, err
+	}
+	var st unix.Stat_t
+	if err := unix.Stat(source, &st); err != nil {
+		return 0, false, err
+	}
+	return st.Mode & 0o7777, true, nil
+}
+
 // Request describes one mount of a container.
 type Request struct {
 	// Dir is the volume or its subPath on the node, and Path is the mount path.

@@ -50,7 +50,8 @@ var keyRules = []keyRule{
 		ports.target ports.published ports.protocol ports.host_ip ports.mode ports.name ports.app_protocol expose
 		network_mode networks.aliases links external_links hostname domainname extra_hosts dns dns_search dns_opt
 		volumes.type volumes.source volumes.target volumes.read_only volumes.volume.nocopy volumes.volume.subpath
-		volumes.bind.create_host_path volumes.bind.propagation volumes.tmpfs.size volumes.image.subpath volumes_from tmpfs shm_size
+		volumes.bind.create_host_path volumes.bind.propagation volumes.image.subpath volumes_from
+		volumes.tmpfs.size volumes.tmpfs.mode tmpfs shm_size
 		secrets.source secrets.target secrets.mode secrets.uid secrets.gid
 		configs.source configs.target configs.mode configs.uid configs.gid
 		privileged cap_add cap_drop read_only security_opt sysctls ulimits pid ipc uts cgroup userns_mode runtime
@@ -78,7 +79,6 @@ var keyRules = []keyRule{
 	{ignored, "services", "networks.priority networks.gw_priority networks.interface_name networks.driver_opts", "a pod has only eth0"},
 	{ignored, "services", "networks.use_service_name_alias", "a service's name always resolves"},
 	{ignored, "services", "volumes.consistency volumes.bind.selinux volumes.bind.recursive volumes.volume.labels", ""},
-	{ignored, "services", "volumes.tmpfs.mode", "every user can write to the directory"},
 	{rejected, "services", "mac_address networks.ipv4_address networks.ipv6_address networks.link_local_ips networks.mac_address",
 		fixedAddress},
 	{rejected, "services", "use_api_socket", "Muster has no Docker API"},

@@ -72,7 +72,7 @@ func (c *container) mountAll() {
 		case types.VolumeTypeBind:
 			c.mountBind(m)
 		case types.VolumeTypeTmpfs:
-			c.attach(m, memory(cmp.Or(m.Tmpfs, &types.ServiceVolumeTmpfs{}).Size), "")
+			c.mountTmpfsType(m)
 		case types.VolumeTypeImage:
 			c.mountImage(m)
 		default:
@@ -82,9 +82,7 @@ func (c *container) mountAll() {
 	for _, entry := range c.spec.Tmpfs {
 		c.mountTmpfs(entry)
 	}
-	if c.spec.ShmSize > 0 && (!c.pod.Spec.HostIPC || c.docker.PrivateIPC) && !c.isMounted("/dev/shm") {
-		c.attach(c.mountAt("/dev/shm", false, "shm_size"), memory(c.spec.ShmSize), "")
-	}
+	c.setSharedMemory()
 	c.addDevices()
 	for _, ref := range c.spec.Secrets {
 		c.mountObject("secrets", secretsDir, types.FileReferenceConfig(ref), types.FileObjectConfig(c.project.Secrets[ref.Source]))
@@ -126,14 +124,19 @@ func (c *container) mountAt(target string, readOnly bool, key ...string) mount {
 }
 
 func (c *container) isMounted(target string) bool {
-	return slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == target })
+	_, isTmpfs := c.docker.Tmpfs[target]
+	return isTmpfs || slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == target })
+}
+
+func (c *container) checkTarget(m mount) {
+	if !path.IsAbs(m.Target) || m.Target == "/" || c.isMounted(m.Target) {
+		c.reject(m.at, "cannot mount at %s; use an absolute path that has no other mount", m.Target)
+	}
 }
 
 // attach adds a volume to the pod, and mounts it in the container.
 func (c *container) attach(m mount, source corev1.VolumeSource, subPath string) *corev1.VolumeMount {
-	if !path.IsAbs(m.Target) || m.Target == "/" || c.isMounted(m.Target) {
-		c.reject(m.at, "cannot mount at %s; use an absolute path that has no other mount", m.Target)
-	}
+	c.checkTarget(m)
 	name := hashedName(path.Base(m.Target), c.Name, m.Target)
 	if source.PersistentVolumeClaim != nil {
 		name = source.PersistentVolumeClaim.ClaimName
@@ -163,38 +166,6 @@ func (c *container) noteWrites(m mount, claim *claim) {
 func program(image string) string {
 	name := path.Base(image)
 	return name[:strings.IndexAny(name+":", ":@")]
-}
-
-func memory(limit types.UnitBytes) corev1.VolumeSource {
-	source := &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}
-	if limit > 0 {
-		source.SizeLimit = size(limit)
-	}
-	return corev1.VolumeSource{EmptyDir: source}
-}
-
-func (c *container) mountTmpfs(entry string) {
-	target, options, _ := strings.Cut(entry, ":")
-	m := c.mountAt(target, false, "tmpfs", target)
-	var limit types.UnitBytes
-	for option := range strings.SplitSeq(options, ",") {
-		name, value, _ := strings.Cut(option, "=")
-		isSupported := true
-		switch {
-		case slices.Contains([]string{"", "rw", "exec", "mode=1777", "mode=777", "mode=0777"}, option):
-		case option == "ro":
-			m.ReadOnly = true
-		case name == "size":
-			err := limit.DecodeMapstructure(value)
-			isSupported = err == nil
-		default:
-			isSupported = false
-		}
-		if !isSupported {
-			c.warn(m.at, "of the options of tmpfs, only ro and a size in bytes have an effect; every user can write to the directory")
-		}
-	}
-	c.attach(m, memory(limit), "")
 }
 
 var (

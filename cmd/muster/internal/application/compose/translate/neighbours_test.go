@@ -12,8 +12,8 @@ func TestSettingsStayWithTheirService(t *testing.T) {
 	const private = "Deployment privatePID:true,privateIPC:true},b:" // These are the last options of a.
 	for _, c := range []struct{ a, b, want string }{
 		{"", "init: true", private + "\nDeployment Variables:true,privateIPC:true}}\nwarnings !processes\nwarnings recreates all"},
-		{"shm_size: 1g", "pid: host, ipc: host", private + "\nDeployment Variables:true}}"},
-		{"ipc: host", "shm_size: 1g", "Deployment sizeLimit:1Gi"},
+		{"", "pid: host, ipc: host", private + "\nDeployment Variables:true}}"},
+		{"ipc: host", "shm_size: 1g", "Deployment /dev/shm:size=1073741824"},
 		{"", `pid: "service:a", ipc: "service:a"`, "Deployment !private"},
 		{"init: true", "init: true", "warnings see each other's processes"},
 		{"init: true", "pid: host", private + "\nwarnings init has no effect"},
