@@ -66,6 +66,7 @@ func (o Options) validate(name string, spec *corev1.PodSpec, at *field.Path) fie
 	errs = append(errs, o.Restart.validate(spec, c, at.Child("restart"))...)
 	errs = append(errs, validateTimeout(o.StopTimeoutSeconds, at.Child("stopTimeoutSeconds"))...)
 	errs = append(errs, o.validateDevices(at)...)
+	errs = append(errs, o.validateTmpfs(c, at.Child("tmpfs"))...)
 	return append(errs, o.Healthcheck.validate(at.Child("healthcheck"))...)
 }
 

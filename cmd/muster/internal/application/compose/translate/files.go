@@ -161,7 +161,7 @@ func (c *container) allowNestedMounts() {
 		isInside := func(m corev1.VolumeMount) bool { return strings.HasPrefix(m.MountPath, outer.MountPath+"/") }
 		position := slices.IndexFunc(c.pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == outer.Name })
 		volume := c.pod.Spec.Volumes[position]
-		if volume.Secret == nil || !slices.ContainsFunc(c.VolumeMounts, isInside) {
+		if volume.Secret == nil || !slices.ContainsFunc(c.VolumeMounts, isInside) && !c.hasTmpfsIn(outer.MountPath) {
 			continue
 		}
 		c.VolumeMounts[i].SubPath = ""

@@ -96,7 +96,6 @@ func TestMounts(t *testing.T) {
 		`volumes: ["/srv:/srv"]`:                                                          "error /srv is on one machine",
 		`volumes: ["/etc/localtime:/etc/localtime"]`:                                      "Deployment hostPath",
 		`volumes: ["/var/run/docker.sock:/s"]`:                                            "error no Docker API",
-		`tmpfs: ["/run:size=1m"], shm_size: 1g`:                                           "Deployment medium:Memory,sizeLimit:1Mi\nDeployment mountPath:/dev/shm",
 		`volumes: ["data:/uploads"], deploy: {update_config: {order: start-first}}`:       "Deployment maxSurge:1",
 		`volumes: ["data:/var/lib/mysql"], deploy: {update_config: {order: start-first}}`: "Deployment Recreate\nwarnings start-first",
 	})

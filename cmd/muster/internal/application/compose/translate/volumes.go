@@ -115,8 +115,8 @@ func (c *container) mountVolume(m mount) {
 	case kind == "nfs" || kind == "nfs4":
 		c.mountNFS(m, device, flags, options.Subpath)
 	case kind == "tmpfs":
-		c.warn(at.At("driver_opts"), "each container gets a separate tmpfs, which ends with its pod")
-		c.mountTmpfs(m.Target + ":" + declared.DriverOpts["o"])
+		c.warn(at.At("driver_opts"), "each container gets a separate tmpfs")
+		c.mountTmpfsVolume(m, declared.DriverOpts["o"])
 		return
 	default:
 		c.reject(at.At("driver_opts"), "driver_opts supports only bind, NFS and tmpfs; create a PVC, and set external: true")
