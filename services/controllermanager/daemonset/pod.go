@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 )
 
@@ -54,6 +55,9 @@ func newPod(set *appsv1.DaemonSet, hash, node string) *corev1.Pod {
 	metav1.SetMetaDataLabel(&pod.ObjectMeta, hashLabel, hash)
 	if generation, ok := set.Annotations[appsv1.DeprecatedTemplateGeneration]; ok {
 		metav1.SetMetaDataLabel(&pod.ObjectMeta, generationLabel, generation)
+	}
+	if scheme := numbering.Of(set, nil); scheme != nil {
+		scheme.AssignNode(pod, node)
 	}
 	pod.Spec.Tolerations = tolerations(&pod.Spec)
 	if pod.Spec.Affinity == nil {

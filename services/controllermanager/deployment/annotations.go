@@ -13,6 +13,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	model "github.com/musterhq/muster/internal/model/rollout"
+
+	"github.com/musterhq/muster/internal/model/numbering"
 )
 
 // The annotations that the controller shares with kubectl.
@@ -77,6 +79,18 @@ func annotateNew(d *appsv1.Deployment, rs *appsv1.ReplicaSet, revision int64) {
 	if had {
 		history := rs.Annotations[revisionHistoryAnnotation]
 		rs.Annotations[revisionHistoryAnnotation] = appendHistory(history, strconv.FormatInt(old, 10))
+	}
+}
+
+// shareNumbering gives a set the Deployment's numbering.Scheme, or none. An old set needs it too, for its remaining pods
+// and because `kubectl rollout undo` copies its annotations to the Deployment.
+func shareNumbering(d *appsv1.Deployment, rs *appsv1.ReplicaSet) {
+	for _, key := range numbering.Keys() {
+		if value, ok := d.Annotations[key]; ok {
+			metav1.SetMetaDataAnnotation(&rs.ObjectMeta, key, value)
+		} else {
+			delete(rs.Annotations, key)
+		}
 	}
 }
 

@@ -79,7 +79,9 @@ func Decide(o Observed) (Plan, error) {
 	r := &rollout{observed: o, d: o.Deployment.DeepCopy(), now: o.Now}
 	var copies []*appsv1.ReplicaSet
 	for _, rs := range o.Sets {
-		copies = append(copies, rs.DeepCopy())
+		rs = rs.DeepCopy()
+		shareNumbering(r.d, rs)
+		copies = append(copies, rs)
 	}
 	r.newSet = findNew(r.d, copies)
 	r.old = slices.DeleteFunc(slices.Clone(copies), func(rs *appsv1.ReplicaSet) bool { return rs == r.newSet })

@@ -106,7 +106,8 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if cachesStale, err := c.cachesStale(ctx, job, candidates, pods.Owned, now); err != nil || cachesStale {
 		return controller.Result{RequeueAfter: cacheTimeout}, err
 	}
-	return c.step(ctx, job, pods.Owned, now)
+	result, err := c.step(ctx, job, pods.Owned, now)
+	return result, errors.Join(err, c.control.Label(ctx, pods.Owned, numbersOf(job, pods.Owned)))
 }
 
 // cachesStale reports whether the caches lag behind earlier writes for the Job. The watch events then trigger

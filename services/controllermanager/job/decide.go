@@ -47,6 +47,8 @@ type Wanted struct {
 	Index int
 	// Failed and Ignored count the pods that failed at this index before.
 	Failed, Ignored int
+	// Number is that of the Job's numbering.Scheme, or 0.
+	Number int
 }
 
 // Plan lists the changes to apply in one transaction.

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
 
@@ -51,6 +52,7 @@ func (d *decision) manage() {
 	for range min(missing, d.MaxCreate, d.BatchSize) {
 		d.plan.Create = append(d.plan.Create, Wanted{Index: -1})
 	}
+	d.numberNewPods()
 }
 
 // createIndexes plans pods for the first indexes that have none. An index that is in backoff keeps its slot,
@@ -103,8 +105,11 @@ func (d *decision) excess(tooMany int) []*corev1.Pod {
 	return append(gone, stay[:max(0, tooMany-len(gone))]...)
 }
 
-// compareLoss sorts the pod with less progress first.
+// compareLoss sorts the pod with the higher number first, and otherwise that with less progress.
 func compareLoss(a, b *corev1.Pod) int {
+	if c := cmp.Compare(numbering.Number(b), numbering.Number(a)); c != 0 {
+		return c
+	}
 	return cmp.Or(cmp.Compare(progress(a), progress(b)), b.CreationTimestamp.Compare(a.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
 }
 

@@ -20,6 +20,9 @@ func newPod(job *batchv1.Job, want Wanted) *corev1.Pod {
 	if !tracked(pod) {
 		pod.Finalizers = append(pod.Finalizers, batchv1.JobTrackingFinalizer)
 	}
+	if want.Number > 0 {
+		schemeOf(job).Assign(pod, want.Number)
+	}
 	if want.Index < 0 {
 		return pod
 	}

@@ -12,10 +12,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
 	"github.com/musterhq/muster/internal/model/failover"
 	"github.com/musterhq/muster/internal/model/nodestate"
+	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
@@ -99,9 +101,9 @@ func (c *Controller[T]) ofNode(node *corev1.Node) (sets []controller.Request) {
 	return sets
 }
 
-// ofDeployment finds the sets whose restart depends on a Deployment. Its status changes with each of its sets.
+// ofDeployment finds the sets whose restart or numbers depend on a Deployment. Its status changes with each of its sets.
 func (c *Controller[T]) ofDeployment(d *appsv1.Deployment) (sets []controller.Request) {
-	if d.Annotations[configrestart.Annotation] == "" {
+	if d.Annotations[configrestart.Annotation] == "" && numbering.Of(d, nil) == nil {
 		return nil
 	}
 	for _, rs := range c.sets.Of(d.UID) {
@@ -141,6 +143,7 @@ func (c *Controller[T]) Reconcile(ctx context.Context, req controller.Request) (
 	if err != nil {
 		return controller.Result{}, err
 	}
+	labelled := c.control.Label(ctx, pods.Owned, plan.Numbers)
 	reason, acted := c.act(ctx, rs, plan)
 	status := plan.Status
 	status.Conditions = FailureCondition(status.Conditions, reason, acted, now.Truncate(time.Second))
@@ -150,7 +153,7 @@ func (c *Controller[T]) Reconcile(ctx context.Context, req controller.Request) (
 			return controller.Result{}, errors.Join(acted, err)
 		}
 	}
-	return controller.Result{RequeueAfter: c.control.Next(rs, plan.RequeueAfter)}, acted
+	return controller.Result{RequeueAfter: c.control.Next(rs, plan.RequeueAfter)}, errors.Join(acted, labelled)
 }
 
 // plan calls Decide with the pending creations and deletions. candidates is this reconcile's snapshot of the
@@ -170,6 +173,7 @@ func (c *Controller[T]) plan(ctx context.Context, rs set[T], candidates, owned [
 	return Decide(Observed{
 		Set: rs.ReplicaSet, Pods: owned, Related: c.related(rs), PendingCreates: len(pendingCreates), PendingReplacements: pendingReplacements, Now: now,
 		Restart:           c.restart(rs, owned),
+		Numbering:         c.numbering(rs, pendingCreates),
 		PendingDeletes:    func(pod *corev1.Pod) bool { return pendingDeletes[pod.UID] },
 		DelaysReplacement: func(pod *corev1.Pod) bool { return c.eligibility.delaysReplacement(rs.ReplicaSet, pod) },
 		NodeReady: func(name string) bool {
@@ -203,6 +207,29 @@ func (c *Controller[T]) restart(rs set[T], owned []*corev1.Pod) *Restart {
 	return restartOf(rs.ReplicaSet, d, sets, *c.restarts.Guards(d, owned))
 }
 
+// numbering returns Observed.Numbering.
+func (c *Controller[T]) numbering(rs set[T], pendingCreates []*corev1.Pod) *Numbering {
+	scheme := numbering.Of(rs, rs.Spec.Selector)
+	if scheme == nil {
+		return nil
+	}
+	n := &Numbering{Scheme: scheme}
+	for _, pod := range pendingCreates {
+		n.Pending = append(n.Pending, numbering.Number(pod))
+	}
+	d := c.eligibility.deploymentOf(rs.ReplicaSet)
+	if d == nil {
+		return n
+	}
+	n.Total = int(ptr.Deref(d.Spec.Replicas, 1))
+	for _, sibling := range c.sets.Of(d.UID) {
+		if sibling.GetUID() != rs.UID {
+			n.Siblings = append(n.Siblings, Sibling{Set: c.of.set(sibling), Pods: c.pods.Of(sibling.GetUID())})
+		}
+	}
+	return n
+}
+
 // act deletes and creates pods. On error, reason identifies the failed step.
 func (c *Controller[T]) act(ctx context.Context, rs set[T], plan Plan) (reason string, err error) {
 	if err := c.control.Delete(ctx, rs.object, plan.Delete); err != nil {
@@ -213,11 +240,15 @@ func (c *Controller[T]) act(ctx context.Context, rs set[T], plan Plan) (reason s
 		return "", nil
 	}
 	handOver := handOverFinished(rs.ReplicaSet, count)
+	scheme := numbering.Of(rs, rs.Spec.Selector)
 	return podcontrol.ReasonCreateFailed, c.control.Create(ctx, rs.object, count, func(i int) *corev1.Pod {
 		pod := podcontrol.NewPod(rs, c.of.kind, &rs.Spec.Template)
 		delete(pod.Annotations, failover.Annotation) // The template may be a copy of a replacement.
 		if i >= plan.Create {
 			metav1.SetMetaDataAnnotation(&pod.ObjectMeta, failover.Annotation, plan.Replace[i-plan.Create].Name)
+		}
+		if scheme != nil {
+			scheme.Assign(pod, plan.NewNumbers[i])
 		}
 		handOver(i, pod)
 		return pod

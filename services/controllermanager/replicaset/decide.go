@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
@@ -43,8 +43,12 @@ type Observed struct {
 	DelaysReplacement func(*corev1.Pod) bool
 	// Restart is nil unless a Deployment controls the set, and a pod is due after a configuration change.
 	Restart *Restart
+	// Numbering is nil unless the pods have numbers.
+	Numbering *Numbering
 	// Now is the current time.
 	Now time.Time
+
+	roster roster
 }
 
 // Plan lists the changes to apply.
@@ -53,6 +57,10 @@ type Plan struct {
 	Create int
 	// Replace lists the pods on unreachable nodes that get a replacement.
 	Replace []*corev1.Pod
+	// NewNumbers has a number for each pod of Create and then of Replace, and Numbers has those of the existing replicas.
+	// Both are empty without Observed.Numbering.
+	NewNumbers []int
+	Numbers    numbering.Numbers
 	// Delete lists the excess pods.
 	Delete []*corev1.Pod
 	// Status is the desired status, except for conditions.
@@ -83,27 +91,45 @@ func Decide(o Observed) Plan {
 	if o.Set.DeletionTimestamp != nil {
 		return plan
 	}
-	want := int(ptr.Deref(o.Set.Spec.Replicas, 1))
-	pairs := pair(o, planRestart(o, activePods, want, &plan), &plan)
-	plan.Delete = append(plan.Delete, pairs.obsolete...)
+	o.roster = newRoster(o, activePods)
+	plan.Numbers = o.roster.numbers
+	plan.scale(o, activePods, writing)
+	return plan
+}
+
+// scale plans the creations and deletions. writing counts the terminating pods that keep their places.
+func (p *Plan) scale(o Observed, active []*corev1.Pod, writing int) {
+	want := size(o.Set)
+	pairs := pair(o, planRestart(o, active, want, p), p)
+	p.Delete = append(p.Delete, pairs.obsolete...)
 	missing := want - len(pairs.replicas) - pairs.pendingCreates
 	if missing < 0 {
 		// Pending creations cannot be ranked yet, so only observed pods are deleted.
-		plan.Delete = append(plan.Delete, victims(o, pairs.replicas, min(-missing, burst))...)
-		return plan
+		p.Delete = append(p.Delete, victims(o, pairs.replicas, min(-missing, burst))...)
+		return
+	}
+	if stray := o.roster.stray(o, pairs.replicas); stray != nil {
+		p.Delete = append(p.Delete, stray)
+		return
 	}
 	missing = max(missing-writing, 0)
-	stranded := pairs.stranded(o, &plan)
-	if missing+len(stranded) == 0 || recreating(o, &plan) {
-		return plan
+	stranded := pairs.stranded(o, p)
+	if missing+len(stranded) == 0 || recreating(o, p) {
+		return
 	}
 	if wait := backoff(o.Pods, missing+len(stranded), o.Now); wait > 0 {
-		plan.requeue(wait)
-		return plan
+		p.requeue(wait)
+		return
 	}
-	plan.Create = min(missing, burst)
-	plan.Replace = stranded[:min(len(stranded), burst-plan.Create)]
-	return plan
+	p.Create = min(missing, burst)
+	p.Replace = stranded[:min(len(stranded), burst-p.Create)]
+	if o.Numbering == nil {
+		return
+	}
+	p.NewNumbers = o.roster.next(o.Numbering.Pending, pairs.replicas, p.Create)
+	for _, original := range p.Replace {
+		p.NewNumbers = append(p.NewNumbers, p.Numbers[original.Name])
+	}
 }
 
 // terminating reports whether the pod has been deleted, although the cache may not show that yet.

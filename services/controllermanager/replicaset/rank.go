@@ -28,8 +28,19 @@ func victims(o Observed, pods []*corev1.Pod, n int) []*corev1.Pod {
 // compareLoss sorts pods for deletion: unscheduled, not running, not ready, lower deletion cost, not yet available,
 // outdated configuration, asleep, more related pods on the node, ready more recently, more restarts, newer. Kubernetes
 // has the same order, without availability, configuration and sleep. Times are compared on a logarithmic scale, so that
-// the newest pod is not always the one deleted.
+// the newest pod is not always the one deleted. Numbers that the workload no longer needs go before all that. Otherwise
+// numbers decide after availability: a pod with a ready twin, and then the highest number.
 func (o Observed) compareLoss(a, b *corev1.Pod) int {
+	if c := compareBool(o.roster.isNeeded(a), o.roster.isNeeded(b)); c != 0 {
+		return c
+	}
+	if c := o.compareState(a, b); c != 0 {
+		return c
+	}
+	return o.compareHistory(a, b)
+}
+
+func (o Observed) compareState(a, b *corev1.Pod) int {
 	if c := compareBool(a.Spec.NodeName != "", b.Spec.NodeName != ""); c != 0 {
 		return c
 	}
@@ -45,9 +56,16 @@ func (o Observed) compareLoss(a, b *corev1.Pod) int {
 	if c := compareBool(o.available(a), o.available(b)); c != 0 { // A Deployment expects the unavailable pods to go first.
 		return c
 	}
+	if c := compareBool(!o.roster.hasReadyTwin(a), !o.roster.hasReadyTwin(b)); c != 0 {
+		return c
+	}
 	if c := compareBool(!configrestart.Marked(a), !configrestart.Marked(b)); c != 0 {
 		return c
 	}
+	return cmp.Compare(o.roster.numbers[b.Name], o.roster.numbers[a.Name])
+}
+
+func (o Observed) compareHistory(a, b *corev1.Pod) int {
 	if c := compareBool(!podstate.Asleep(a), !podstate.Asleep(b)); c != 0 { // A pod that is asleep has no clients.
 		return c
 	}

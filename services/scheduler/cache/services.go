@@ -6,6 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/musterhq/muster/internal/model/numbering"
 )
 
 // services holds the selectors of Services, by name. Each is indexed by one label that it requires.
@@ -26,7 +28,7 @@ func (c *Cache) SetService(old, now *corev1.Service) {
 		if c.services[at] == nil {
 			c.services[at] = map[string]labels.Set{}
 		}
-		c.services[at][now.Name] = now.Spec.Selector
+		c.services[at][now.Name] = numbering.TemplateSelector(now.Spec.Selector) // Replicas spread despite their own Services.
 	}
 }
 

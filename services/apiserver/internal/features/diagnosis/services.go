@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/internal/model/routecheck"
 )
 
@@ -69,7 +70,7 @@ func (s *serviceRules) endpoints(service *corev1.Service) {
 			s.backends[r] = cause
 			return
 		}
-		for m := range s.templates(r.namespace).matching(service.Spec.Selector) {
+		for m := range s.templates(r.namespace).matching(numbering.TemplateSelector(service.Spec.Selector)) {
 			selected = true
 			cause = cmp.Or(cause, m.problem)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/internal/model/composemeta"
 	"github.com/musterhq/muster/internal/model/composerole"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
 )
@@ -20,7 +21,7 @@ func (s *scan) stoppedByUser(service *corev1.Service) (stopped bool) {
 	if s.stoppedInPlace(service) {
 		return true
 	}
-	for m := range s.templates(service.Namespace).matching(service.Spec.Selector) {
+	for m := range s.templates(service.Namespace).matching(numbering.TemplateSelector(service.Spec.Selector)) {
 		stopped = composemeta.Stopped(m.Object())
 		if !stopped {
 			break

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/explain/causes"
+	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/sdk"
 )
@@ -46,7 +47,7 @@ func workloadOf[T sdk.Object](ctx context.Context, client *sdk.Client, s *corev1
 		return ""
 	}
 	for _, w := range workloads.Items {
-		if labels.ValidatedSetSelector(s.Spec.Selector).Matches(podLabels(w)) {
+		if labels.ValidatedSetSelector(numbering.TemplateSelector(s.Spec.Selector)).Matches(podLabels(w)) {
 			return kind + "/" + w.GetName()
 		}
 	}
