@@ -9,6 +9,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/sleep"
 	"github.com/musterhq/muster/agent/stream"
+	"github.com/musterhq/muster/internal/model/agentexec"
 )
 
 // traps returns the constructor of the pods' traps. A simulation has no network namespaces, so it has its own or none.
@@ -60,6 +61,12 @@ func (r wakingRuntime) Pod(ctx context.Context, podUID string) (runtime.Pod, err
 func (r wakingRuntime) Stream(ctx context.Context, podUID, containerID string, command []string, s runtime.Streams) (int, error) {
 	defer r.hold(ctx, podUID)()
 	return r.Runtime.Stream(ctx, podUID, containerID, command, s)
+}
+
+// Perform implements runtime.Sessions.
+func (r wakingRuntime) Perform(ctx context.Context, podUID, containerID string, request agentexec.Request, g agentexec.Grant, s runtime.Streams) (int, error) {
+	defer r.hold(ctx, podUID)()
+	return r.Runtime.Perform(ctx, podUID, containerID, request, g, s)
 }
 
 // Attach implements runtime.Sessions.

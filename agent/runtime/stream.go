@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"net"
+
+	"github.com/musterhq/muster/internal/model/agentexec"
 )
 
 // Sessions implements exec, attach and port forwarding. It is called concurrently with the pod's worker.
@@ -12,6 +14,9 @@ type Sessions interface {
 	// When ctx ends, Stream returns and the command keeps running. It still gets the rest of s.Stdin, its output
 	// is discarded, and its terminal is hung up.
 	Stream(ctx context.Context, podUID, containerID string, command []string, s Streams) (exitCode int, err error)
+	// Perform runs a request's command like Stream, or performs its file operation, as a user that the grant allows. If it
+	// cannot, it explains that on s.Stderr, and returns one of agentexec's exit statuses. A file operation ends with ctx.
+	Perform(ctx context.Context, podUID, containerID string, r agentexec.Request, g agentexec.Grant, s Streams) (exitCode int, err error)
 	// Attach connects s to a running container's main process until the process exits, ctx ends or s.Stdin
 	// ends. With StdinOnce and no terminal, the end of s.Stdin closes the container's stdin instead. s.Stdin
 	// is delivered to its end even after ctx has ended, or discarded if the container has no stdin.

@@ -12,6 +12,7 @@ import (
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/agentexec"
 )
 
 // execStream is the apiserver's side of a command.
@@ -53,11 +54,25 @@ func (s *Server) Exec(stream execStream) error {
 		}
 		return nil
 	}
-	code, err := s.runtime.Stream(ctx, string(pod.UID), c.ID, start.GetCommand(), call.streams)
+	code, err := s.run(ctx, string(pod.UID), c.ID, start, call.streams)
 	if err != nil {
 		return failure(ctx, err)
 	}
 	return stream.Send(&agentv1.ExecResponse{Part: &agentv1.ExecResponse_ExitCode{ExitCode: int32(code)}})
+}
+
+// run performs a request only if the API server has decided what the request may do.
+func (s *Server) run(ctx context.Context, podUID, containerID string, start *agentv1.ExecStart, streams runtime.Streams) (int, error) {
+	granted := start.GetGrant()
+	if granted == nil {
+		return s.runtime.Stream(ctx, podUID, containerID, start.GetCommand(), streams)
+	}
+	request, err := agentexec.Decode(start.GetCommand())
+	if err != nil {
+		return 0, err
+	}
+	grant := agentexec.Grant{OtherUsers: granted.GetOtherUsers(), Root: granted.GetRoot(), Denial: granted.GetDenial()}
+	return s.runtime.Perform(ctx, podUID, containerID, request, grant, streams)
 }
 
 // execCall connects a command with the call.

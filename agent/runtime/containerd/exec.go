@@ -35,13 +35,14 @@ type executor struct {
 	background *background
 	// adopted has the directories of the commands that were taken over from earlier agents, as keys.
 	adopted sync.Map
+	entered entered
 }
 
 // Exec implements runtime.Containers.
 func (x *executor) Exec(ctx context.Context, _, containerID string, command []string, limit time.Duration) ([]byte, int, error) {
 	out := &head{left: runtime.MaxOutput}
 	c := newRunning(runtime.Streams{Stdout: out, Stderr: out})
-	code, err := x.command(ctx, containerID, execPrefix, command, c, func(ctx context.Context) (int, error) {
+	code, err := x.command(ctx, containerID, execPrefix, withCommand(command), c, func(ctx context.Context) (int, error) {
 		return c.finish(ctx, limit)
 	})
 	return out.bytes(), code, err
@@ -49,14 +50,22 @@ func (x *executor) Exec(ctx context.Context, _, containerID string, command []st
 
 // Stream implements runtime.Sessions.
 func (x *executor) Stream(caller context.Context, _, containerID string, command []string, s runtime.Streams) (int, error) {
+	return x.stream(caller, containerID, withCommand(command), newRunning(s))
+}
+
+// processEdit turns the container's process into that of a command.
+type processEdit func(*specs.Process)
+
+func withCommand(args []string) processEdit { return func(p *specs.Process) { p.Args = args } }
+
+func (x *executor) stream(caller context.Context, containerID string, edit processEdit, c *running) (int, error) {
 	type result struct {
 		code int
 		err  error
 	}
 	done := make(chan result, 1)
-	c := newRunning(s)
 	x.background.start(func(ctx context.Context) {
-		code, err := x.command(ctx, containerID, streamPrefix, command, c, func(ctx context.Context) (int, error) {
+		code, err := x.command(ctx, containerID, streamPrefix, edit, c, func(ctx context.Context) (int, error) {
 			return c.follow(ctx, caller.Done())
 		})
 		done <- result{code, err}
@@ -72,19 +81,20 @@ func (x *executor) Stream(caller context.Context, _, containerID string, command
 
 // command starts a command, and then calls await. The command's directory holds its pipes, and lets the next agent
 // find the command.
-func (x *executor) command(ctx context.Context, containerID, prefix string, args []string, c *running, await func(context.Context) (int, error)) (code int, err error) {
+func (x *executor) command(ctx context.Context, containerID, prefix string, edit processEdit, c *running, await func(context.Context) (int, error)) (code int, err error) {
 	ctx = x.context(ctx)
 	task, process, err := x.taskOf(ctx, containerID)
 	if err != nil {
 		return 0, execError(containerID, err)
 	}
-	process.Args, process.Terminal = args, c.streams.TTY
+	process.Terminal = c.streams.TTY
 	if c.streams.TTY {
 		// This overrides the container's TERM, as containerd's CRI plugin does.
 		if err := oci.WithEnv([]string{"TERM=xterm"})(ctx, nil, nil, &oci.Spec{Process: process}); err != nil {
 			return 0, execError(containerID, err)
 		}
 	}
+	edit(process)
 	id := prefix + rand.Text()
 	dir := filepath.Join(x.commandsDir(), x.run, containerID+"_"+id)
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -32,6 +32,7 @@ func (r *Runtime) specOpts(ctx context.Context, s sandboxRecord, id string, c ru
 		oci.WithCgroup(path.Join(s.CgroupPath, id)),
 		r.withNamespaces(s, c),
 		withMounts(c.Mounts, func() bool { return r.handlerFinder.recursiveReadOnly(s.OCI) }, flags),
+		r.withIdleProgram,
 		oci.WithAnnotations(c.Annotations),
 		oci.WithAnnotations(criAnnotations(s, id, c)),
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/model/agentexec"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -53,6 +54,18 @@ func (r *Runtime) Stream(ctx context.Context, uid, id string, command []string, 
 	case <-c.exited:
 		return 137, nil
 	}
+}
+
+// Perform implements runtime.Sessions. A container has no files, and the command "id" prints its user and the grant.
+func (r *Runtime) Perform(ctx context.Context, uid, id string, request agentexec.Request, g agentexec.Grant, s runtime.Streams) (int, error) {
+	if request.Files != nil {
+		return agentexec.Unsupported, nil
+	}
+	if request.Command[0] == "id" {
+		_, err := fmt.Fprintf(discarding(s).Stdout, "%s %+v\n", request.User, g)
+		return 0, err
+	}
+	return r.Stream(ctx, uid, id, request.Command, s)
 }
 
 type result struct {

@@ -181,7 +181,7 @@ func (u *unpacker) attributesOf(h *tar.Header, dir, existing *node) attributes {
 		a.mode = existing.stat.Mode & allModeBits
 	case u.Owner == agentexec.DirectoryOwner:
 		a.uid, a.gid = dir.owner()
-	case u.Owner == agentexec.ContainerUser:
+	case u.Owner == agentexec.ContainerUser, u.Owner == agentexec.NonRootUser && u.root.user.UID != 0:
 		a.uid = int(u.root.user.UID)
 		a.gid = int(u.root.user.GID)
 	}

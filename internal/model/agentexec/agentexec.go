@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -19,6 +18,25 @@ import (
 // Program is the first word of a command that has a Request.
 const Program = "muster-agent-exec"
 
+// Idle is the command of a container that only waits, so that file operations can reach its volumes. The agent mounts a
+// program at this path.
+const Idle = "/dev/muster-idle"
+
+// The exit statuses of a command that has not started, as in Docker.
+const (
+	CannotRun = 126
+	NotFound  = 127
+)
+
+// Grant is the API server's decision about the users that a Request may act as. The container's user is always allowed.
+type Grant struct {
+	// OtherUsers allows every user except root.
+	OtherUsers bool
+	Root       bool
+	// Denial explains why other users or root are not allowed.
+	Denial string
+}
+
 // Request has either Files, or a Command with its options.
 type Request struct {
 	Command []string `json:"-"`
@@ -26,7 +44,7 @@ type Request struct {
 	User string `json:"user,omitempty"`
 	// Env has entries of the form NAME=VALUE.
 	Env []string `json:"env,omitempty"`
-	// Directory is the absolute working directory.
+	// Directory is the working directory, which may be relative to the container's.
 	Directory string `json:"directory,omitempty"`
 	// Detach reports success as soon as the command has started, and discards its output.
 	Detach bool `json:"detach,omitempty"`
@@ -66,9 +84,6 @@ func (r Request) Validate() error {
 	}
 	if len(r.Command) == 0 {
 		return errors.New("the request has no command")
-	}
-	if r.Directory != "" && !path.IsAbs(r.Directory) {
-		return fmt.Errorf("the working directory %q must be an absolute path", r.Directory)
 	}
 	for _, variable := range r.Env {
 		if strings.Index(variable, "=") < 1 || strings.ContainsRune(variable, 0) {

@@ -41,7 +41,7 @@ func (r *FileRequest) validate() error {
 	if !slices.Contains([]Operation{Stat, Read, Write, Remove}, r.Operation) {
 		return fmt.Errorf("unknown file operation %q", r.Operation)
 	}
-	if !slices.Contains([]Owner{DirectoryOwner, ContainerUser, ArchiveOwner}, r.Write.Owner) {
+	if !slices.Contains([]Owner{DirectoryOwner, ContainerUser, ArchiveOwner, NonRootUser}, r.Write.Owner) {
 		return fmt.Errorf("unknown owner %q", r.Write.Owner)
 	}
 	return nil
@@ -76,6 +76,8 @@ const (
 	ContainerUser Owner = "container"
 	// ArchiveOwner is the numeric owner in the archive.
 	ArchiveOwner Owner = "archive"
+	// NonRootUser is ContainerUser, or ArchiveOwner in a container that runs as root.
+	NonRootUser Owner = "non-root"
 )
 
 // Type is what a path names.

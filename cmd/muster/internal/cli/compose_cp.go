@@ -34,7 +34,10 @@ One argument is SERVICE:PATH. The other is a local path, or - for a tar archive.
 If the destination is a directory, the source is copied into it. A source that ends
 with /. stands for the directory's contents.
 
-The image must have sh and tar, and the copy has the permissions of the container's user.
+The copy runs as root if you may create pods in the namespace and Pod Security admits
+root there. Otherwise it has the permissions of the container's user. As in Docker, files
+that you copy into a container keep their local UIDs and GIDs, unless you set --archive.
+
 Files outside of volumes last only until the pod is replaced. If the service is not
 running, PATH must be in a writable volume.`,
 		Example: `  muster compose cp db:/tmp/shop.sql .
@@ -42,7 +45,8 @@ running, PATH must be in a writable volume.`,
 		Args: cmdline.ExactArgs(2),
 		RunE: f.run,
 	}
-	c.Flags().BoolVarP(&f.copier.KeepOwners, "archive", "a", false, "keep the UIDs and GIDs of the files")
+	c.Flags().BoolVarP(&f.copier.KeepOwners, "archive", "a", false,
+		"give files that go into a container to its user, unless that is root; keep the UIDs and GIDs of other files")
 	c.Flags().BoolVarP(&f.copier.FollowLink, "follow-link", "L", false, "copy the target of a source that is a symlink")
 	c.Flags().BoolVar(&f.all, "all", false, "include the service's one-off containers")
 	addIndexFlag(c, &f.index)
@@ -73,6 +77,7 @@ func (f *composeCpFlags) run(c *cobra.Command, args []string) error {
 		target.Path = source
 	}
 	return f.deployed(c, func(ctx context.Context, client *compose.Client, _ *compose.File) error {
+		f.copier.NeedsTar = client.BelowLevel6(ctx)
 		return client.Copy(ctx, target, func(containers []podexec.Container) error {
 			if from != "" {
 				f.copier.Run = containers[0].Run

@@ -50,8 +50,8 @@ func newComposeExec() *cobra.Command {
 		Long: `Run a command in a container of a Compose service, and exit with the command's status. The
 command gets a terminal if standard input and output are terminals.
 
---env needs env in the image, and --workdir, --user and --detach need sh. Only a container
-that runs as root can change the user.`,
+To run the command as another user than the container's, you need the permission to
+create pods in the namespace, and Pod Security must admit the pod with that user.`,
 		Example: `  muster compose exec db psql -U postgres
   muster compose exec -T db pg_dump -U postgres shop > shop.sql`,
 		Args: cmdline.MinArgs(2),
@@ -73,7 +73,10 @@ that runs as root can change the user.`,
 				if err != nil {
 					return err
 				}
-				return containers[0].Run(ctx, options.Wrap(command), terminal.streams(c))
+				if client.BelowLevel6(ctx) {
+					return containers[0].Run(ctx, options.Wrap(command), terminal.streams(c))
+				}
+				return containers[0].Run(ctx, options.Request(command), terminal.streams(c))
 			})
 		},
 	}

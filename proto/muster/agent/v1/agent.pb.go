@@ -1934,7 +1934,10 @@ type ExecStart struct {
 	Tty bool `protobuf:"varint,9,opt,name=tty,proto3" json:"tty,omitempty"`
 	// await_ready delays the command until the next request, so that the command does not run for a client
 	// that fails to open its streams. Older agents start the command immediately.
-	AwaitReady    bool `protobuf:"varint,10,opt,name=await_ready,json=awaitReady,proto3" json:"await_ready,omitempty"`
+	AwaitReady bool `protobuf:"varint,10,opt,name=await_ready,json=awaitReady,proto3" json:"await_ready,omitempty"`
+	// grant is set by an API server for a command that is a request of package agentexec. The agent then
+	// performs the request. Without a grant, and on older agents, the command names a missing program.
+	Grant         *ExecGrant `protobuf:"bytes,11,opt,name=grant,proto3" json:"grant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2039,6 +2042,78 @@ func (x *ExecStart) GetAwaitReady() bool {
 	return false
 }
 
+func (x *ExecStart) GetGrant() *ExecGrant {
+	if x != nil {
+		return x.Grant
+	}
+	return nil
+}
+
+// ExecGrant is an API server's decision about the users that a request may act as. The container's own
+// user is always allowed.
+type ExecGrant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// other_users allows every user except root.
+	OtherUsers bool `protobuf:"varint,1,opt,name=other_users,json=otherUsers,proto3" json:"other_users,omitempty"`
+	// root allows UID 0.
+	Root bool `protobuf:"varint,2,opt,name=root,proto3" json:"root,omitempty"`
+	// denial explains why other users or root are not allowed.
+	Denial        string `protobuf:"bytes,3,opt,name=denial,proto3" json:"denial,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExecGrant) Reset() {
+	*x = ExecGrant{}
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExecGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExecGrant) ProtoMessage() {}
+
+func (x *ExecGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExecGrant.ProtoReflect.Descriptor instead.
+func (*ExecGrant) Descriptor() ([]byte, []int) {
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *ExecGrant) GetOtherUsers() bool {
+	if x != nil {
+		return x.OtherUsers
+	}
+	return false
+}
+
+func (x *ExecGrant) GetRoot() bool {
+	if x != nil {
+		return x.Root
+	}
+	return false
+}
+
+func (x *ExecGrant) GetDenial() string {
+	if x != nil {
+		return x.Denial
+	}
+	return ""
+}
+
 // ExecReady is empty.
 type ExecReady struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2048,7 +2123,7 @@ type ExecReady struct {
 
 func (x *ExecReady) Reset() {
 	*x = ExecReady{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2060,7 +2135,7 @@ func (x *ExecReady) String() string {
 func (*ExecReady) ProtoMessage() {}
 
 func (x *ExecReady) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[29]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2073,7 +2148,7 @@ func (x *ExecReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecReady.ProtoReflect.Descriptor instead.
 func (*ExecReady) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{29}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{30}
 }
 
 // ExecDetach is empty.
@@ -2085,7 +2160,7 @@ type ExecDetach struct {
 
 func (x *ExecDetach) Reset() {
 	*x = ExecDetach{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2172,7 @@ func (x *ExecDetach) String() string {
 func (*ExecDetach) ProtoMessage() {}
 
 func (x *ExecDetach) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[30]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2185,7 @@ func (x *ExecDetach) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecDetach.ProtoReflect.Descriptor instead.
 func (*ExecDetach) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{30}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{31}
 }
 
 // StdinEnd is empty.
@@ -2122,7 +2197,7 @@ type StdinEnd struct {
 
 func (x *StdinEnd) Reset() {
 	*x = StdinEnd{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2134,7 +2209,7 @@ func (x *StdinEnd) String() string {
 func (*StdinEnd) ProtoMessage() {}
 
 func (x *StdinEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[31]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2147,7 +2222,7 @@ func (x *StdinEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StdinEnd.ProtoReflect.Descriptor instead.
 func (*StdinEnd) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{31}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{32}
 }
 
 // TerminalSize is the size of a terminal.
@@ -2163,7 +2238,7 @@ type TerminalSize struct {
 
 func (x *TerminalSize) Reset() {
 	*x = TerminalSize{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2175,7 +2250,7 @@ func (x *TerminalSize) String() string {
 func (*TerminalSize) ProtoMessage() {}
 
 func (x *TerminalSize) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[32]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2188,7 +2263,7 @@ func (x *TerminalSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminalSize.ProtoReflect.Descriptor instead.
 func (*TerminalSize) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{32}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TerminalSize) GetWidth() uint32 {
@@ -2223,7 +2298,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[33]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2235,7 +2310,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[33]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2248,7 +2323,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{33}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ExecResponse) GetPart() isExecResponse_Part {
@@ -2335,7 +2410,7 @@ type ExecStarted struct {
 
 func (x *ExecStarted) Reset() {
 	*x = ExecStarted{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[34]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2422,7 @@ func (x *ExecStarted) String() string {
 func (*ExecStarted) ProtoMessage() {}
 
 func (x *ExecStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[34]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2435,7 @@ func (x *ExecStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecStarted.ProtoReflect.Descriptor instead.
 func (*ExecStarted) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{34}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{35}
 }
 
 // DialRequest is a client message on a Dial stream.
@@ -2380,7 +2455,7 @@ type DialRequest struct {
 
 func (x *DialRequest) Reset() {
 	*x = DialRequest{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[35]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2392,7 +2467,7 @@ func (x *DialRequest) String() string {
 func (*DialRequest) ProtoMessage() {}
 
 func (x *DialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[35]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2405,7 +2480,7 @@ func (x *DialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialRequest.ProtoReflect.Descriptor instead.
 func (*DialRequest) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{35}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DialRequest) GetPart() isDialRequest_Part {
@@ -2490,7 +2565,7 @@ type DialStart struct {
 
 func (x *DialStart) Reset() {
 	*x = DialStart{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[36]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2502,7 +2577,7 @@ func (x *DialStart) String() string {
 func (*DialStart) ProtoMessage() {}
 
 func (x *DialStart) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[36]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2515,7 +2590,7 @@ func (x *DialStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialStart.ProtoReflect.Descriptor instead.
 func (*DialStart) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{36}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DialStart) GetNamespace() string {
@@ -2569,7 +2644,7 @@ type DataEnd struct {
 
 func (x *DataEnd) Reset() {
 	*x = DataEnd{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[37]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2581,7 +2656,7 @@ func (x *DataEnd) String() string {
 func (*DataEnd) ProtoMessage() {}
 
 func (x *DataEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[37]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2594,7 +2669,7 @@ func (x *DataEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataEnd.ProtoReflect.Descriptor instead.
 func (*DataEnd) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{37}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{38}
 }
 
 // DialResponse is a server message on a Dial stream.
@@ -2613,7 +2688,7 @@ type DialResponse struct {
 
 func (x *DialResponse) Reset() {
 	*x = DialResponse{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[38]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2625,7 +2700,7 @@ func (x *DialResponse) String() string {
 func (*DialResponse) ProtoMessage() {}
 
 func (x *DialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[38]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2638,7 +2713,7 @@ func (x *DialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialResponse.ProtoReflect.Descriptor instead.
 func (*DialResponse) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{38}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DialResponse) GetPart() isDialResponse_Part {
@@ -2693,7 +2768,7 @@ type Connected struct {
 
 func (x *Connected) Reset() {
 	*x = Connected{}
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[39]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2705,7 +2780,7 @@ func (x *Connected) String() string {
 func (*Connected) ProtoMessage() {}
 
 func (x *Connected) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_agent_v1_agent_proto_msgTypes[39]
+	mi := &file_muster_agent_v1_agent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2718,7 +2793,7 @@ func (x *Connected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Connected.ProtoReflect.Descriptor instead.
 func (*Connected) Descriptor() ([]byte, []int) {
-	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{39}
+	return file_muster_agent_v1_agent_proto_rawDescGZIP(), []int{40}
 }
 
 var File_muster_agent_v1_agent_proto protoreflect.FileDescriptor
@@ -2850,7 +2925,7 @@ const file_muster_agent_v1_agent_proto_rawDesc = "" +
 	"\x06resize\x18\x04 \x01(\v2\x1d.muster.agent.v1.TerminalSizeH\x00R\x06resize\x122\n" +
 	"\x05ready\x18\x05 \x01(\v2\x1a.muster.agent.v1.ExecReadyH\x00R\x05ready\x125\n" +
 	"\x06detach\x18\x06 \x01(\v2\x1b.muster.agent.v1.ExecDetachH\x00R\x06detachB\x06\n" +
-	"\x04part\"\x85\x02\n" +
+	"\x04part\"\xb7\x02\n" +
 	"\tExecStart\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x17\n" +
@@ -2863,7 +2938,13 @@ const file_muster_agent_v1_agent_proto_rawDesc = "" +
 	"\x03tty\x18\t \x01(\bR\x03tty\x12\x1f\n" +
 	"\vawait_ready\x18\n" +
 	" \x01(\bR\n" +
-	"awaitReady\"\v\n" +
+	"awaitReady\x120\n" +
+	"\x05grant\x18\v \x01(\v2\x1a.muster.agent.v1.ExecGrantR\x05grant\"X\n" +
+	"\tExecGrant\x12\x1f\n" +
+	"\vother_users\x18\x01 \x01(\bR\n" +
+	"otherUsers\x12\x12\n" +
+	"\x04root\x18\x02 \x01(\bR\x04root\x12\x16\n" +
+	"\x06denial\x18\x03 \x01(\tR\x06denial\"\v\n" +
 	"\tExecReady\"\f\n" +
 	"\n" +
 	"ExecDetach\"\n" +
@@ -2927,7 +3008,7 @@ func file_muster_agent_v1_agent_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_agent_v1_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_agent_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_muster_agent_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_muster_agent_v1_agent_proto_goTypes = []any{
 	(HealthStatus)(0),              // 0: muster.agent.v1.HealthStatus
 	(*PingRequest)(nil),            // 1: muster.agent.v1.PingRequest
@@ -2959,18 +3040,19 @@ var file_muster_agent_v1_agent_proto_goTypes = []any{
 	(*LogsResponse)(nil),           // 27: muster.agent.v1.LogsResponse
 	(*ExecRequest)(nil),            // 28: muster.agent.v1.ExecRequest
 	(*ExecStart)(nil),              // 29: muster.agent.v1.ExecStart
-	(*ExecReady)(nil),              // 30: muster.agent.v1.ExecReady
-	(*ExecDetach)(nil),             // 31: muster.agent.v1.ExecDetach
-	(*StdinEnd)(nil),               // 32: muster.agent.v1.StdinEnd
-	(*TerminalSize)(nil),           // 33: muster.agent.v1.TerminalSize
-	(*ExecResponse)(nil),           // 34: muster.agent.v1.ExecResponse
-	(*ExecStarted)(nil),            // 35: muster.agent.v1.ExecStarted
-	(*DialRequest)(nil),            // 36: muster.agent.v1.DialRequest
-	(*DialStart)(nil),              // 37: muster.agent.v1.DialStart
-	(*DataEnd)(nil),                // 38: muster.agent.v1.DataEnd
-	(*DialResponse)(nil),           // 39: muster.agent.v1.DialResponse
-	(*Connected)(nil),              // 40: muster.agent.v1.Connected
-	(*timestamppb.Timestamp)(nil),  // 41: google.protobuf.Timestamp
+	(*ExecGrant)(nil),              // 30: muster.agent.v1.ExecGrant
+	(*ExecReady)(nil),              // 31: muster.agent.v1.ExecReady
+	(*ExecDetach)(nil),             // 32: muster.agent.v1.ExecDetach
+	(*StdinEnd)(nil),               // 33: muster.agent.v1.StdinEnd
+	(*TerminalSize)(nil),           // 34: muster.agent.v1.TerminalSize
+	(*ExecResponse)(nil),           // 35: muster.agent.v1.ExecResponse
+	(*ExecStarted)(nil),            // 36: muster.agent.v1.ExecStarted
+	(*DialRequest)(nil),            // 37: muster.agent.v1.DialRequest
+	(*DialStart)(nil),              // 38: muster.agent.v1.DialStart
+	(*DataEnd)(nil),                // 39: muster.agent.v1.DataEnd
+	(*DialResponse)(nil),           // 40: muster.agent.v1.DialResponse
+	(*Connected)(nil),              // 41: muster.agent.v1.Connected
+	(*timestamppb.Timestamp)(nil),  // 42: google.protobuf.Timestamp
 }
 var file_muster_agent_v1_agent_proto_depIdxs = []int32{
 	9,  // 0: muster.agent.v1.HealthResponse.checks:type_name -> muster.agent.v1.HealthCheck
@@ -2984,48 +3066,49 @@ var file_muster_agent_v1_agent_proto_depIdxs = []int32{
 	19, // 8: muster.agent.v1.PortResult.refusal:type_name -> muster.agent.v1.Refusal
 	22, // 9: muster.agent.v1.UsageResponse.node:type_name -> muster.agent.v1.Usage
 	23, // 10: muster.agent.v1.UsageResponse.pods:type_name -> muster.agent.v1.PodUsage
-	41, // 11: muster.agent.v1.Usage.time:type_name -> google.protobuf.Timestamp
-	41, // 12: muster.agent.v1.Usage.start:type_name -> google.protobuf.Timestamp
+	42, // 11: muster.agent.v1.Usage.time:type_name -> google.protobuf.Timestamp
+	42, // 12: muster.agent.v1.Usage.start:type_name -> google.protobuf.Timestamp
 	22, // 13: muster.agent.v1.PodUsage.usage:type_name -> muster.agent.v1.Usage
 	25, // 14: muster.agent.v1.PodUsage.containers:type_name -> muster.agent.v1.ContainerUsage
 	24, // 15: muster.agent.v1.PodUsage.volumes:type_name -> muster.agent.v1.VolumeUsage
-	41, // 16: muster.agent.v1.VolumeUsage.time:type_name -> google.protobuf.Timestamp
+	42, // 16: muster.agent.v1.VolumeUsage.time:type_name -> google.protobuf.Timestamp
 	22, // 17: muster.agent.v1.ContainerUsage.usage:type_name -> muster.agent.v1.Usage
-	41, // 18: muster.agent.v1.LogsRequest.since_time:type_name -> google.protobuf.Timestamp
+	42, // 18: muster.agent.v1.LogsRequest.since_time:type_name -> google.protobuf.Timestamp
 	29, // 19: muster.agent.v1.ExecRequest.start:type_name -> muster.agent.v1.ExecStart
-	32, // 20: muster.agent.v1.ExecRequest.stdin_end:type_name -> muster.agent.v1.StdinEnd
-	33, // 21: muster.agent.v1.ExecRequest.resize:type_name -> muster.agent.v1.TerminalSize
-	30, // 22: muster.agent.v1.ExecRequest.ready:type_name -> muster.agent.v1.ExecReady
-	31, // 23: muster.agent.v1.ExecRequest.detach:type_name -> muster.agent.v1.ExecDetach
-	35, // 24: muster.agent.v1.ExecResponse.started:type_name -> muster.agent.v1.ExecStarted
-	37, // 25: muster.agent.v1.DialRequest.start:type_name -> muster.agent.v1.DialStart
-	38, // 26: muster.agent.v1.DialRequest.data_end:type_name -> muster.agent.v1.DataEnd
-	40, // 27: muster.agent.v1.DialResponse.connected:type_name -> muster.agent.v1.Connected
-	1,  // 28: muster.agent.v1.AgentService.Ping:input_type -> muster.agent.v1.PingRequest
-	3,  // 29: muster.agent.v1.AgentService.Reach:input_type -> muster.agent.v1.ReachRequest
-	5,  // 30: muster.agent.v1.AgentService.ReachMajority:input_type -> muster.agent.v1.ReachMajorityRequest
-	20, // 31: muster.agent.v1.AgentService.Usage:input_type -> muster.agent.v1.UsageRequest
-	7,  // 32: muster.agent.v1.AgentService.Health:input_type -> muster.agent.v1.HealthRequest
-	10, // 33: muster.agent.v1.AgentService.InspectService:input_type -> muster.agent.v1.InspectServiceRequest
-	15, // 34: muster.agent.v1.AgentService.InspectPorts:input_type -> muster.agent.v1.InspectPortsRequest
-	26, // 35: muster.agent.v1.AgentService.Logs:input_type -> muster.agent.v1.LogsRequest
-	28, // 36: muster.agent.v1.AgentService.Exec:input_type -> muster.agent.v1.ExecRequest
-	36, // 37: muster.agent.v1.AgentService.Dial:input_type -> muster.agent.v1.DialRequest
-	2,  // 38: muster.agent.v1.AgentService.Ping:output_type -> muster.agent.v1.PingResponse
-	4,  // 39: muster.agent.v1.AgentService.Reach:output_type -> muster.agent.v1.ReachResponse
-	6,  // 40: muster.agent.v1.AgentService.ReachMajority:output_type -> muster.agent.v1.ReachMajorityResponse
-	21, // 41: muster.agent.v1.AgentService.Usage:output_type -> muster.agent.v1.UsageResponse
-	8,  // 42: muster.agent.v1.AgentService.Health:output_type -> muster.agent.v1.HealthResponse
-	11, // 43: muster.agent.v1.AgentService.InspectService:output_type -> muster.agent.v1.InspectServiceResponse
-	17, // 44: muster.agent.v1.AgentService.InspectPorts:output_type -> muster.agent.v1.InspectPortsResponse
-	27, // 45: muster.agent.v1.AgentService.Logs:output_type -> muster.agent.v1.LogsResponse
-	34, // 46: muster.agent.v1.AgentService.Exec:output_type -> muster.agent.v1.ExecResponse
-	39, // 47: muster.agent.v1.AgentService.Dial:output_type -> muster.agent.v1.DialResponse
-	38, // [38:48] is the sub-list for method output_type
-	28, // [28:38] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	33, // 20: muster.agent.v1.ExecRequest.stdin_end:type_name -> muster.agent.v1.StdinEnd
+	34, // 21: muster.agent.v1.ExecRequest.resize:type_name -> muster.agent.v1.TerminalSize
+	31, // 22: muster.agent.v1.ExecRequest.ready:type_name -> muster.agent.v1.ExecReady
+	32, // 23: muster.agent.v1.ExecRequest.detach:type_name -> muster.agent.v1.ExecDetach
+	30, // 24: muster.agent.v1.ExecStart.grant:type_name -> muster.agent.v1.ExecGrant
+	36, // 25: muster.agent.v1.ExecResponse.started:type_name -> muster.agent.v1.ExecStarted
+	38, // 26: muster.agent.v1.DialRequest.start:type_name -> muster.agent.v1.DialStart
+	39, // 27: muster.agent.v1.DialRequest.data_end:type_name -> muster.agent.v1.DataEnd
+	41, // 28: muster.agent.v1.DialResponse.connected:type_name -> muster.agent.v1.Connected
+	1,  // 29: muster.agent.v1.AgentService.Ping:input_type -> muster.agent.v1.PingRequest
+	3,  // 30: muster.agent.v1.AgentService.Reach:input_type -> muster.agent.v1.ReachRequest
+	5,  // 31: muster.agent.v1.AgentService.ReachMajority:input_type -> muster.agent.v1.ReachMajorityRequest
+	20, // 32: muster.agent.v1.AgentService.Usage:input_type -> muster.agent.v1.UsageRequest
+	7,  // 33: muster.agent.v1.AgentService.Health:input_type -> muster.agent.v1.HealthRequest
+	10, // 34: muster.agent.v1.AgentService.InspectService:input_type -> muster.agent.v1.InspectServiceRequest
+	15, // 35: muster.agent.v1.AgentService.InspectPorts:input_type -> muster.agent.v1.InspectPortsRequest
+	26, // 36: muster.agent.v1.AgentService.Logs:input_type -> muster.agent.v1.LogsRequest
+	28, // 37: muster.agent.v1.AgentService.Exec:input_type -> muster.agent.v1.ExecRequest
+	37, // 38: muster.agent.v1.AgentService.Dial:input_type -> muster.agent.v1.DialRequest
+	2,  // 39: muster.agent.v1.AgentService.Ping:output_type -> muster.agent.v1.PingResponse
+	4,  // 40: muster.agent.v1.AgentService.Reach:output_type -> muster.agent.v1.ReachResponse
+	6,  // 41: muster.agent.v1.AgentService.ReachMajority:output_type -> muster.agent.v1.ReachMajorityResponse
+	21, // 42: muster.agent.v1.AgentService.Usage:output_type -> muster.agent.v1.UsageResponse
+	8,  // 43: muster.agent.v1.AgentService.Health:output_type -> muster.agent.v1.HealthResponse
+	11, // 44: muster.agent.v1.AgentService.InspectService:output_type -> muster.agent.v1.InspectServiceResponse
+	17, // 45: muster.agent.v1.AgentService.InspectPorts:output_type -> muster.agent.v1.InspectPortsResponse
+	27, // 46: muster.agent.v1.AgentService.Logs:output_type -> muster.agent.v1.LogsResponse
+	35, // 47: muster.agent.v1.AgentService.Exec:output_type -> muster.agent.v1.ExecResponse
+	40, // 48: muster.agent.v1.AgentService.Dial:output_type -> muster.agent.v1.DialResponse
+	39, // [39:49] is the sub-list for method output_type
+	29, // [29:39] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_muster_agent_v1_agent_proto_init() }
@@ -3042,18 +3125,18 @@ func file_muster_agent_v1_agent_proto_init() {
 		(*ExecRequest_Ready)(nil),
 		(*ExecRequest_Detach)(nil),
 	}
-	file_muster_agent_v1_agent_proto_msgTypes[33].OneofWrappers = []any{
+	file_muster_agent_v1_agent_proto_msgTypes[34].OneofWrappers = []any{
 		(*ExecResponse_Started)(nil),
 		(*ExecResponse_Stdout)(nil),
 		(*ExecResponse_Stderr)(nil),
 		(*ExecResponse_ExitCode)(nil),
 	}
-	file_muster_agent_v1_agent_proto_msgTypes[35].OneofWrappers = []any{
+	file_muster_agent_v1_agent_proto_msgTypes[36].OneofWrappers = []any{
 		(*DialRequest_Start)(nil),
 		(*DialRequest_Data)(nil),
 		(*DialRequest_DataEnd)(nil),
 	}
-	file_muster_agent_v1_agent_proto_msgTypes[38].OneofWrappers = []any{
+	file_muster_agent_v1_agent_proto_msgTypes[39].OneofWrappers = []any{
 		(*DialResponse_Connected)(nil),
 		(*DialResponse_Data)(nil),
 	}
@@ -3063,7 +3146,7 @@ func file_muster_agent_v1_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_agent_v1_agent_proto_rawDesc), len(file_muster_agent_v1_agent_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

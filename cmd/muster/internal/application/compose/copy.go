@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/containerfiles"
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
+	"github.com/musterhq/muster/internal/model/agentexec"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/metakey"
@@ -59,6 +60,10 @@ func (c *Client) Copy(ctx context.Context, target CopyTarget, transfer func([]po
 		}
 		pod := c.copyPod(units[0], target.Service)
 		container := &pod.Spec.Containers[0]
+		if c.BelowLevel6(ctx) {
+			container.Command = []string{"sh", "-c", "read line"}
+			container.Stdin = true
+		}
 		_, inVolume := imagevolume.Locate(&pod.Spec, container, path.Join("/", target.Path))
 		if !inVolume {
 			return fmt.Errorf("%s is not in a writable volume, and %w", target.Path, notRunning)
@@ -76,7 +81,7 @@ func (c *Client) Copy(ctx context.Context, target CopyTarget, transfer func([]po
 	})
 }
 
-// copyPod returns a pod with the image, user, mounts and placement of a service. It runs only a shell, and no Service selects it.
+// copyPod returns a pod with the image, user, mounts and placement of a service. It only waits, and no Service selects it.
 func (c *Client) copyPod(u *unit.Unit, name string) *corev1.Pod {
 	template := stopped.Template(workload.Template(u.Workload)).DeepCopy()
 	svc, _ := u.Service(name)
@@ -99,8 +104,7 @@ func (c *Client) copyPod(u *unit.Unit, name string) *corev1.Pod {
 		Name:            original.Name,
 		Image:           original.Image,
 		ImagePullPolicy: original.ImagePullPolicy,
-		Command:         []string{"sh", "-c", "read line"},
-		Stdin:           true,
+		Command:         []string{agentexec.Idle},
 		Resources:       original.Resources,
 		SecurityContext: original.SecurityContext,
 		VolumeMounts:    original.VolumeMounts,

@@ -18,7 +18,7 @@ func TestCopyReachesTheVolumesOfAStoppedService(t *testing.T) {
 		transfer := func(containers []podexec.Container) error {
 			c.equal(names[*corev1.Pod](c), containers[0].Pod)
 			spec := list[*corev1.Pod](c.Context(), c)[0].Spec
-			c.equal([]string{spec.Containers[0].Command[0], spec.Volumes[0].PersistentVolumeClaim.ClaimName}, "sh "+claim)
+			c.equal([]string{spec.Containers[0].Command[0], spec.Volumes[0].PersistentVolumeClaim.ClaimName}, "/dev/muster-idle "+claim)
 			return errors.New("the transfer's result")
 		}
 		for path, want := range map[string]string{"/data/dump": "the transfer's result", "/data/../etc": "not in a writable volume"} {

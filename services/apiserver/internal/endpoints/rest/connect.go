@@ -108,10 +108,14 @@ func (c *connector) exec(w http.ResponseWriter, r *http.Request, t objects.Targe
 			return apierrors.NewBadRequest("you must specify at least one command for the container")
 		}
 	}
+	grant, err := c.grant(r.Context(), t, pod, container, o.Command)
+	if err != nil {
+		return err
+	}
 	stream.ServeCommand(w, r, o, func(ctx context.Context) (stream.Command, error) {
 		command, err := c.agents.Exec(ctx, pod.Spec.NodeName, address, &agentv1.ExecStart{
 			Namespace: pod.Namespace, Pod: pod.Name, PodUid: string(pod.UID), Container: container,
-			Command: o.Command, Stdin: o.Stdin, Stdout: o.Stdout, Stderr: o.Stderr && !o.TTY, Tty: o.TTY,
+			Command: o.Command, Stdin: o.Stdin, Stdout: o.Stdout, Stderr: o.Stderr && !o.TTY, Tty: o.TTY, Grant: grant,
 		})
 		return command, dialing(address, err)
 	})

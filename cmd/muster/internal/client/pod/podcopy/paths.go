@@ -10,17 +10,20 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/containerfiles"
+	"github.com/musterhq/muster/internal/model/agentexec"
 )
 
 // kind is what a path names.
 type kind string
 
 const (
-	directory kind = "directory"
+	directory = kind(agentexec.Directory)
 	// file is a regular file, or a symlink that is not followed.
-	file    kind = "file"
-	missing kind = "missing"
-	special kind = "special"
+	file    = kind(agentexec.File)
+	missing = kind(agentexec.Missing)
+	special = kind(agentexec.Special)
 )
 
 // location is one end of a copy. Its paths have forward slashes.
@@ -64,10 +67,30 @@ if [ -L "$p" ] && $2; then p=$(readlink -f "$p") || exit; fi
 if [ -L "$p" ] || [ -f "$p" ]; then k=file; elif [ -d "$p" ]; then k=directory; elif [ -e "$p" ]; then k=special; else k=missing; fi
 printf '%s %s' $k "$p"`
 
-// statRemote resolves a relative path in the container's root directory, as Docker does.
-func (c Copier) statRemote(ctx context.Context, typed string, follow bool) (location, error) {
-	var out head
+// statRemote resolves a relative path in the container's root directory, as Docker does. It sets NeedsTar if the agent
+// cannot reach the container's files.
+func (c *Copier) statRemote(ctx context.Context, typed string, follow bool) (location, error) {
 	follow = follow || namesDirectory(typed)
+	if c.NeedsTar {
+		return c.statWithShell(ctx, typed, follow)
+	}
+	infos, err := c.files().Stat(ctx, []string{path.Join("/", typed)}, agentexec.StatOptions{Follow: follow, NoDigest: true})
+	if errors.Is(err, containerfiles.ErrUnsupported) {
+		c.NeedsTar = true
+		return c.statWithShell(ctx, typed, follow)
+	}
+	if err != nil {
+		return location{}, err
+	}
+	found := kind(infos[0].Type)
+	if infos[0].Type == agentexec.Symlink {
+		found = file
+	}
+	return location{typed: typed, resolved: infos[0].Resolved, kind: found}, nil
+}
+
+func (c *Copier) statWithShell(ctx context.Context, typed string, follow bool) (location, error) {
+	var out head
 	err := c.run(ctx, nil, &out, "sh", "-c", statScript, "muster", path.Join("/", typed), strconv.FormatBool(follow))
 	found, resolved, _ := strings.Cut(out.kept.String(), " ")
 	return location{typed: typed, resolved: resolved, kind: kind(found)}, err

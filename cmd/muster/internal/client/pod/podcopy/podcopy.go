@@ -1,5 +1,5 @@
-// Package podcopy copies files between this machine and a container, with the path rules of `docker cp`. It runs sh
-// and tar in the container, and does not trust their output.
+// Package podcopy copies files between this machine and a container, with the path rules of `docker cp`. It does not
+// trust what the container or its node sends.
 package podcopy
 
 import (
@@ -14,7 +14,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/containerfiles"
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
+	"github.com/musterhq/muster/internal/model/agentexec"
 	"github.com/musterhq/muster/internal/text/printable"
 )
 
@@ -27,9 +29,13 @@ type Copier struct {
 	Run func(ctx context.Context, command []string, s podexec.Streams) error
 	In  io.Reader
 	Out io.Writer
-	// KeepOwners keeps the UIDs and GIDs. FollowLink copies the target of a source that is a symlink.
+	// NeedsTar runs sh and tar in the container, because the agent cannot perform the file operations.
+	NeedsTar bool
+	// KeepOwners is --archive. FollowLink copies the target of a source that is a symlink.
 	KeepOwners, FollowLink bool
 }
+
+func (c Copier) files() containerfiles.Files { return containerfiles.Files{Run: c.Run} }
 
 // Upload copies a local path into the container.
 func (c Copier) Upload(ctx context.Context, source, destination string) error {
@@ -57,6 +63,13 @@ func (c Copier) Upload(ctx context.Context, source, destination string) error {
 }
 
 func (c Copier) unpackRemote(ctx context.Context, dir string, archive io.Reader) error {
+	if !c.NeedsTar {
+		options := agentexec.WriteOptions{Owner: agentexec.ArchiveOwner}
+		if c.KeepOwners { // Docker does this, although its manual describes the opposite.
+			options.Owner = agentexec.NonRootUser
+		}
+		return c.files().Write(ctx, dir, archive, options)
+	}
 	owners := "-o"
 	if c.KeepOwners {
 		owners = "--numeric-owner"
@@ -88,7 +101,12 @@ func (c Copier) Download(ctx context.Context, source, destination string) error 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	produce := func(w io.Writer) error { return c.run(ctx, nil, w, "tar", "-c", "-f", "-", "-C", parent, "./"+top) }
+	produce := func(w io.Writer) error {
+		if c.NeedsTar {
+			return c.run(ctx, nil, w, "tar", "-c", "-f", "-", "-C", parent, "./"+top)
+		}
+		return c.files().Read(ctx, from.resolved, w)
+	}
 	return pipe(produce, func(r io.Reader) (err error) {
 		archive := &renamed{Reader: tar.NewReader(r), top: path.Clean(top), name: name}
 		if destination == Stream {

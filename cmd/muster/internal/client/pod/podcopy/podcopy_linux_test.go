@@ -48,7 +48,7 @@ func TestPathRules(t *testing.T) {
 		"f to/new/": "", "f to/no/new": "", "d to/old": "", "f/ to": "", "none to": "",
 	} {
 		words := strings.Fields(arguments)
-		c := podcopy.Copier{Run: runHere, FollowLink: len(words) > 2}
+		c := podcopy.Copier{Run: runHere, NeedsTar: true, FollowLink: len(words) > 2}
 		for name, transfer := range map[string]func(context.Context, string, string) error{"upload": c.Upload, "download": c.Download} {
 			dir := fixture(t)
 			err := transfer(t.Context(), dir+words[0], dir+words[1])
@@ -69,7 +69,7 @@ func TestDownloadStaysInTheDestination(t *testing.T) {
 		"symlink at the top":   {{Name: ".", Typeflag: tar.TypeSymlink, Linkname: "dir"}, {Name: "escaped"}},
 		"hard link":            {top, up, {Name: "escaped", Typeflag: tar.TypeLink, Linkname: "up/old"}},
 	} {
-		c := podcopy.Copier{Run: func(ctx context.Context, command []string, s podexec.Streams) error {
+		c := podcopy.Copier{NeedsTar: true, Run: func(ctx context.Context, command []string, s podexec.Streams) error {
 			if command[0] != "tar" {
 				return runHere(ctx, command, s)
 			}

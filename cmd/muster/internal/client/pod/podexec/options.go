@@ -1,8 +1,13 @@
 package podexec
 
-import "slices"
+import (
+	"reflect"
+	"slices"
 
-// Options are the settings of `docker exec` that the Kubernetes API lacks. Programs in the container apply them.
+	"github.com/musterhq/muster/internal/model/agentexec"
+)
+
+// Options are the settings of `docker exec` that the Kubernetes API lacks.
 type Options struct {
 	// Env has entries of the form NAME=VALUE.
 	Env []string
@@ -40,7 +45,15 @@ chroot --userspec="$who" --skip-chdir / true 2>/dev/null && exec chroot --usersp
 command -v nsenter >/dev/null && exec nsenter -F -S "$uid" -G "$gid" -- "$@"
 fail "the image has none of gosu, su-exec, chroot, su and nsenter; use kubectl debug"`
 
-// Wrap returns a command that applies the options, and then runs command.
+// Request returns a command that lets the agent apply the options. It needs level.DockerContainers.
+func (o Options) Request(command []string) []string {
+	if reflect.ValueOf(o).IsZero() {
+		return command
+	}
+	return agentexec.Request{Command: command, User: o.User, Env: o.Env, Directory: o.Directory, Detach: o.Detach}.Encode()
+}
+
+// Wrap is Request for an older cluster: programs in the container apply the options.
 func (o Options) Wrap(command []string) []string {
 	if o.Detach {
 		command = slices.Concat([]string{"/bin/sh", "-c", detach, "muster"}, command)

@@ -1,0 +1,31 @@
+package objects
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/musterhq/muster/internal/model/agentexec"
+	"github.com/musterhq/muster/services/apiserver/internal/admission"
+)
+
+// GrantUsers decides which users the caller may act as in a container of the target pod: those with which the caller
+// could create the pod. Only the agent can resolve a user's name, so the decision covers all users.
+func (s *Service) GrantUsers(ctx context.Context, t Target, pod *corev1.Pod, container string) (grant agentexec.Grant, err error) {
+	t.Subresource = ""
+	err = s.authorize(ctx, "create", Target{Kind: t.Kind, Namespace: t.Namespace}, nil)
+	if apierrors.IsForbidden(err) {
+		grant.Denial = fmt.Sprintf("another user than the container's requires the permission to create pods in namespace %s", t.Namespace)
+		return grant, nil
+	}
+	if err != nil {
+		return grant, err
+	}
+	_, err = s.committer.commit(ctx, false, func(p *plan) (_ Outcome, err error) {
+		grant, err = s.admission.GrantUsers(s.request(ctx, p, admission.Create, t, nil, nil), pod, container)
+		return Outcome{operation: -1}, err
+	})
+	return grant, err
+}
