@@ -28,15 +28,19 @@ type translation = func(translate.Options) (*translate.Plan, error)
 func (d *deployment) keepingTemplates(ctx context.Context, plain translation) translation {
 	remedy := d.level5Remedy(ctx)
 	belowLevel6 := d.BelowLevel6(ctx)
-	k := keeper{client: d.client, plain: plain}
+	k := keeper{client: d.client, plain: plain, current: d.remembered.Current}
 	return func(options translate.Options) (*translate.Plan, error) {
 		options.BelowLevel5 = remedy != ""
 		options.BelowLevel6 = belowLevel6
 		options.Hostnames = d.remembered.Hostnames
 		plan, kept, err := k.translate(ctx, options, d.lastingUnits())
-		switch {
-		case err != nil:
+		if err != nil {
 			return nil, err
+		}
+		if !options.BelowLevel5 && !belowLevel6 {
+			d.remembered.Current = k.currentAfter(plan, kept, d.file)
+		}
+		switch {
 		case options.BelowLevel5:
 			plan.Warnings = append(plan.Warnings, "the services behave as with Muster v0.4.0, for example in their restarts, because "+remedy)
 		case len(kept) > 0 && !d.remembered.AdvisedRecreate:
@@ -59,6 +63,18 @@ func (d *deployment) lastingUnits() []*unit.Unit {
 type keeper struct {
 	client *Client
 	plain  translation
+	// current is record.Current. Without it, removing :ro from a file's mount would look like no change.
+	current []string
+}
+
+// currentAfter returns record.Current for a plan.
+func (k keeper) currentAfter(plan *translate.Plan, kept []string, file File) []string {
+	names := slices.Clone(k.current)
+	for _, s := range plan.Services {
+		names = append(names, s.Name)
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return slices.Contains(kept, name) || !file.Declares(name) })
 }
 
 // translate also returns the services that keep their templates.
@@ -76,7 +92,8 @@ func (k keeper) translate(ctx context.Context, options translate.Options, deploy
 		return plan, options.Kept, err
 	}
 	candidates := slices.DeleteFunc(slices.Clone(deployed), func(u *unit.Unit) bool {
-		return hasLevel6Template(u.Workload) || unit.IsLegacy(u) || !plansLevel6Template(plan, u)
+		isAtLevel5 := !slices.Contains(k.current, u.Name()) && !hasLevel6Template(u.Workload) && !unit.IsLegacy(u)
+		return !isAtLevel5 || !plansLevel6Template(plan, u)
 	})
 	options.KeptAtLevel5 = k.unchanged(ctx, candidates, func(names []string) translate.Options {
 		trial := options

@@ -42,6 +42,8 @@ type record struct {
 	Warned []string `json:"warned,omitempty"`
 	// Hostnames has, by service, the hostnames that its replicas had before they had numbers.
 	Hostnames map[string][]string `json:"hostnames,omitempty"`
+	// Current lists the services that were planned with the pod templates of feature level 6.
+	Current []string `json:"current,omitempty"`
 	images.Record
 	// AdvisedRecreate is true once `up` has said that services keep the templates of an earlier release.
 	AdvisedRecreate bool `json:"advisedRecreate,omitempty"`
