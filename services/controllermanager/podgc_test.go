@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -102,6 +103,34 @@ func TestOldestTerminatedPodsAreDeleted(t *testing.T) {
 		w.within(time.Minute, "five are left", func() bool { return len(list[*corev1.Pod](w)) == 5 })
 		if !exists[*corev1.Pod](w, "p07") || exists[*corev1.Pod](w, "p06") {
 			t.Error("not the oldest ones went")
+		}
+	})
+}
+
+func TestRejectedPodsOfAReplicaSetExpire(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, stop := w.manage("a")
+		defer stop()
+		w.node(1)
+		set := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
+		set.Spec = appsv1.ReplicaSetSpec{Replicas: new(int32(0)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "replica"}}}
+		set.Spec.Template = corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: set.Spec.Selector.MatchLabels}, Spec: tolerant("", "k", 0).Spec}
+		owner := metav1.NewControllerRef(create(w, set), appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
+		for name, owners := range map[string][]metav1.OwnerReference{"replica": {*owner}, "bare": nil} {
+			pod := create(w, tolerant(name, "k", 0))
+			pod.Status = corev1.PodStatus{Phase: corev1.PodFailed, Reason: "SysctlForbidden"}
+			if _, err := sdk.UpdateStatus(w.ctx, w.client, pod); err != nil {
+				t.Fatal(err)
+			}
+			change(w, name, func(p *corev1.Pod) { p.OwnerReferences, p.Labels = owners, map[string]string{"app": name} })
+		}
+		time.Sleep(9 * time.Minute)
+		if !exists[*corev1.Pod](w, "replica") {
+			t.Fatal("the pod was deleted while it still delayed its replacements")
+		}
+		w.within(2*time.Minute, "the replica is deleted", func() bool { return !exists[*corev1.Pod](w, "replica") })
+		if !exists[*corev1.Pod](w, "bare") {
+			t.Error("a pod without a controller was deleted")
 		}
 	})
 }

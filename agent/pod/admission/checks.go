@@ -16,6 +16,7 @@ import (
 
 	"github.com/musterhq/muster/agent/pod/containerconfig"
 	"github.com/musterhq/muster/agent/pod/podspec"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/ports"
 )
 
@@ -120,9 +121,13 @@ func forbiddenSysctl(pod *corev1.Pod, unsafe []string) string {
 	if pod.Spec.SecurityContext == nil {
 		return ""
 	}
+	_, likeDocker := pod.Annotations[dockercompat.ContainerOptions]
 	for _, s := range pod.Spec.SecurityContext.Sysctls {
 		name := sysctl.NormalizeName(s.Name)
 		ns, ok := allowedSysctl(name, slices.Concat(safeSysctls, unsafe))
+		if likeDocker && dockercompat.AllowsSysctl(name) {
+			ns, ok = sysctl.NetNamespace, true
+		}
 		switch {
 		case !ok:
 			return fmt.Sprintf("forbidden sysctl: %q not allowlisted", name)

@@ -73,7 +73,7 @@ func (c *Controller) ofPod(pod *corev1.Pod) []controller.Request {
 	if podstate.Terminal(pod) && c.threshold > 0 {
 		out = append(out, allTerminated)
 	}
-	if c.abandoned(pod) != "" {
+	if c.abandoned(pod) != "" || !RejectionExpiry(pod).IsZero() {
 		out = append(out, controller.Request{Namespace: pod.Namespace, Name: pod.Name})
 	}
 	return out
@@ -106,7 +106,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	}
 	cause := c.abandoned(pod)
 	if cause == "" {
-		return controller.Result{}, nil
+		return c.deleteRejected(ctx, pod)
 	}
 	if cause == NodeGone {
 		if wait := c.quarantine.Left(pod.Spec.NodeName); wait > 0 {
@@ -119,6 +119,21 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	}
 	if err := c.end(ctx, pod, cause); err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 		return controller.Result{}, fmt.Errorf("force-delete pod %s/%s (%s): %w", pod.Namespace, pod.Name, cause, err)
+	}
+	return controller.Result{}, nil
+}
+
+// deleteRejected deletes a pod at its RejectionExpiry.
+func (c *Controller) deleteRejected(ctx context.Context, pod *corev1.Pod) (controller.Result, error) {
+	expiry := RejectionExpiry(pod)
+	if expiry.IsZero() {
+		return controller.Result{}, nil
+	}
+	if wait := time.Until(expiry); wait > 0 {
+		return controller.Result{RequeueAfter: wait}, nil
+	}
+	if _, err := c.client.Transact(ctx, deletion(pod)); err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+		return controller.Result{}, fmt.Errorf("delete rejected pod %s/%s: %w", pod.Namespace, pod.Name, err)
 	}
 	return controller.Result{}, nil
 }

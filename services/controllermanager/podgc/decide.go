@@ -1,12 +1,14 @@
 // Package podgc implements the pod garbage collector. It deletes the pods of deleted or out-of-service nodes,
-// terminating pods that were never scheduled, and terminated pods beyond a threshold.
+// terminating pods that were never scheduled, old pods that nodes have rejected, and terminated pods beyond a threshold.
 package podgc
 
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -46,6 +48,16 @@ func OutOfService(node *corev1.Node) bool {
 	return node != nil &&
 		slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeOutOfService }) &&
 		!nodestate.Ready(node)
+}
+
+// RejectionExpiry returns when to delete a pod that its node has rejected, or the zero Time for other pods. A ReplicaSet would
+// otherwise leave one such pod for each attempt.
+func RejectionExpiry(pod *corev1.Pod) time.Time {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	if owner == nil || owner.Kind != "ReplicaSet" || pod.DeletionTimestamp != nil || !podstate.Rejected(pod) {
+		return time.Time{}
+	}
+	return pod.CreationTimestamp.Add(podstate.RejectionWindow)
 }
 
 // Excess returns the terminated pods beyond the threshold: evicted pods first, then the oldest. A threshold

@@ -13,8 +13,6 @@ import (
 const (
 	minBackoff = time.Second
 	maxBackoff = time.Minute
-	// Rejections older than this are ignored.
-	rejectionWindow = 10 * time.Minute
 )
 
 // backoff returns the delay before the missing pods are created.
@@ -22,7 +20,7 @@ func backoff(pods []*corev1.Pod, missing int, now time.Time) time.Duration {
 	rejections, latest := 0, time.Time{}
 	for _, pod := range pods {
 		made := pod.CreationTimestamp.Time
-		if !rejected(pod) || now.Sub(made) > rejectionWindow {
+		if !rejected(pod) || now.Sub(made) > podstate.RejectionWindow {
 			continue
 		}
 		rejections++

@@ -65,7 +65,7 @@ func TestFailures(t *testing.T) {
 		{"image: crashes", "started", "exited with code 2", 2},
 		{"image: crashes, restart: always", "started", "exited with code 2", 17},
 		{"image: missing", "started", "cannot pull its image", 1},
-		{"image: forbidden", "started", "cannot run on node : forbidden sysctl", 11},
+		{"image: forbidden", "started", "cannot run on node : forbidden sysctl", 3},
 		{"image: huge", "started", "cannot be scheduled: Insufficient memory", 11},
 		{"image: starting", "healthy", "is running, but not healthy yet\n    | last words", 21},
 	} {

@@ -93,8 +93,12 @@ func condition(pod *corev1.Pod, name corev1.PodConditionType) corev1.PodConditio
 	return corev1.PodCondition{}
 }
 
-// failedPod ignores the pods that a controller has replaced, unless they were evicted recently and their workload is unchanged.
+// failedPod ignores the pods that a controller has replaced, unless nodes reject them, or they were evicted recently and
+// their workload is unchanged.
 func (s *podRules) failedPod(pod *corev1.Pod) symptom {
+	if found := s.rejectedPod(pod); found.explain != nil {
+		return found
+	}
 	since := latest(pod.CreationTimestamp.Time, condition(pod, corev1.PodReady).LastTransitionTime.Time, condition(pod, corev1.DisruptionTarget).LastTransitionTime.Time)
 	if metav1.GetControllerOfNoCopy(pod) != nil && (pod.Status.Reason != "Evicted" || s.past(since, recently)) {
 		return symptom{}

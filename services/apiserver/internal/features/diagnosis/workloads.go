@@ -142,7 +142,8 @@ func rejectionOf(e *corev1.Event, message string) finding.Finding {
 
 // cannotCreate reports that the API server rejects a workload's pods.
 func (s *workloadRules) cannotCreate(r ref, found finding.Finding, since time.Time, health viewv1.Health) {
-	if !s.past(since, shortGrace) || found.Args.Fault == finding.NamespaceTerminating {
+	isFinal := found.Args.Fault == finding.PodSecurity // No object that is about to be created helps.
+	if (!isFinal && !s.past(since, shortGrace)) || found.Args.Fault == finding.NamespaceTerminating {
 		return
 	}
 	p := &problem{cause: found.Code, subject: r, health: health, since: since}

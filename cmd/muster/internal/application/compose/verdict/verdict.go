@@ -38,6 +38,8 @@ const (
 	TransientTimeout = 10 * time.Second
 	// ProgressTimeout is the timeout for a lack of progress without a known cause.
 	ProgressTimeout = time.Minute
+	// rejectionTimeout lets a controller replace a rejected pod once, because another node may admit the replacement.
+	rejectionTimeout = 2 * time.Second
 	// crashTimeout lets a service that is meant to be restarted try again after its first backoff.
 	crashTimeout = 15 * time.Second
 	// minFirstRun is how long a new container without a health check must keep running, as with Docker Compose.
@@ -152,6 +154,8 @@ func explainDelay(s watched.Snapshot, w sdk.Object, r workload.Progress, blockin
 		return Failing(0, "%s", r.Failure)
 	case leaving >= 0 && (blocking == nil || unschedulable):
 		return Stalled("stopping old pods", StopLimit(pods[leaving]), Stuck(pods[leaving]))
+	case !hasFault && r.Lasting:
+		return Failing(rejectionTimeout, "%s", r.Rejection)
 	case !hasFault && r.Rejection != "":
 		return Failing(TransientTimeout, "%s", r.Rejection)
 	case blocking != nil:

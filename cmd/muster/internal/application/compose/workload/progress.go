@@ -17,6 +17,9 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
+// lastingRejections are the reasons of rejected pods that depend only on the pod and on the node's configuration.
+var lastingRejections = []string{"SysctlForbidden", "AppArmor"}
+
 // Progress is the state of a workload's current template.
 type Progress struct {
 	// Revision is nil until the controller has seen the template. A Job has an empty revision.
@@ -29,6 +32,8 @@ type Progress struct {
 	Rejected []*corev1.Pod
 	// Failure is final, whereas the controller retries after a rejection.
 	Failure, Rejection string
+	// Lasting is true if a node has rejected the pods for a reason that no controller resolves.
+	Lasting bool
 }
 
 // Stage applies the definition of a finished rollout to the pods instead of the workload's status, because a pod
@@ -127,9 +132,10 @@ func (p *Progress) sortPods(pods []*corev1.Pod, isCurrent func(*corev1.Pod) bool
 	// The controller replaces rejected pods forever, so only an accepted replacement is progress.
 	last := p.Rejected[len(p.Rejected)-1]
 	replaces := func(pod *corev1.Pod) bool {
-		return len(podstate.Containers(pod)) > 0 && !pod.CreationTimestamp.Before(&last.CreationTimestamp)
+		return podstate.Admitted(pod) && !pod.CreationTimestamp.Before(&last.CreationTimestamp)
 	}
 	if !slices.ContainsFunc(p.Current, replaces) {
 		p.Rejection = fmt.Sprintf("cannot run on node %s: %s", last.Spec.NodeName, cmp.Or(last.Status.Message, last.Status.Reason))
+		p.Lasting = slices.Contains(lastingRejections, last.Status.Reason)
 	}
 }

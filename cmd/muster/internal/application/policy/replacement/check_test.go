@@ -165,6 +165,7 @@ func (n *node) statusOf(pod *corev1.Pod) corev1.PodStatus {
 	waiting := &corev1.ContainerStateWaiting{Reason: imagevolume.ReasonInspected}
 	switch {
 	case n.isPermissive:
+	case len(pod.Spec.SecurityContext.Sysctls) > 0 && pod.Annotations[dockercompat.ContainerOptions] != "":
 	case len(pod.Spec.SecurityContext.Sysctls) > 0:
 		return corev1.PodStatus{Phase: corev1.PodFailed, Reason: "SysctlForbidden", Message: "forbidden sysctl"}
 	case pod.Annotations[dockercompat.ContainerOptions] != "":
@@ -221,6 +222,10 @@ var scenarios = map[string]struct {
 	"another node allows a sysctl": {func(s *scenario) {
 		s.addSysctl()
 		s.nodes["n2"].isPermissive = true
+	}, ""},
+	"container options allow a sysctl": {func(s *scenario) {
+		s.addSysctl()
+		s.next.Spec.Template.Annotations = map[string]string{dockercompat.ContainerOptions: "{}"}
 	}, ""},
 	"the service is down": {func(s *scenario) {
 		s.addSysctl()
