@@ -3,6 +3,7 @@ package sdk
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -51,16 +52,28 @@ func (c *Client) Kinds(ctx context.Context) ([]Kind, error) {
 // FeatureLevel returns the cluster's feature level, which every authenticated client may read. It returns 0 if the server
 // runs v0.5.0 or older. It is retried while no server is available.
 func (c *Client) FeatureLevel(ctx context.Context) (uint32, error) {
-	level, err := withRetry(ctx, c, shouldRetry, func(ctx context.Context) (uint32, error) {
+	resp, err := c.describe(ctx)
+	return resp.GetFeatureLevel(), wrap(err, "get", "feature level", "", "")
+}
+
+// CIDRs returns the cluster's CIDRs of the primary IP family. Servers up to v0.5.0 report none, which gives zero values.
+func (c *Client) CIDRs(ctx context.Context) (pods, services netip.Prefix, err error) {
+	resp, err := c.describe(ctx)
+	pods, _ = netip.ParsePrefix(resp.GetPodCidr())
+	services, _ = netip.ParsePrefix(resp.GetServiceCidr())
+	return pods, services, wrap(err, "get", "CIDRs", "", "")
+}
+
+func (c *Client) describe(ctx context.Context) (*apiv1.KindsResponse, error) {
+	return withRetry(ctx, c, shouldRetry, func(ctx context.Context) (*apiv1.KindsResponse, error) {
 		ctx, cancel := c.withDefaultTimeout(ctx)
 		defer cancel()
 		resp, err := c.objects.Kinds(ctx, &apiv1.KindsRequest{})
 		if err != nil {
-			return 0, fromGRPC(ctx, err)
+			return nil, fromGRPC(ctx, err)
 		}
-		return resp.GetFeatureLevel(), nil
+		return resp, nil
 	})
-	return level, wrap(err, "get", "feature level", "", "")
 }
 
 // Metadata is a metadata-only client for a type that is known only at run time. Its methods return objects

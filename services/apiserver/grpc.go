@@ -61,6 +61,7 @@ func (s *Server) wireGRPC() error {
 	s.rpc = rpc.New(s.objects, s.gate, s.logger)
 	s.rpc.SetAuditLog(s.audit)
 	s.rpc.SetAggregator(s.aggregator)
+	s.rpc.SetNetwork(s.config.Networking)
 	unary := []grpc.UnaryServerInterceptor{withCallTimeout, s.auditMethods, s.rpc.AuditInterceptor, s.rpc.FairnessInterceptor}
 	stream := []grpc.StreamServerInterceptor{s.authn.Stream}
 	// Tunnels are among the callers, so revocation and CA rotation close them too.

@@ -316,7 +316,11 @@ type KindsResponse struct {
 	// kinds are the served kinds, in no particular order.
 	Kinds []*Kind `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`
 	// feature_level is the cluster's feature level. Servers up to v0.5.0 leave it unset.
-	FeatureLevel  uint32 `protobuf:"varint,2,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	FeatureLevel uint32 `protobuf:"varint,2,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	// pod_cidr is the CIDR for the pod IPs of the primary IP family. Servers up to v0.5.0 leave it unset.
+	PodCidr string `protobuf:"bytes,3,opt,name=pod_cidr,json=podCidr,proto3" json:"pod_cidr,omitempty"`
+	// service_cidr is the default CIDR for the cluster IPs of the primary IP family. Servers up to v0.5.0 leave it unset.
+	ServiceCidr   string `protobuf:"bytes,4,opt,name=service_cidr,json=serviceCidr,proto3" json:"service_cidr,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -363,6 +367,20 @@ func (x *KindsResponse) GetFeatureLevel() uint32 {
 		return x.FeatureLevel
 	}
 	return 0
+}
+
+func (x *KindsResponse) GetPodCidr() string {
+	if x != nil {
+		return x.PodCidr
+	}
+	return ""
+}
+
+func (x *KindsResponse) GetServiceCidr() string {
+	if x != nil {
+		return x.ServiceCidr
+	}
+	return ""
 }
 
 // Kind describes a kind in one version of an API group.
@@ -2813,10 +2831,12 @@ var File_muster_api_v1_object_proto protoreflect.FileDescriptor
 const file_muster_api_v1_object_proto_rawDesc = "" +
 	"\n" +
 	"\x1amuster/api/v1/object.proto\x12\rmuster.api.v1\x1a\x19google/protobuf/any.proto\x1a\x1bmuster/access/v1/role.proto\"\x0e\n" +
-	"\fKindsRequest\"_\n" +
+	"\fKindsRequest\"\x9d\x01\n" +
 	"\rKindsResponse\x12)\n" +
 	"\x05kinds\x18\x01 \x03(\v2\x13.muster.api.v1.KindR\x05kinds\x12#\n" +
-	"\rfeature_level\x18\x02 \x01(\rR\ffeatureLevel\"\xd1\x01\n" +
+	"\rfeature_level\x18\x02 \x01(\rR\ffeatureLevel\x12\x19\n" +
+	"\bpod_cidr\x18\x03 \x01(\tR\apodCidr\x12!\n" +
+	"\fservice_cidr\x18\x04 \x01(\tR\vserviceCidr\"\xd1\x01\n" +
 	"\x04Kind\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x18\n" +

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -16,10 +17,15 @@ import (
 // metadataType is the message that holds the metadata of an object of any kind.
 var metadataType = typePrefix + registry.TypeName(reflect.TypeFor[metav1.PartialObjectMetadata]())
 
-// Kinds lists the served kinds.
+// SetNetwork sets the CIDRs that Kinds returns. Call it before the Service serves.
+func (s *Service) SetNetwork(plan clusternetwork.Plan) { s.network = plan }
+
+// Kinds lists the served kinds, with the facts about the cluster that every user may know.
 func (s *Service) Kinds(ctx context.Context, _ *apiv1.KindsRequest) (*apiv1.KindsResponse, error) {
 	s.objects.CatchUp(ctx)
 	out := &apiv1.KindsResponse{FeatureLevel: s.objects.FeatureLevel()}
+	network := s.network.OrDefault()
+	out.PodCidr, out.ServiceCidr = network.PodCIDR.String(), network.ServiceCIDR.String()
 	first := map[string]string{} // the type that represents a storage version that is not served
 	for _, k := range s.objects.Kinds().Kinds() {
 		kind := &apiv1.Kind{

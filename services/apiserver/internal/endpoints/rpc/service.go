@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/aggregation"
@@ -33,6 +34,7 @@ type Service struct {
 	errors     *slog.Logger // of panics; nil discards
 	aggregator *aggregation.Aggregator
 	peers      *peerCache
+	network    clusternetwork.Plan
 
 	kinds *registry.Table // for a transaction that contains CRDs; nil means the served kinds
 }
