@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/published"
@@ -48,7 +50,7 @@ type Container struct {
 	Node                  string
 
 	container string
-	// index counts a service's replicas from 1, oldest first.
+	// index is the replica's number, from 1. During an update, two containers can have the same number.
 	index   int
 	created time.Time
 	// unstarted is true for a container in the state Created that waits for a command.
@@ -88,13 +90,31 @@ func (c *Client) containersOf(s watched.Snapshot, units []*unit.Unit) []Containe
 		pods = append(pods, stoppedPods(s, u.Workload)...)
 		leaving := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !workload.Terminating(pod) })
 		pods = append(slices.DeleteFunc(pods, workload.Terminating), leaving...)
+		numbers := numbersOf(pods)
+		slices.SortStableFunc(pods, func(a, b *corev1.Pod) int { return cmp.Compare(numbers[a.Name], numbers[b.Name]) })
 		for _, svc := range u.Services {
-			for i, pod := range pods {
-				containers = append(containers, c.describe(s, pod, svc, i+1))
+			for _, pod := range pods {
+				containers = append(containers, c.describe(s, pod, svc, numbers[pod.Name]))
 			}
 		}
 	}
 	return containers
+}
+
+// numbersOf returns the numbers in the pods' labels. The other pods get the free numbers, in their order.
+func numbersOf(pods []*corev1.Pod) numbering.Numbers {
+	numbers := numbering.Numbers{}
+	for _, pod := range pods {
+		numbers[pod.Name] = numbering.Number(pod)
+	}
+	free := numbering.Free(slices.Collect(maps.Values(numbers)), len(pods))
+	for _, pod := range pods {
+		if numbers[pod.Name] == 0 {
+			numbers[pod.Name] = free[0]
+			free = free[1:]
+		}
+	}
+	return numbers
 }
 
 // stoppedPods returns the pods that a stop has deleted. For a workload that has never started, they have no UID.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
@@ -96,6 +97,9 @@ func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confi
 	if err := c.forgetRemoved(ctx, before, r); err != nil {
 		return err
 	}
+	if err := c.rememberHostnames(ctx, v); err != nil {
+		return err
+	}
 	for _, u := range r.shared {
 		if err := c.control().StopServices(ctx, v, u, r.names, c.Grace); err != nil {
 			return err
@@ -107,7 +111,7 @@ func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confi
 	objects := c.leftovers(v.Now())
 	objects = append(objects, r.claims...)
 	isEmpty := len(c.Deployed(v.Now())) == 0 && len(c.Claims(before)) == len(r.claims)
-	if stored := c.disposableRecord(before); stored != nil && isEmpty {
+	if stored := c.disposableRecord(v.Now(), r.claims); stored != nil && isEmpty {
 		objects = append(objects, stored)
 	}
 	if store, _ := c.revisions(before); isEmpty { // A damaged record goes too.
@@ -140,14 +144,19 @@ func (c *Client) warnOfRemovedNeighbours(r removal) {
 	}
 }
 
-// disposableRecord returns the ConfigMap of the project's record, or nil if the record has flags to remember.
-func (c *Client) disposableRecord(s watched.Snapshot) sdk.Object {
+// disposableRecord returns the ConfigMap of the project's record, or nil if the record has something to remember.
+// deleted are the PVCs that the command deletes.
+func (c *Client) disposableRecord(s watched.Snapshot, deleted []sdk.Object) sdk.Object {
 	stored := s[c.RecordKey()]
 	if stored == nil || !c.Owns(stored) {
 		return nil
 	}
 	r, err := c.record(s)
 	if err != nil || r.Node != "" || len(r.Domains) > 0 {
+		return nil
+	}
+	keepsData := len(watched.All[*corev1.PersistentVolumeClaim](s)) > len(deleted) // It may be in an external volume.
+	if len(r.Hostnames) > 0 && keepsData {
 		return nil
 	}
 	for _, image := range r.Images {

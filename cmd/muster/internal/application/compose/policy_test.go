@@ -97,7 +97,8 @@ var policyCases = map[string]struct {
 		pods: "-a +b", want: "b:1: service/b",
 	},
 	"an autoscaler keeps its replicas": {
-		first: "a: {image: runs}", between: autoscale, second: "a: {image: runs, scale: 3}", want: "a:1:rolling service/a",
+		first: "a: {image: runs}", between: autoscale, second: "a: {image: runs, scale: 2}",
+		want: "a:1:rolling service/a service/a-replica-1 service/a-replica-2",
 	},
 	"zero replicas turn an autoscaler off": {
 		first: "a: {image: runs}", between: autoscale, second: "a: {image: runs, scale: 0}", pods: "-a", want: "a:0:rolling service/a",

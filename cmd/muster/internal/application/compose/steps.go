@@ -21,6 +21,9 @@ const objectsStep = "objects"
 
 // applyObjectsOnce is applyObjects, unless an earlier attempt has done that.
 func (d *deployment) applyObjectsOnce(ctx context.Context) error {
+	if err := d.keepHostnames(ctx); err != nil {
+		return err
+	}
 	if d.claim.IsDone(objectsStep) && !d.claim.Repair {
 		return nil
 	}

@@ -15,6 +15,9 @@ import (
 
 // Restart restarts a unit's services among names. The services in reruns may repeat finished work.
 func (c *Controller) Restart(ctx context.Context, v *watched.View, u *unit.Unit, names, reruns []string) error {
+	if err := c.KeepHostnames(ctx, v, u, nil); err != nil {
+		return err
+	}
 	s := v.Now()
 	if workload.IsScheduled(u.Workload) || u.IsIdle(s) {
 		return c.Resume(ctx, v, u, names)

@@ -71,6 +71,9 @@ func inReverseOrder(ctx context.Context, units []*unit.Unit, do func(context.Con
 
 // StopServices stops a unit's services among names. The pods stay only if they run other services.
 func (c *Controller) StopServices(ctx context.Context, v *watched.View, u *unit.Unit, names []string, grace *int64) (err error) {
+	if err := c.KeepHostnames(ctx, v, u, nil); err != nil {
+		return err
+	}
 	pods := workload.Pods(v.Now(), u.Workload)
 	targets, others := u.Divide(names)
 	if unit.Succeeded(u.Workload, pods) && !hasExitedServer(v.Now(), pods, targets) {

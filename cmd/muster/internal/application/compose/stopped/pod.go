@@ -1,10 +1,13 @@
 package stopped
 
 import (
+	"strconv"
+
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/internal/model/podstate"
 )
 
@@ -15,6 +18,7 @@ const unknownCode = 255
 func Summarize(pods []*corev1.Pod, now metav1.Time) (summaries []Pod) {
 	for _, pod := range pods {
 		p := Pod{Name: pod.Name, UID: pod.UID, Node: pod.Spec.NodeName, Created: pod.CreationTimestamp, Exits: map[string]Exit{}}
+		p.Number = numbering.Number(pod)
 		for _, status := range pod.Status.ContainerStatuses {
 			exit := podstate.LastExit(&status)
 			if status.State.Running != nil {
@@ -32,6 +36,9 @@ func Summarize(pods []*corev1.Pod, now metav1.Time) (summaries []Pod) {
 func (p Pod) Expand(template *corev1.PodTemplateSpec) *corev1.Pod {
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: p.Name, UID: p.UID, CreationTimestamp: p.Created}, Spec: template.Spec}
 	pod.Spec.NodeName = p.Node
+	if p.Number > 0 {
+		pod.Labels = map[string]string{dockercompat.Replica: strconv.Itoa(p.Number)}
+	}
 	for _, container := range template.Spec.Containers {
 		status := corev1.ContainerStatus{Name: container.Name}
 		if exit, hasRun := p.Exits[container.Name]; hasRun {

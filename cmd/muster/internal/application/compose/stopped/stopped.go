@@ -34,6 +34,8 @@ type Pod struct {
 	UID     types.UID   `json:"uid"`
 	Node    string      `json:"node,omitempty"`
 	Created metav1.Time `json:"created"`
+	// Number is the pod's number among the replicas, or 0.
+	Number int `json:"number,omitempty"`
 	// Exits has the containers that have run, by name.
 	Exits map[string]Exit `json:"exits,omitempty"`
 }

@@ -37,6 +37,10 @@ func (t *translator) scheduleJobs() {
 	t.plan.Services = services
 }
 
+func (t *translator) isScheduled(s *service) bool {
+	return len(project.Schedules(t.project.Project, s.Name)) > 0
+}
+
 func (t *translator) checkJob(s *service, schedules []types.ScheduleConfig) {
 	if _, key := t.joined(s); key != "" {
 		t.reject(s.at.At(key), "a job runs in a separate pod, so it cannot share a service's namespaces; remove %s", key)

@@ -213,5 +213,11 @@ func (t *translator) addService(s *service) {
 	default:
 		t.reject(s.at.At("deploy", "endpoint_mode"), "unknown endpoint_mode %q; use vip or dnsrr", mode)
 	}
-	t.add(corev1.SchemeGroupVersion.WithKind("Service"), object)
+	services := []*corev1.Service{object}
+	if hasNames {
+		services = append(services, t.nameReplicas(s, object)...)
+	}
+	for _, service := range services {
+		t.add(corev1.SchemeGroupVersion.WithKind("Service"), service)
+	}
 }

@@ -42,6 +42,9 @@ func (t *translator) addWorkload(p *pod) {
 	first := p.first()
 	meta := t.meta(p.name, p)
 	maps.Copy(p.Labels, meta.Labels)
+	if scheme := t.schemeOf(p); scheme != nil {
+		maps.Copy(meta.Annotations, scheme.Annotations())
+	}
 	for _, s := range p.members {
 		t.copyLabels(s.at.At("deploy", "labels"), deployOf(s).Labels, &meta)
 		if value := s.Annotations[prune.KeepAnnotation]; value != "" { // Pruning reads the workload, and not its pods.

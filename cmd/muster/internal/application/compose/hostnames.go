@@ -1,0 +1,65 @@
+package compose
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/hostnames"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/internal/model/numbering"
+)
+
+// keptHostnames returns the hostnames in the record, and those of the deployed services.
+func (c *Client) keptHostnames(s watched.Snapshot, r record) hostnames.Kept {
+	return hostnames.Kept(r.Hostnames).With(s, c.Project, c.Deployed(s))
+}
+
+// keepHostnames records the hostnames of all deployed services, before a pod goes. It also adds them to the manifests,
+// because a revision can be older than they are.
+func (d *deployment) keepHostnames(ctx context.Context) error {
+	if d.BelowLevel6(ctx) {
+		return nil
+	}
+	kept := d.client.keptHostnames(d.Before, d.remembered)
+	d.remembered.Hostnames = kept
+	for _, u := range d.Deployed(d.View.Now()) {
+		if err := d.control.KeepHostnames(ctx, d.View, u, kept); err != nil {
+			return fmt.Errorf("service %s: %w", u.Name(), err)
+		}
+	}
+	for _, u := range d.Units {
+		scheme := kept.SchemeOf(d.Project, u)
+		if scheme == nil {
+			continue
+		}
+		for _, key := range numbering.Keys() {
+			d.Manifests[watched.KeyOf(u.Workload)].Annotate(key, scheme.Annotations()[key])
+		}
+	}
+	return nil
+}
+
+// rememberHostnames copies the hostnames to the record, which outlasts the workloads.
+func (c *Client) rememberHostnames(ctx context.Context, v *watched.View) error {
+	stored := v.Now()[c.RecordKey()]
+	r, damage := c.record(v.Now())
+	kept := c.keptHostnames(v.Now(), r)
+	isWritable := damage == nil && (stored == nil || c.Owns(stored))
+	if !isWritable || maps.EqualFunc(kept, r.Hostnames, slices.Equal) || c.BelowLevel6(ctx) {
+		return nil
+	}
+	r.Hostnames = kept
+	m, err := txn.NewManifest(c.recordManifest(r))
+	if err != nil {
+		return err
+	}
+	if err := c.Commit(ctx, []txn.Step{m.Step()}); err != nil {
+		return err
+	}
+	_, err = v.Within(ctx, verdict.TransientTimeout, func(s watched.Snapshot) bool { return s[c.RecordKey()] != stored })
+	return err
+}
