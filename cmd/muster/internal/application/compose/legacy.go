@@ -32,7 +32,7 @@ func (d *deployment) keepingTemplates(ctx context.Context, plain translation) tr
 	return func(options translate.Options) (*translate.Plan, error) {
 		options.BelowLevel5 = remedy != ""
 		options.BelowLevel6 = belowLevel6
-		options.Hostnames = d.remembered.Hostnames
+		options.Hostnames = d.client.keptHostnames(d.Before, d.remembered)
 		plan, kept, err := k.translate(ctx, options, d.lastingUnits())
 		if err != nil {
 			return nil, err
