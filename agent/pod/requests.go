@@ -3,6 +3,7 @@ package pod
 import (
 	"context"
 	"errors"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -14,6 +15,12 @@ import (
 
 // acceptRequests records new requests, and sends their signals. A crash in between loses a signal, but none is sent twice.
 func (w *worker) acceptRequests(ctx context.Context, pod *corev1.Pod, p plan.Plan) error {
+	mayReload := func(c runtime.Container) bool { return p.Requested[c.Name].Last.Signal != "SIGKILL" }
+	if slices.ContainsFunc(p.Instances, mayReload) { // A container that starts gets its files like any other.
+		if err := w.volumes.UpdateLive(ctx, pod); err != nil {
+			return err
+		}
+	}
 	if err := w.state.SaveRequests(p.Requested); err != nil {
 		return err
 	}

@@ -119,12 +119,16 @@ func writeFile(name string, f file, group *int64) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
+	if err := os.WriteFile(name, f.data, 0o600); err != nil {
+		return err
+	}
+	return setPermissions(name, f, group)
+}
+
+func setPermissions(name string, f file, group *int64) error {
 	mode := os.FileMode(f.mode) & os.ModePerm
 	if group != nil {
 		mode |= 0o440 // The fsGroup can always read, whatever the requested mode.
-	}
-	if err := os.WriteFile(name, f.data, mode); err != nil {
-		return err
 	}
 	if err := chown(name, f.owner, cmp.Or(f.group, group)); err != nil {
 		return err

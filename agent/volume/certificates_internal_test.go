@@ -24,7 +24,7 @@ func TestCertificateFiles(t *testing.T) {
 		t.Error("keys would reach the disk")
 	}
 	pod := &corev1.Pod{Spec: corev1.PodSpec{SecurityContext: &corev1.PodSecurityContext{RunAsUser: ptr.To[int64](7)}, Containers: make([]corev1.Container, 1)}}
-	files, err := project(t.Context(), pod, v, signers{})
+	files, _, err := project(t.Context(), pod, v, signers{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,9 +27,17 @@ type file struct {
 
 const defaultMode = corev1.ConfigMapVolumeSourceDefaultMode
 
-// project returns the files of a volume. If several have the same path, the last one wins.
-func project(ctx context.Context, pod *corev1.Pod, v *corev1.Volume, src Source) ([]file, error) {
-	all, err := collect(ctx, pod, v, src)
+// project returns the files of a volume, and whether they come from a Secret with dockercompat.LiveFiles.
+func project(ctx context.Context, pod *corev1.Pod, v *corev1.Volume, src Source) (files []file, isLive bool, err error) {
+	if v.Secret != nil {
+		files, index, err := secretFiles(ctx, pod, v, src)
+		return files, index != nil, err
+	}
+	files, err = collect(ctx, pod, v, src)
+	return withOwner(lastOfEachPath(files), pod, v.Name, nil), false, err
+}
+
+func lastOfEachPath(all []file) []file {
 	index := make(map[string]int, len(all))
 	files := all[:0]
 	for _, f := range all {
@@ -40,7 +48,7 @@ func project(ctx context.Context, pod *corev1.Pod, v *corev1.Volume, src Source)
 		index[f.path] = len(files)
 		files = append(files, f)
 	}
-	return files, err
+	return files
 }
 
 func collect(ctx context.Context, pod *corev1.Pod, v *corev1.Volume, src Source) ([]file, error) {
@@ -48,9 +56,6 @@ func collect(ctx context.Context, pod *corev1.Pod, v *corev1.Volume, src Source)
 	case v.ConfigMap != nil:
 		c := v.ConfigMap
 		return fromConfigMap(ctx, src, pod.Namespace, c.Name, c.Items, mode(c.DefaultMode), optional(c.Optional))
-	case v.Secret != nil:
-		s := v.Secret
-		return fromSecret(ctx, src, pod.Namespace, s.SecretName, s.Items, mode(s.DefaultMode), optional(s.Optional))
 	case v.DownwardAPI != nil:
 		return fromDownwardAPI(src, pod, v.DownwardAPI.Items, mode(v.DownwardAPI.DefaultMode))
 	case v.Projected != nil:

@@ -14,13 +14,12 @@ import (
 
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/internal/linux/safedir"
-	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 // Source provides the data that volumes project.
 type Source interface {
 	ConfigMap(ctx context.Context, namespace, name string) (*corev1.ConfigMap, error)
-	Secret(ctx context.Context, namespace, name string) (*corev1.Secret, error)
+	Secrets
 	// Token returns a service account token that is bound to the pod and not about to expire.
 	Token(ctx context.Context, pod *corev1.Pod, p *corev1.ServiceAccountTokenProjection) (string, error)
 	// TrustBundles returns the bundles that the projection selects, which may be none.
@@ -109,19 +108,17 @@ func makeVolume(ctx context.Context, dir string, pod *corev1.Pod, v *corev1.Volu
 	case v.EmptyDir != nil:
 		return emptyDir(dir, pod, v.EmptyDir, src)
 	}
-	files, err := project(ctx, pod, v, src)
+	files, isLive, err := project(ctx, pod, v, src)
 	if err != nil {
 		return err
-	}
-	if owner, ok := dockercompat.FileOwner(pod, v.Name); ok {
-		for i := range files {
-			files[i].owner, files[i].group = &owner.UID, &owner.GID
-		}
 	}
 	if holdsSecrets(v) {
 		if err := mountMemory(dir, "mode=0755"); err != nil {
 			return err
 		}
+	}
+	if isLive {
+		return writeLive(dir, pod, v.Name, files)
 	}
 	return writeFiles(dir, fsGroup(pod), files, realDirs(pod, v.Name, files))
 }

@@ -100,6 +100,24 @@ func (c *Cache) Secret(ctx context.Context, namespace, name string) (*corev1.Sec
 	})
 }
 
+// RenewSecrets reads the Secrets of a pod's volumes into the cache. It fails only if the API does not respond.
+func (c *Cache) RenewSecrets(ctx context.Context, pod *corev1.Pod) error {
+	ctx, cancel := context.WithTimeout(ctx, apiBackoff)
+	defer cancel()
+	for _, v := range pod.Spec.Volumes {
+		if v.Secret == nil {
+			continue
+		}
+		secret, err := c.api.Secret(ctx, pod.Namespace, v.Secret.SecretName)
+		if err == nil {
+			c.remember("secret "+v.Secret.SecretName, secret)
+		} else if !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) {
+			return fmt.Errorf("get secret %q: %w", v.Secret.SecretName, err)
+		}
+	}
+	return nil
+}
+
 // TrustBundles implements volume.Source.
 func (c *Cache) TrustBundles(ctx context.Context, p *corev1.ClusterTrustBundleProjection) ([]certificatesv1.ClusterTrustBundle, error) {
 	which := sdk.ListOptions{FieldSelector: fields.OneTermEqualSelector("metadata.name", ptr.Deref(p.Name, "")).String()}

@@ -109,6 +109,18 @@ func (s *Set) SetUp(ctx context.Context, pod *corev1.Pod, starting bool, failed 
 	return nil
 }
 
+// UpdateLive gives running containers the present files of the Secrets with dockercompat.LiveFiles. It fails only if a
+// later call may succeed.
+func (s *Set) UpdateLive(ctx context.Context, pod *corev1.Pod) error {
+	if err := s.Cache.RenewSecrets(ctx, pod); err != nil {
+		return err
+	}
+	if err := volume.UpdateLive(ctx, s.VolumesDir(), pod, s.Cache); err != nil {
+		s.Event(pod, corev1.EventTypeWarning, "FailedMount", "%v", err)
+	}
+	return nil
+}
+
 // checkHostPaths returns an error if a host path lacks the data that it had.
 func (s *Set) checkHostPaths(ctx context.Context, pod *corev1.Pod) error {
 	if !s.Ready() {

@@ -55,9 +55,11 @@ func newComposeRestart() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restart [SERVICE...]",
 		Short: "Restart a Compose project's services",
-		Long: `Restart services in the order of their dependencies, without reading changes from the
-Compose file. A service that can be updated without downtime gets new pods, which lack
-its files outside volumes. Other services, and all with --timeout, restart in their pods.
+		Long: `Restart services in the order of their dependencies. They first get the edited files of
+their mounts, secrets and configs, but no changes from the Compose file.
+
+A service that can be updated without downtime gets new pods, which lack its files
+outside volumes. Other services, and all with --timeout, restart in their pods.
 
 A service that has finished runs again only if you name it, or if the Compose file and the
 active profiles enable it.`,
@@ -69,6 +71,7 @@ active profiles enable it.`,
 		},
 	}
 	c.Flags().BoolVar(&noDeps, "no-deps", false, "do not restart the services that depend on the named services with restart: true")
+	addConflictFlags(c)
 	addStopTimeout(c, stopTimeoutHelp)
 	f.add(c)
 	return c

@@ -52,8 +52,9 @@ func newComposeStart() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "start [SERVICE...]",
 		Short: "Start a Compose project's stopped services",
-		Long: `Start the services that are stopped or have exited, after their dependencies. The command
-neither creates services nor applies changes from the Compose file: up does both.`,
+		Long: `Start the services that are stopped or have exited, after their dependencies. The services
+first get the edited files of their mounts, secrets and configs. The command neither
+creates services nor applies changes from the Compose file: up does both.`,
 		RunE: func(c *cobra.Command, services []string) error {
 			options.Services = services
 			options.WaitTimeout = time.Duration(seconds) * time.Second
@@ -64,6 +65,7 @@ neither creates services nor applies changes from the Compose file: up does both
 	}
 	c.Flags().BoolVar(&options.Wait, "wait", false, "wait until the services are healthy, running or completed")
 	c.Flags().Uint32Var(&seconds, "wait-timeout", 0, "`SECONDS` to wait for the services; 0 disables the limit")
+	addConflictFlags(c)
 	f.add(c)
 	return c
 }
@@ -76,7 +78,10 @@ func newComposeKill() *cobra.Command {
 		Short: "Kill a Compose project's containers, or send them a signal",
 		Long: `Send a signal to the main process of each running container, including those of run. A
 service that exits as a result is stopped, whatever its restart policy. Unlike in Docker,
-its files outside volumes are then lost.`,
+its files outside volumes are then lost.
+
+Before any signal but KILL, TERM, INT and QUIT, the containers get the edited files of
+their mounts, secrets and configs.`,
 		Example: `  # Have nginx reload its configuration
   muster compose kill -s HUP proxy`,
 		RunE: func(c *cobra.Command, services []string) error {
@@ -93,6 +98,7 @@ its files outside volumes are then lost.`,
 	c.Flags().StringVarP(&signal, "signal", "s", "SIGKILL", "`SIGNAL` to send, by name or number")
 	c.Flags().Bool("remove-orphans", false,
 		"include the services that are no longer in the Compose file (default: $COMPOSE_REMOVE_ORPHANS)")
+	addConflictFlags(c)
 	f.add(c)
 	return c
 }

@@ -17,9 +17,15 @@ import (
 )
 
 // Kill sends a signal, such as "SIGHUP", to the running containers of services and of their one-off commands. A service
-// that exits as a result is stopped, whatever its restart policy.
+// that exits as a result is stopped, whatever its restart policy. Like Restart and Start, Kill first delivers the edited
+// files, unless the signal usually ends a program.
 func (c *Client) Kill(ctx context.Context, sel Selection, signal string) error {
-	return c.Watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
+	stops := signal == lifecycle.KillSignal || slices.Contains(lifecycle.StopSignals, signal)
+	d := &delivery{Client: c, keepsPods: true}
+	if !stops {
+		d.sel = sel
+	}
+	return d.around(ctx, func(ctx context.Context, v *watched.View) error {
 		s := v.Now()
 		names, err := c.selected(s, sel)
 		if err != nil {
@@ -30,7 +36,7 @@ func (c *Client) Kill(ctx context.Context, sel Selection, signal string) error {
 			return !unit.AnyRuns(workload.Pods(s, u.Workload), targets)
 		})
 		c.control().WarnIfNone(units, "kill")
-		if signal == lifecycle.KillSignal || slices.Contains(lifecycle.StopSignals, signal) {
+		if stops {
 			if err := c.control().CheckStoppable(ctx, s, units); err != nil {
 				return err
 			}
@@ -57,7 +63,8 @@ func (c *Client) Restart(ctx context.Context, file *File, named []string, depend
 	if dependents {
 		sel.With = RestartingDependents
 	}
-	return c.Watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
+	d := &delivery{Client: c, sel: sel}
+	return d.around(ctx, func(ctx context.Context, v *watched.View) error {
 		s := v.Now()
 		names, err := c.selected(s, sel)
 		if err != nil {
@@ -79,9 +86,8 @@ func (c *Client) Restart(ctx context.Context, file *File, named []string, depend
 		if err := txn.Unchanged(c.control().CheckHeld(ctx, s, units), lifecycle.CheckTemporaryVolumes(s, units)); err != nil {
 			return err
 		}
-		return c.control().Start(ctx, v, units, verdict.Started, func(ctx context.Context, u *unit.Unit) error {
-			return c.control().Restart(ctx, v, u, names, reruns)
-		})
+		launch := func(ctx context.Context, u *unit.Unit) error { return c.control().Restart(ctx, v, u, names, reruns) }
+		return c.control().Start(ctx, v, units, verdict.Started, d.unlessRenewed(launch))
 	})
 }
 
@@ -94,8 +100,9 @@ type StartOptions struct {
 
 // Start starts the deployed services that do not run, after their dependencies. The file may be nil.
 func (c *Client) Start(ctx context.Context, file *File, o StartOptions) error {
-	return c.Watch(ctx, watched.RunningKinds, func(ctx context.Context, v *watched.View) error {
-		names, err := c.selected(v.Now(), Selection{File: file, Services: o.Services, With: Dependencies})
+	d := &delivery{Client: c, sel: Selection{File: file, Services: o.Services, With: Dependencies}}
+	return d.around(ctx, func(ctx context.Context, v *watched.View) error {
+		names, err := c.selected(v.Now(), d.sel)
 		if err != nil {
 			return err
 		}
@@ -103,7 +110,7 @@ func (c *Client) Start(ctx context.Context, file *File, o StartOptions) error {
 			return err
 		}
 		launch := func(ctx context.Context, u *unit.Unit) error { return c.control().Resume(ctx, v, u, names) }
-		return c.control().StartWithin(ctx, v, c.UnitsOf(v.Now(), names), lifecycle.GoalOf(o.Wait), o.WaitTimeout, launch)
+		return c.control().StartWithin(ctx, v, c.UnitsOf(v.Now(), names), lifecycle.GoalOf(o.Wait), o.WaitTimeout, d.unlessRenewed(launch))
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/edits"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
@@ -33,6 +34,7 @@ func (c *Client) RollBack(ctx context.Context, request revision.Request, content
 		options.Paste = &Paste{Input: content.Input, Unset: content.Unset}
 	}
 	err := c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
+		content.Objects = edits.RenameReplaced(v.Now(), content.Objects)
 		file, err := c.fileOf(content, c.wouldRepeat(v.Now(), request.Restores))
 		if err != nil {
 			return err

@@ -21,7 +21,7 @@ import (
 func (c *Client) knownSecrets(s watched.Snapshot) *translate.KnownSecrets {
 	store, _ := c.revisions(s) // The live Secrets suffice without a readable record.
 	record := store.Record()
-	known := &translate.KnownSecrets{Seed: fmt.Sprint(record.Number())}
+	known := &translate.KnownSecrets{Seed: fmt.Sprint(record.Number()), Items: c.secretItems(s)}
 	if index := s[c.RecordKey()]; index != nil { // It changes with the pod templates, also in a cluster without records.
 		known.Seed += " " + index.GetResourceVersion()
 	}
@@ -36,6 +36,19 @@ func (c *Client) knownSecrets(s watched.Snapshot) *translate.KnownSecrets {
 		}
 	}
 	return known
+}
+
+// secretItems returns translate.KnownSecrets.Items.
+func (c *Client) secretItems(s watched.Snapshot) map[string][]corev1.KeyToPath {
+	items := map[string][]corev1.KeyToPath{}
+	for _, u := range c.Deployed(s) {
+		for _, v := range workload.Template(u.Workload).Spec.Volumes {
+			if v.Secret != nil {
+				items[v.Secret.SecretName] = v.Secret.Items
+			}
+		}
+	}
+	return items
 }
 
 // references returns the text in which the project's workloads and Ingresses name Secrets.

@@ -26,12 +26,16 @@ type MountOptions struct {
 	Images map[string]string
 	// Copied has the PVCs of the directories that get a PVC instead of an image.
 	Copied []string
+	// Only, unless it is nil, lists the services whose Mounts are all that the plan needs. The translation then never fails.
+	Only []string
 }
 
 // Mounts is what the caller must do for a plan's mounts, besides applying its objects.
 type Mounts struct {
 	// Large are the read-only paths that exceed a Secret, and InPlace the paths that are mounted directly.
 	Large, InPlace []Directory
+	// Sources are the mounts of relative paths, secrets and configs.
+	Sources []*Source
 	// Anonymous has the service of each anonymous volume, by PVC.
 	Anonymous map[string]string
 	// Standbys has the annotations for the PersistentVolumes, by PVC.
@@ -58,6 +62,14 @@ func (t *translator) directory(source string) Directory {
 	return Directory{Path: source, Name: name, Claim: t.options.Names.Claim(name)}
 }
 
+// imageDirectory returns what the image of a mount needs.
+func (c *container) imageDirectory(m mount) Directory {
+	d := c.directory(m.Source)
+	d.MountPoints = c.mountPointsIn(m.Target)
+	d.Placeholder = filesimage.Repository(c.options.Namespace, d.Name) + ":not-uploaded-" + hash(d.MountPoints)
+	return d
+}
+
 // mountLarge mounts read-only files that exceed a Secret. Older agents cannot execute the files of an image volume.
 func (c *container) mountLarge(m mount) {
 	options := c.options.Mounts
@@ -67,9 +79,8 @@ func (c *container) mountLarge(m mount) {
 			c.project.Local[m.Source], claim.Claim)
 		return
 	}
-	d := c.directory(m.Source)
-	d.MountPoints = c.mountPointsIn(m.Target)
-	d.Placeholder = filesimage.Repository(c.options.Namespace, d.Name) + ":not-uploaded-" + hash(d.MountPoints)
+	d := c.source().Directory
+	c.source().IsLarge = true
 	c.plan.Mounts.Large = append(c.plan.Mounts.Large, d)
 	if slices.Contains(options.Copied, d.Claim) {
 		c.mountCopy(m, m.Source)

@@ -7,7 +7,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -27,6 +26,7 @@ var (
 // mountLocal mounts the client's files. Files that no service writes go into a Secret or an image, and follow every
 // change. The other files go into a PVC, once.
 func (c *container) mountLocal(m mount) {
+	c.addSource(m.Target, m.Source)
 	short := c.project.Local[m.Source]
 	info, err := c.project.Stat(m.Source)
 	missing := errors.Is(err, fs.ErrNotExist)
@@ -63,6 +63,7 @@ func (c *container) mountUnwritten(m mount, root string) {
 	short := c.project.Local[m.Source]
 	c.warnOfHiddenWrites(m)
 	files, err := c.project.ReadTree(m.Source)
+	c.source().Directory = c.imageDirectory(m)
 	switch {
 	case errors.Is(err, project.ErrTooLarge) && root != "":
 		c.mountWritten(m, root)
@@ -124,52 +125,56 @@ func (c *container) mountCopy(m mount, root string) *claim {
 	return claim
 }
 
-// content is the file or directory in a Secret volume. Mounting it as a subPath hides the volume's symlinks.
-const content = "content"
-
-// mountFiles mounts a file or a directory from a Secret.
+// mountFiles mounts a file or a directory from a Secret, which allowNestedMounts adds.
 func (c *container) mountFiles(m mount, files []project.File) {
 	m.ReadOnly = true
+	c.source().IsRead = true
+	c.source().Files = files
 	if len(files) == 0 {
 		c.attach(m, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}, "")
 		return
 	}
-	data := map[string][]byte{}
-	source := &corev1.SecretVolumeSource{}
-	for i, file := range files {
-		key := strconv.Itoa(i)
-		data[key] = file.Content
-		source.Items = append(source.Items, corev1.KeyToPath{
-			Key:  key,
-			Path: path.Join(content, file.Path),
-			Mode: new(int32(file.Mode)),
-		})
+	size := 0
+	for _, file := range files {
+		size += len(file.Content)
 		c.setOwner(m.Target, file.Owner)
 		if c.options.BelowLevel5 && dockerResolver().Match(file.Content) {
 			c.warn(m.at, "%s names Docker's resolver 127.0.0.11, which pods do not have; use kube-dns.kube-system and names such as "+
 				"SERVICE.%s.svc.cluster.local, or remove the resolver", path.Join(m.Target, file.Path), c.options.Namespace)
 		}
 	}
-	source.SecretName = c.addSecret(m.at, c.pod, c.Name+"-"+path.Base(m.Target), data)
-	c.attach(m, corev1.VolumeSource{Secret: source}, content)
+	c.checkSize(m.at, size)
+	c.attach(m, corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{}}, Content)
 }
 
-// allowNestedMounts mounts a whole Secret volume if another mount is inside it, because only then does the agent keep
-// the mount point apart from the Secret's files.
+// allowNestedMounts completes the Secret volumes, whose paths depend on the container's other mounts.
 func (c *container) allowNestedMounts() {
-	for i, outer := range c.VolumeMounts {
-		isInside := func(m corev1.VolumeMount) bool { return strings.HasPrefix(m.MountPath, outer.MountPath+"/") }
-		position := slices.IndexFunc(c.pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == outer.Name })
-		volume := c.pod.Spec.Volumes[position]
-		if volume.Secret == nil || !slices.ContainsFunc(c.VolumeMounts, isInside) && !c.hasTmpfsIn(outer.MountPath) {
+	for i, m := range c.VolumeMounts {
+		position := slices.IndexFunc(c.pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name })
+		volume := c.pod.Spec.Volumes[position].Secret
+		if volume == nil || volume.SecretName != "" {
 			continue
 		}
-		c.VolumeMounts[i].SubPath = ""
-		for j, item := range volume.Secret.Items {
-			volume.Secret.Items[j].Path = strings.TrimPrefix(item.Path, content+"/")
+		for _, source := range c.plan.Mounts.Sources {
+			if source.Container != c.Name || source.Target != m.MountPath || source.Secret != nil {
+				continue
+			}
+			if SubPathIn(&c.Container, m.MountPath) == "" || c.hasTmpfsIn(m.MountPath) {
+				c.VolumeMounts[i].SubPath = ""
+			}
+			*volume = c.addFiles(source, c.VolumeMounts[i].SubPath)
 		}
 	}
 }
+
+// addFiles adds the Secret of a source, and returns its volume.
+func (c *container) addFiles(source *Source, subPath string) corev1.SecretVolumeSource {
+	data, index := Pack(source.Files, subPath)
+	source.Secret = c.newSecret(c.pod, c.Name+"-"+path.Base(source.Target), data)
+	return c.addIndexed(source, index)
+}
+
+func isBelow(inner, outer string) bool { return strings.HasPrefix(inner, outer+"/") }
 
 var dockerResolver = pattern(`\b127\.0\.0\.11\b`)
 
@@ -198,6 +203,7 @@ func objectTarget(dir string, ref types.FileReferenceConfig) string {
 func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, object types.FileObjectConfig) {
 	m := c.mountAt(objectTarget(dir, ref), true, key, ref.Source)
 	declared := project.Path{key, ref.Source}
+	c.addSource(m.Target, object.File)
 	if object.File != "" {
 		files, err := c.project.ReadTree(object.File)
 		if project.IsRejection(err) {
@@ -211,6 +217,7 @@ func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, 
 			c.warn(m.at, "uid, gid and mode have no effect on a file, as in Docker Compose; change the file's permissions")
 		}
 		c.mountFiles(m, files)
+		c.source().IsRead = err == nil
 		return
 	}
 	file := project.File{
@@ -232,8 +239,8 @@ func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, 
 	}
 	name := Name(object.Name)
 	c.warn(declared,
-		"the Secret %s must exist: kubectl create secret generic %[1]s -n %s --from-file=%s=FILE", name, c.options.Namespace, content)
-	items := []corev1.KeyToPath{{Key: content, Path: content, Mode: new(int32(file.Mode))}}
-	c.attach(m, corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, Items: items}}, content)
+		"the Secret %s must exist: kubectl create secret generic %[1]s -n %s --from-file=%s=FILE", name, c.options.Namespace, Content)
+	items := []corev1.KeyToPath{{Key: Content, Path: Content, Mode: new(int32(file.Mode))}}
+	c.attach(m, corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, Items: items}}, Content)
 	c.setOwner(m.Target, file.Owner)
 }
