@@ -28,10 +28,13 @@ type translation = func(translate.Options) (*translate.Plan, error)
 func (d *deployment) keepingTemplates(ctx context.Context, plain translation) translation {
 	remedy := d.level5Remedy(ctx)
 	belowLevel6 := d.BelowLevel6(ctx)
+	pods, services, _ := d.API.CIDRs(ctx) // They only complete a warning.
 	k := keeper{client: d.client, plain: plain, current: d.remembered.Current}
 	return func(options translate.Options) (*translate.Plan, error) {
 		options.BelowLevel5 = remedy != ""
 		options.BelowLevel6 = belowLevel6
+		options.CIDRs.PodCIDR = pods
+		options.CIDRs.ServiceCIDR = services
 		options.Hostnames = d.client.keptHostnames(d.Before, d.remembered)
 		plan, kept, err := k.translate(ctx, options, d.lastingUnits())
 		if err != nil {
