@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/capture"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/composemeta"
 	"github.com/musterhq/muster/internal/model/metakey"
 )
@@ -47,6 +48,8 @@ type Options struct {
 	Node string
 	// NodeIP is the address of Node, which host-gateway stands for.
 	NodeIP string
+	// CIDRs are those of the cluster's primary IP family. They are zero if they are unknown.
+	CIDRs clusternetwork.Ranges
 	// Images has the references with digests of the built and pulled images, by their names in the project.
 	Images map[string]string
 	// Mounts says how relative paths are mounted.

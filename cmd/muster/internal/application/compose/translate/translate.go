@@ -81,6 +81,7 @@ func Translate(p *project.Project, options Options) (*Plan, error) {
 		t.addWorkload(pod)
 	}
 	t.scheduleJobs()
+	t.warnOfTrustedAddresses(options.CIDRs)
 	if len(t.errors) > 0 {
 		return nil, errors.New(strings.Join(t.errors, "\n"))
 	}
