@@ -36,6 +36,7 @@ func commandKeys() []Key {
 		written(Annotation, ComposeSourceDigest, claim, "The digest of the local files that were copied or ignored"),
 		written(Annotation, ComposeVolumeName, claim, "The volume's custom `name`, by which other projects in the namespace share the PVC"),
 		written(Annotation, ComposeUnfilled, claim, "The first copy into the PVC has not finished"),
+		written(Annotation, "muster-compose/source", secret, "The relative path whose files the Secret has"),
 		written(Label, ComposeFilesOf, secret, "The project whose uploaded directory the Secret records"),
 		written(Annotation, ComposeUnusedSince, secret, "Since when no workload has used the uploaded directory"),
 		written(Value, ComposeCopiedFiles, secret, "The `type` of the list of the local files that a PVC has received"),

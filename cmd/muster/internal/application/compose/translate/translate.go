@@ -65,6 +65,9 @@ func Translate(p *project.Project, options Options) (*Plan, error) {
 	}
 	t.plan.BelowLevel5 = options.BelowLevel5
 	t.listServices()
+	if options.Mounts.Only != nil {
+		return t.translateSources(), nil
+	}
 	t.substituteOneOff()
 	t.checkKeys()
 	t.readCaptureMode()
