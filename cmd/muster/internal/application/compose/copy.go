@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"time"
@@ -87,7 +88,9 @@ func (c *Client) copyPod(u *unit.Unit, name string) *corev1.Pod {
 	svc, _ := u.Service(name)
 	original := workload.Container(&template.Spec, svc.Container)
 	all := dockercompat.OptionsOf(template.Annotations, svc.Container)
-	options := map[string]dockercompat.Options{svc.Container: {User: all.User, Groups: all.Groups, FillVolumes: all.FillVolumes}}
+	kept := dockercompat.Options{User: all.User, Groups: all.Groups, FillVolumes: all.FillVolumes, FileOwners: all.FileOwners}
+	kept.SeededFiles = all.SeededFiles // Otherwise the agent would create a directory in place of a file that is not seeded yet.
+	options := map[string]dockercompat.Options{svc.Container: kept}
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace:    c.Namespace,
@@ -110,7 +113,8 @@ func (c *Client) copyPod(u *unit.Unit, name string) *corev1.Pod {
 		VolumeMounts:    original.VolumeMounts,
 	}}
 	pod.Spec.Volumes = slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
-		return !slices.ContainsFunc(original.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name })
+		isMounted := slices.ContainsFunc(original.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name })
+		return !isMounted && !slices.Contains(slices.Collect(maps.Values(kept.SeededFiles)), v.Name)
 	})
 	return pod
 }

@@ -24,6 +24,7 @@ import (
 
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 
+	"github.com/musterhq/muster/internal/model/agentexec"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/internal/transport/stream"
 )
@@ -56,6 +57,10 @@ func (p *program) Run(s stream.Streams) (int, error) {
 		fmt.Fprint(s.Stderr, args[2])
 		code, _ := strconv.Atoi(args[3])
 		return code, nil
+	case agentexec.Program:
+		g := p.start.GetGrant()
+		fmt.Fprintf(s.Stdout, "others=%t root=%t %s", g.GetOtherUsers(), g.GetRoot(), g.GetDenial())
+		return 0, nil
 	case "quit":
 		return 3, nil
 	case "size":

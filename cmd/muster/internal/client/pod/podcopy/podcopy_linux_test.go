@@ -8,8 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/containerfiles/filestest"
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podcopy"
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
+	"github.com/musterhq/muster/internal/model/agentexec"
 )
 
 // runHere makes this machine the container.
@@ -40,7 +42,20 @@ func fixture(t *testing.T) string {
 
 const listCopies = `cd to; find . ! -type d ! -empty -printf '%y:%P\n' | sort`
 
+// withoutAgent is a container whose files the agent cannot reach.
+func withoutAgent(ctx context.Context, command []string, s podexec.Streams) error {
+	if agentexec.IsRequest(command) {
+		return podexec.ExitStatus(agentexec.Unsupported)
+	}
+	return runHere(ctx, command, s)
+}
+
 func TestPathRules(t *testing.T) {
+	t.Run("agent", func(t *testing.T) { testPathRules(t, podcopy.Copier{Run: filestest.Directory(t, "/").Run}) })
+	t.Run("tar", func(t *testing.T) { testPathRules(t, podcopy.Copier{Run: withoutAgent}) })
+}
+
+func testPathRules(t *testing.T, c podcopy.Copier) {
 	for arguments, want := range map[string]string{
 		"f to/new": "f:new", "f to/old": "f:old", "f to/dir": "f:dir/f", "f ol": "f:old",
 		"d to/new": "f:new/a", "d to/new/": "f:new/a", "d/ to/dir": "f:dir/d/a", "d/. to/dir": "f:dir/a", "d/. to/new": "f:new/a",
@@ -48,7 +63,7 @@ func TestPathRules(t *testing.T) {
 		"f to/new/": "", "f to/no/new": "", "d to/old": "", "f/ to": "", "none to": "",
 	} {
 		words := strings.Fields(arguments)
-		c := podcopy.Copier{Run: runHere, NeedsTar: true, FollowLink: len(words) > 2}
+		c.FollowLink = len(words) > 2
 		for name, transfer := range map[string]func(context.Context, string, string) error{"upload": c.Upload, "download": c.Download} {
 			dir := fixture(t)
 			err := transfer(t.Context(), dir+words[0], dir+words[1])

@@ -3,11 +3,13 @@ package podexec_test
 import (
 	"os"
 	"os/exec"
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
+	"github.com/musterhq/muster/internal/model/agentexec"
 )
 
 func TestWrap(t *testing.T) {
@@ -28,5 +30,17 @@ func TestWrap(t *testing.T) {
 		if out, err := process.CombinedOutput(); !strings.Contains(string(out), c.want) || process.ProcessState.ExitCode() != c.status {
 			t.Errorf("%+v: got %q, %v, want %q and status %d", c.options, out, err, c.want, c.status)
 		}
+	}
+}
+
+func TestOnlyOptionsNeedARequest(t *testing.T) {
+	command := []string{"id"}
+	if got := (podexec.Options{}).Request(command); !reflect.DeepEqual(got, command) {
+		t.Errorf("without options: got %q", got)
+	}
+	options := podexec.Options{User: "u", Env: []string{"A=b"}, Directory: "/d", Detach: true}
+	want := agentexec.Request{Command: command, User: "u", Env: []string{"A=b"}, Directory: "/d", Detach: true}
+	if got, err := agentexec.Decode(options.Request(command)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
