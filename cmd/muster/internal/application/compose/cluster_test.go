@@ -270,6 +270,7 @@ func (c *cluster) client() *compose.Client {
 	return &compose.Client{
 		Scope: scope.Scope{API: c.api, Project: namespace, Namespace: namespace}, LastLines: tail,
 		Report: report.To(report.Terminal{Out: &c.output, Err: &c.output}), Local: &workstation.Machine{},
+		OpenFiles: c.openFiles,
 	}
 }
 

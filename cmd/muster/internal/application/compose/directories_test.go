@@ -103,12 +103,18 @@ func TestDirectoryOfARunningContainerIsNotCopied(t *testing.T) {
 	})
 }
 
-func TestFilesOfAnEarlierTrial(t *testing.T) {
-	const changed = "./state/db has changed"
+// writeDatabase gives the directory the files of PostgreSQL.
+func (c *cluster) writeDatabase(rows string) {
+	c.writeRows(rows)
+	c.write("state/db/PG_VERSION", "17")
+}
+
+func TestDatabaseOfAnEarlierTrial(t *testing.T) {
+	const changed = "the database in ./state/db has changed"
 	simulate(t, func(c *cluster) {
 		c.must(c.up(withDirectory, options{}))
 		claim := c.bindClaim(func(*corev1.PersistentVolumeClaim) {})
-		c.writeRows("monday")
+		c.writeDatabase("monday")
 		c.must(c.up(withDirectory, options{}))
 		c.says(changed, true)
 		c.fails(c.up(withDirectory, options{DockerVolumes: data.ImportVolumes}), changed)
@@ -118,7 +124,6 @@ func TestFilesOfAnEarlierTrial(t *testing.T) {
 
 		data.NoteImport(c.Context(), c.api, namespace, claim, filepath.Join(c.dir, "state/db"))
 		c.must(c.up(withDirectory, options{}))
-		c.says("is not copied again", true)
 		c.writeRows("monday") // Only the time changes.
 		c.must(c.up(withDirectory, options{}))
 		c.says("is not copied", false)
@@ -128,6 +133,7 @@ func TestFilesOfAnEarlierTrial(t *testing.T) {
 		c.fails(c.up(withDirectory, options{}), changed)
 		c.must(c.up(withDirectory, options{IgnoreLocalChanges: true}))
 		c.must(c.up(withDirectory, options{DockerVolumes: data.ImportVolumes}))
+		c.volumeHas("base/rows", "")
 	})
 }
 
@@ -135,9 +141,9 @@ func TestTrialWithoutADigest(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		c.must(c.up(withDirectory, options{NoStart: true}))
 		c.bindClaim(func(claim *corev1.PersistentVolumeClaim) { delete(claim.Annotations, "muster-compose/source-digest") })
-		c.writeRows("monday")
+		c.writeDatabase("monday")
 		touch := func(at time.Time) {
-			for _, path := range []string{"state/db", "state/db/base", "state/db/base/rows"} {
+			for _, path := range []string{"state/db", "state/db/PG_VERSION", "state/db/base", "state/db/base/rows"} {
 				c.must(os.Chtimes(filepath.Join(c.dir, path), at, at))
 			}
 		}
@@ -145,7 +151,6 @@ func TestTrialWithoutADigest(t *testing.T) {
 		c.fails(c.up(withDirectory, options{}), "./state/db has changed")
 		touch(time.Now().Add(-time.Hour))
 		c.must(c.up(withDirectory, options{}))
-		c.says("is not copied again", true)
 	})
 }
 
@@ -153,7 +158,7 @@ func TestRunningContainerIsReportedAfterATrial(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		c.must(c.up(withDirectory, options{NoStart: true}))
 		c.bindClaim(func(*corev1.PersistentVolumeClaim) {})
-		c.writeRows("monday")
+		c.writeDatabase("monday")
 		c.fakeDocker(`"Type": "bind", "RW": true, "Source": "DIR/state/db"`)
 		c.fails(c.up(withDirectory, options{}), "muster volume import")
 		c.says("docker stop shop-db-1", true)

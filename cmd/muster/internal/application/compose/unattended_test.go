@@ -26,7 +26,7 @@ import (
 // brokenDigest is an image whose checked rollouts the fake cluster rolls back.
 const brokenDigest = "sha256:broken"
 
-func (c *cluster) source() unattended.Cluster { return unattended.Cluster{API: c.api} }
+func (c *cluster) source() unattended.Cluster { return unattended.Cluster{OpenFiles: c.openFiles, API: c.api} }
 
 func (c *cluster) commit(text string) *unattended.Project {
 	c.Helper()
@@ -130,8 +130,16 @@ func TestCommitReportsFilesThatAVolumeDoesNotGet(t *testing.T) {
 		}
 		c.equal([]string{reports()}, "false")
 		c.must(os.Mkdir(filepath.Join(c.dir, "data"), 0o755))
-		c.write("data/settings", "new")
+		c.write("data/settings", "first")
+		c.equal([]string{reports()}, "false")
+		c.volumeHas("settings", "first")
+
+		c.serviceWrites("settings", "the service's")
+		c.write("data/settings", "second")
+		c.write("data/other", "new")
 		c.equal([]string{reports(), reports()}, "true true")
+		c.volumeHas("settings", "the service's")
+		c.volumeHas("other", "new")
 		c.expect("+web")
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data/filesync"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/dirimage"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
@@ -37,6 +38,8 @@ type Planner struct {
 	Translate func() error
 	// FindNode returns a node that can run a unit's pod.
 	FindNode func(context.Context, *unit.Unit) (string, error)
+	// OpenVolume gives access to the files of a PVC.
+	OpenVolume filesync.Opener
 
 	place  Place
 	mounts mountState
@@ -44,6 +47,8 @@ type Planner struct {
 	fills map[string]*fill
 	// digests has the new values of digestAnnotation, by PVC.
 	digests map[string]string
+	// changed has the relative paths whose PVCs have data, with their local changes.
+	changed []*filesync.Directory
 }
 
 // mountState has the decisions about the client's files.
@@ -101,5 +106,8 @@ func (p *Planner) DescribeMounts(out *report.Changes) {
 func (p *Planner) DescribeCopies(out *report.Changes) {
 	for _, claim := range slices.Sorted(maps.Keys(p.fills)) {
 		out.Add("copy", "%s into %s", p.fills[claim], watched.Key{Kind: update.ClaimKind, Name: claim})
+	}
+	for _, dir := range p.changed {
+		dir.Describe(out)
 	}
 }

@@ -14,58 +14,89 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data/filesync"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
-	"github.com/musterhq/muster/internal/model/metakey"
 	"github.com/musterhq/muster/internal/text/shell"
 	"github.com/musterhq/muster/sdk"
 )
 
-// digestAnnotation is on the PVC of a relative path. It has the digest that the local files had when they were copied, or
-// when the user chose to ignore them.
-const digestAnnotation = metakey.ComposeSourceDigest
+const digestAnnotation = filesync.DigestAnnotation
 
-// planDirectories decides for each relative path whether it is copied. A path that has files and is not copied causes an
-// error or a warning, unless its services already run on a copy of the same files.
+// planDirectories decides for each relative path what is copied. A changed file that is not copied causes an error or a warning.
 func (p *Planner) planDirectories(ctx context.Context) error {
 	p.digests = map[string]string{}
+	p.changed = nil
+	syncer := p.syncer(ctx)
 	var errs []error
 	var toCopy, copiedEarlier []*fill
 	for _, v := range p.Volumes() {
 		claim := update.ClaimIn(p.Before, v.Claim)
 		if v.Upload == "" {
-			if !update.HasData(claim) && p.isBind(v.Claim) {
-				p.digests[v.Claim] = noFiles
-			} else if p.isBind(v.Claim) {
-				p.warnOfRemovedFiles(claim)
-			}
+			p.planMissing(v, claim)
 			continue
 		}
 		f := p.newFill(v)
-		err := f.measure(ctx)
+		var hasChanged bool
+		var err error
 		switch {
-		case err != nil:
-			errs = append(errs, p.unreadable(f, claim, err))
-		case update.HasData(claim):
-			errs = append(errs, p.compareCopy(f, claim))
-			if !p.IgnoreLocalChanges && (p.startsOn(claim) || f.differsFrom(claim)) {
-				copiedEarlier = append(copiedEarlier, f)
-			}
-		default:
-			p.digests[v.Claim] = f.digest
+		case !update.HasData(claim):
+			err = p.planFirstCopy(ctx, syncer, v, f)
 			toCopy = append(toCopy, f)
-			if f.files > 0 {
-				p.fills[v.Claim] = f
-			}
+		case p.follows(syncer, v):
+			hasChanged, err = p.planChanges(ctx, syncer, f, claim)
+		default:
+			hasChanged, err = p.planFixedCopy(ctx, f, claim)
+		}
+		errs = append(errs, err)
+		if update.HasData(claim) && !p.IgnoreLocalChanges && (hasChanged || p.startsOn(claim)) {
+			copiedEarlier = append(copiedEarlier, f)
 		}
 	}
 	errs = append(errs, p.checkContainers(ctx, toCopy, copiedEarlier))
 	return errors.Join(errs...)
 }
+
+// planMissing handles a volume that has no local path.
+func (p *Planner) planMissing(v translate.Volume, claim *corev1.PersistentVolumeClaim) {
+	switch {
+	case !p.isBind(v.Claim):
+	case update.HasData(claim):
+		p.warnOfRemovedFiles(claim)
+	default:
+		p.digests[v.Claim] = noFiles
+	}
+}
+
+func (p *Planner) planFirstCopy(ctx context.Context, syncer *filesync.Syncer, v translate.Volume, f *fill) error {
+	err := f.measure(ctx)
+	if err == nil && f.files > 0 && p.follows(syncer, v) && !p.DryRun {
+		f.list, err = syncer.First(ctx, p.source(f), v.Claim, f.digest)
+	}
+	if err != nil {
+		return p.unreadable(f, nil, err)
+	}
+	p.digests[v.Claim] = f.digest
+	if f.files > 0 {
+		p.fills[v.Claim] = f
+	}
+	return nil
+}
+
+// planFixedCopy handles a PVC that gets no changes, and reports whether its local path has changed.
+func (p *Planner) planFixedCopy(ctx context.Context, f *fill, claim *corev1.PersistentVolumeClaim) (bool, error) {
+	if err := f.measure(ctx); err != nil {
+		return false, p.unreadable(f, claim, err)
+	}
+	return f.differsFrom(claim), p.compareCopy(f, claim)
+}
+
+// needsAllFiles reports whether the user expects the volumes to have exactly what Docker has.
+func (p *Planner) needsAllFiles() bool { return p.DockerVolumes == ImportVolumes && !p.IgnoreLocalChanges }
 
 func (p *Planner) isBind(claim string) bool {
 	m, planned := p.Manifests[watched.Key{Kind: update.ClaimKind, Name: claim}]
@@ -86,7 +117,7 @@ func (p *Planner) shortPath(path string) string {
 
 // unreadable only warns if the PVC has data, because root may have copied the files that its user cannot read.
 func (p *Planner) unreadable(f *fill, claim *corev1.PersistentVolumeClaim, err error) error {
-	if update.HasData(claim) && (p.DockerVolumes != ImportVolumes || p.IgnoreLocalChanges) {
+	if update.HasData(claim) && !p.needsAllFiles() {
 		p.Report.Warnf("%s is not copied, and volume %s keeps its data, which may differ: %v", f, claim.Name, err)
 		return nil
 	}
@@ -136,9 +167,13 @@ func (p *Planner) warnOfRemovedFiles(claim *corev1.PersistentVolumeClaim) {
 	case p.IgnoreLocalChanges:
 		p.digests[claim.Name] = noFiles
 	case p.startsOn(claim), recorded != "" && recorded != noFiles:
-		p.Report.Warnf("volume %s keeps its data from an earlier `up`, although its local directory has no files: "+
-			"to discard that data, run `%s` and `kubectl delete pvc %[1]s -n %[3]s`", claim.Name, p.DownCommand(), p.Namespace)
+		p.warnOfKeptData(claim)
 	}
+}
+
+func (p *Planner) warnOfKeptData(claim *corev1.PersistentVolumeClaim) {
+	p.Report.Warnf("volume %s keeps its data from an earlier `up`, although its local directory has no files: "+
+		"to discard that data, run `%s` and `kubectl delete pvc %[1]s -n %[3]s`", claim.Name, p.DownCommand(), p.Namespace)
 }
 
 // differsFrom reports whether the local files have changed since they were copied into a PVC.
@@ -157,10 +192,14 @@ func (p *Planner) outdatedCopy(f *fill, claim string) error {
 		return fmt.Errorf("%s has changed, but is not copied, because volume %s already has data: mount configuration with :ro "+
 			"so that it follows your changes, or keep the volume's data with --ignore-local-changes", f, claim)
 	}
-	return fmt.Errorf("%s has changed, but is not copied, because volume %s already has data from an earlier `up`\n"+
-		"to replace the volume's data with the local files, run:\n  %s\n  %s\n"+
+	var edits string
+	if f.tool == "" && !p.IsLarge(claim) {
+		edits = "to copy an edited file, use `muster compose cp`; at feature level 6, `up` copies such files\n"
+	}
+	return fmt.Errorf("%s has changed, but is not copied, because volume %s already has data from an earlier `up`\n%s"+
+		"to replace all of the volume's data with the local files, run:\n  %s\n  %s\n"+
 		"to keep the volume's data, run:\n  %s --ignore-local-changes",
-		f, claim, p.DownCommand(), p.replacement(f, claim), p.Command)
+		f, claim, edits, p.DownCommand(), p.replacement(f, claim), p.Command)
 }
 
 // replacement returns the command after which a PVC gets the local files. An import cannot read a single file.

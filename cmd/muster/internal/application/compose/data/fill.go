@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/builder"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data/filesync"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
@@ -35,6 +36,8 @@ type fill struct {
 	// committed is true if path is in a checkout. Its files then belong to user.
 	committed bool
 	user      string
+	// list describes the local files before the copy. It is nil if the PVC does not get later changes.
+	list *filesync.Directory
 	// measure sets the summary.
 	sourceSummary
 }
@@ -157,6 +160,7 @@ func (p *Planner) copy(ctx context.Context, f *fill, claim, node string) (string
 		if f.tool == "" && !f.committed && f.differsFrom(update.ClaimIn(p.Before, claim)) && !p.IgnoreLocalChanges {
 			return "", p.outdatedCopy(f, claim)
 		}
+		f.list = nil
 		p.Report.Progress("volume "+claim, "already has its data")
 		return node, nil
 	}

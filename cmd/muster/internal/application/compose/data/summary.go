@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data/filesync"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 )
@@ -21,8 +22,7 @@ const (
 	// other files, it covers the modification time.
 	maxHashedFile  = 1 << 20
 	maxHashedBytes = 32 << 20
-	// noFiles is the digest of an empty or missing directory.
-	noFiles = "empty"
+	noFiles = filesync.NoFiles
 )
 
 // sourceSummary describes the source of a copy.

@@ -98,7 +98,7 @@ func (p *Planner) PlanVolumes(ctx context.Context) error {
 // checkEarlierImports rejects an import that would start a service on older data than Docker has, as after a rollback to
 // Docker. It does not stop the update of a deployed service.
 func (p *Planner) checkEarlierImports(ctx context.Context) error {
-	if p.DockerVolumes != ImportVolumes || p.IgnoreLocalChanges {
+	if !p.needsAllFiles() {
 		return nil
 	}
 	unused := slices.DeleteFunc(p.Volumes(), func(v translate.Volume) bool {
@@ -185,7 +185,7 @@ func (p *Planner) ReleaseExternal() (steps []txn.Step) {
 	return steps
 }
 
-// FillVolumes copies the data, one group of volumes that must share a node at a time.
+// FillVolumes copies the data, one group of volumes that must share a node at a time, and then the local changes.
 func (p *Planner) FillVolumes(ctx context.Context) error {
 	groups := map[string][]translate.Volume{}
 	for _, v := range p.Volumes() {
@@ -196,7 +196,12 @@ func (p *Planner) FillVolumes(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	for _, claim := range slices.Sorted(maps.Keys(p.fills)) {
+		if f := p.fills[claim]; f.list != nil && f.copied {
+			p.changed = append(p.changed, f.list)
+		}
+	}
+	return p.copyChanges(ctx)
 }
 
 func (p *Planner) fillGroup(ctx context.Context, group []translate.Volume) error {

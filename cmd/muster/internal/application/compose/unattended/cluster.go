@@ -12,6 +12,9 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/containerfiles"
+	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -21,6 +24,9 @@ type Cluster struct {
 	API, State *sdk.Client
 	// Config has the address and the token for the built-in registry.
 	Config sdk.Config
+	// Access reaches the files in volumes. OpenFiles is as in compose.Client.
+	Access kubeconfig.Access
+	OpenFiles func(podexec.Container) containerfiles.Files
 	// Namespace is "" for the project's default namespace.
 	Namespace string
 	// Force has Deploy make all followed tags due.
@@ -65,6 +71,8 @@ func (c Cluster) client(api *sdk.Client, name string) (*compose.Client, *reporte
 	out := &reporter{Terminal: report.Terminal{Out: progress, Err: progress}}
 	return &compose.Client{
 		Scope:    scope.Scope{API: api, Project: name, Namespace: c.namespaceOf(name)},
+		Access: c.Access,
+		OpenFiles: c.OpenFiles,
 		Registry: c.registry(),
 		// A container's log may have credentials.
 		LastLines: func(context.Context, string, string, string, bool) []string { return nil },

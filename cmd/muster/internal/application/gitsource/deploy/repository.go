@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
 	"github.com/musterhq/muster/cmd/muster/internal/worker"
 	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -27,6 +28,8 @@ type Repository struct {
 	// Client is the runner's client. Config dials the clients whose writes the history attributes to a commit.
 	Client *sdk.Client
 	Config sdk.Config
+	// Access reaches the files in the volumes of Compose projects.
+	Access kubeconfig.Access
 	// Namespace and Name identify the source.
 	Namespace, Name string
 	// Directory receives the checkouts.

@@ -1,0 +1,101 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/conflict"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data/filesync"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
+)
+
+// syncer returns the Syncer of this command, or nil below feature level 6.
+func (p *Planner) syncer(ctx context.Context) *filesync.Syncer {
+	if p.BelowLevel6(ctx) {
+		return nil
+	}
+	s := &filesync.Syncer{Scope: &p.Scope, Report: p.Report, Open: p.OpenVolume, Unattended: p.Local == nil}
+	if p.Local != nil {
+		s.Policy = p.Local.Conflicts
+	}
+	s.Policy.Command = cmp.Or(p.Command, s.Policy.Command)
+	if p.IgnoreLocalChanges {
+		s.Policy.Choice = conflict.KeepService
+	}
+	s.Digest = func(ctx context.Context, path string) string {
+		summary, err := summarizePath(ctx, path, p.Local == nil)
+		if err != nil {
+			return ""
+		}
+		return summary.digest
+	}
+	return s
+}
+
+func (p *Planner) source(f *fill) filesync.Source {
+	source := filesync.Source{Path: f.path, Name: f.name}
+	if p.Committed {
+		source.Origin = "git"
+	} else if p.Local == nil {
+		source.Origin = "dashboard"
+	}
+	return source
+}
+
+// planChanges prepares the copy of the files that have changed since the last copy into a PVC, and reports whether there are any.
+func (p *Planner) planChanges(ctx context.Context, s *filesync.Syncer, f *fill, claim *corev1.PersistentVolumeClaim) (bool, error) {
+	dir, err := s.Compare(ctx, p.source(f), claim, p.Before)
+	if err != nil {
+		return false, p.unreadable(f, claim, err)
+	}
+	if err := dir.Unreadable(); err != nil {
+		if p.needsAllFiles() {
+			return false, p.unreadable(f, claim, err)
+		}
+		p.Report.Warnf("%s has unreadable files, whose changes are not copied into volume %s: %v", f, claim.Name, err)
+	}
+	dir.Starting = p.startsOn(claim)
+	if dir.IsEmpty() && !dir.HasChanged() && dir.Starting && p.Local != nil && !p.IgnoreLocalChanges {
+		p.warnOfKeptData(claim)
+	}
+	p.changed = append(p.changed, dir)
+	return dir.HasChanged(), dir.Check(ctx, p.DryRun)
+}
+
+// copyChanges follows planChanges.
+func (p *Planner) copyChanges(ctx context.Context) error {
+	for _, dir := range p.changed {
+		if err := dir.Apply(ctx); err != nil {
+			return err
+		}
+	}
+	p.changed = nil
+	return nil
+}
+
+// Sync copies the local changes into the PVCs that have data and that isSelected accepts. It applies nothing else of the plan.
+func (p *Planner) Sync(ctx context.Context, isSelected func(claim string) bool) error {
+	s := p.syncer(ctx)
+	var errs []error
+	for _, v := range slices.DeleteFunc(p.Volumes(), func(v translate.Volume) bool { return !isSelected(v.Claim) }) {
+		if claim := update.ClaimIn(p.Before, v.Claim); p.follows(s, v) && update.HasData(claim) {
+			_, err := p.planChanges(ctx, s, p.newFill(v), claim)
+			errs = append(errs, err)
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return txn.Unchanged(err)
+	}
+	return p.copyChanges(ctx)
+}
+
+// follows reports whether a PVC gets the changes of its local path. A large read-only directory gets an image instead.
+func (p *Planner) follows(s *filesync.Syncer, v translate.Volume) bool {
+	return s != nil && v.Upload != "" && !p.IsLarge(v.Claim)
+}
