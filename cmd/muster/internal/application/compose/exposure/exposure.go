@@ -98,8 +98,8 @@ func (e Exposure) Notes() (notes []string) {
 		}
 	}
 	if onOtherNodes {
-		notes = append(notes, "The other nodes forward these ports too, and their clients appear with a private address. "+
-			"If a service trusts private addresses, as with `allow 10.0.0.0/8`, give its port `mode: host`.")
+		notes = append(notes, "Other nodes forward these ports too, and their clients appear with a private address. "+
+			"If a service trusts private addresses, give its port `mode: host`.")
 	}
 	return slices.Compact(notes)
 }

@@ -49,20 +49,38 @@ var unsetVariable = regexp.MustCompile(`^The "(.*)" variable is not set.*`)
 
 // Fire implements logrus.Hook.
 func (h warningHook) Fire(entry *logrus.Entry) error {
-	if found := unsetVariable.FindStringSubmatch(entry.Message); found != nil {
+	message := entry.Message
+	if found := unsetVariable.FindStringSubmatch(message); found != nil {
 		h.project.Unset = append(h.project.Unset, found[1])
 		h.project.noteMissing(found[1], false)
+		message = h.project.unsetWarning(found[1])
 	}
-	origins := "in .env"
-	if h.project.InRepository() {
-		origins = h.project.VariableOrigins()
-	}
-	message := unsetVariable.ReplaceAllString(entry.Message, "the variable $1 is not set, so its value is empty; set it "+origins)
 	if file, _, obsolete := strings.Cut(message, ": the attribute `version` is obsolete"); obsolete {
 		message = display(file) + ": version has no effect; you can remove it"
 	}
 	h.project.Warnings = append(h.project.Warnings, message)
 	return nil
+}
+
+func (p *Project) unsetWarning(names ...string) string {
+	origins := "in .env"
+	if p.InRepository() {
+		origins = p.VariableOrigins()
+	}
+	if len(names) == 1 {
+		return "the variable " + names[0] + " is not set, so its value is empty; set it " + origins
+	}
+	return "the variables " + strings.Join(names, ", ") + " are not set, so their values are empty; set them " + origins
+}
+
+// joinUnsetWarnings replaces the warnings about unset variables with one warning.
+func (p *Project) joinUnsetWarnings() {
+	for _, name := range p.Unset {
+		p.Warnings = slices.DeleteFunc(p.Warnings, func(warning string) bool { return warning == p.unsetWarning(name) })
+	}
+	if len(p.Unset) > 0 {
+		p.Warnings = append(p.Warnings, p.unsetWarning(p.Unset...))
+	}
 }
 
 // projectLoader runs compose-go's loader.

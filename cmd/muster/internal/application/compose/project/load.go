@@ -69,6 +69,7 @@ func Load(ctx context.Context, options Options) (*Project, error) {
 	}
 	slices.Sort(p.Unset)
 	p.Unset = slices.Compact(p.Unset)
+	p.joinUnsetWarnings()
 	slices.Sort(p.Warnings)
 	p.Warnings = slices.Compact(p.Warnings)
 	return p, nil

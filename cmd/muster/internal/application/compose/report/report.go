@@ -46,10 +46,12 @@ type Output struct {
 	// last has the last progress message of each subject.
 	last     map[string]string
 	reminded bool
+	// seen has the keys of First.
+	seen map[string]bool
 }
 
 // To returns the Output of one command.
-func To(r Reporter) *Output { return &Output{to: r, last: map[string]string{}} }
+func To(r Reporter) *Output { return &Output{to: r, last: map[string]string{}, seen: map[string]bool{}} }
 
 // Progress reports a subject's progress, unless that is unchanged.
 func (o *Output) Progress(subject, text string) {
@@ -78,7 +80,19 @@ func (o *Output) Warn(w Warning) {
 		return
 	}
 	o.reminded = o.reminded || w.Kind == UnlikeDocker
+	if w.Kind == Replanned {
+		clear(o.seen)
+	}
 	o.to.Warn(w)
+}
+
+// First reports whether the command has not asked for a key before. A Replanned warning starts again.
+func (o *Output) First(key string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	isFirst := !o.seen[key]
+	o.seen[key] = true
+	return isFirst
 }
 
 // Note writes a line to the log.

@@ -136,7 +136,7 @@ func (c *container) mountImageVolumes() {
 	for _, target := range c.volumesOfImage(s).Paths {
 		if hasReplicas(s) && !c.isMounted(target) && c.needsVolume(s, target) {
 			c.warn(c.at.At("image"), "each replica keeps the image's VOLUME %s only until its pod is replaced; "+
-				"to keep the files, list the path in volumes, or use one service for each replica", target)
+				"to keep the files, list the path in volumes", target)
 		} else if s.GetScale() > 1 && !c.isMounted(target) && target != "/" {
 			c.warn(c.at.At("image"), "the replicas share the image's VOLUME %s, because it lies in a mount; "+
 				"use tmpfs for a directory of each replica", target)

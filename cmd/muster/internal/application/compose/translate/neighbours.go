@@ -58,7 +58,7 @@ func (t *translator) warnOfNeighbours(p *pod) {
 	all := strings.Join(names, ", ")
 	_, key := t.joined(p.members[1])
 	t.warn(p.members[1].at.At(key),
-		"the services %s share a pod, so they wait for each other's dependencies, and a change of one recreates all of them", all)
+		"the services %s share a pod: they wait for each other's dependencies, and a change recreates all", all)
 	for _, s := range p.members {
 		if len(s.PreStart) > 0 {
 			t.warn(s.at.At("pre_start"), "the pre_start hooks delay all services of the pod (%s)", all)

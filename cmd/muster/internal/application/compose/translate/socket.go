@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -59,19 +60,25 @@ func (c *container) omitDockerMount(m mount) {
 // checkSkipped rejects the values of --skip that name neither a service nor one of its mounts of Docker's socket or data.
 func (t *translator) checkSkipped() {
 	for _, entry := range t.options.Skip {
-		name, mounted, namesMount := strings.Cut(entry, ":")
-		s := t.byName[name]
-		isSkipped := func(volume types.ServiceVolumeConfig) bool {
-			source := t.sourceOf(volume)
-			return dockerState().MatchString(source) && (mounted == source || mounted == volume.Target)
-		}
+		name, _, _ := strings.Cut(entry, ":")
 		switch {
-		case s == nil:
+		case t.byName[name] == nil:
 			names := strings.Join(sortedKeys(t.byName), ", ")
 			t.errors = append(t.errors, fmt.Sprintf("--skip %s: the project has no such service; it has %s", entry, names))
-		case namesMount && !slices.ContainsFunc(declaredVolumes(s), isSkipped):
+		case !CanSkip(t.project.Project, entry):
 			t.errors = append(t.errors, fmt.Sprintf("--skip %s: service %s does not mount Docker's socket or data at that path; "+
 				"remove other mounts in the Compose file", entry, name))
 		}
 	}
+}
+
+// CanSkip reports whether a project has the service or the mount that a value of --skip names.
+func CanSkip(p *types.Project, entry string) bool {
+	name, mounted, namesMount := strings.Cut(entry, ":")
+	config, exists := p.AllServices()[name]
+	isSkipped := func(volume types.ServiceVolumeConfig) bool {
+		source := cmp.Or(p.Volumes[volume.Source].DriverOpts["device"], volume.Source)
+		return dockerState().MatchString(source) && (mounted == source || mounted == volume.Target)
+	}
+	return exists && (!namesMount || slices.ContainsFunc(declaredVolumes(&service{ServiceConfig: config}), isSkipped))
 }

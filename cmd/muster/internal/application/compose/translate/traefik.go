@@ -57,7 +57,7 @@ func (t *translator) traefikRoutes(reader *traefik.Reader) (routes []*route) {
 func (t *translator) warnOfPlainHTTP(r *route) {
 	needsHTTPS := func(m traefik.Match) bool { return m.Host == "" || !isLocal(m.Host) }
 	if slices.ContainsFunc(r.Matches, needsHTTPS) {
-		t.warn(r.At, "the router %s has no HTTPS, and this project does not show whether Traefik's entry points added it; "+
+		t.warn(r.At, "the router %s has no HTTPS, and Traefik's entry points are unknown; "+
 			"for HTTPS, add the label traefik.http.routers.%[1]s.tls.certresolver=letsencrypt", r.Name)
 	}
 }
