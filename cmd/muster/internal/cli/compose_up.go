@@ -53,8 +53,11 @@ run again, and an image is built only if it is missing or with --build.
 With --exit-code-from, or a flag about attaching, aborting or logs, the command stays
 attached: it prints the logs until the services exit, and Ctrl-C stops the services.
 
-The project remembers --domain and --node, also after down. A new --domain replaces the
-hostnames of its service, and --domain none removes all.`,
+The project remembers --domain, --node and --skip, also after down. A new --domain replaces
+the hostnames of its service, and --domain none removes all. Naming a skipped service
+deploys it again, and --skip none ends all skips.
+
+Each warning about the project's files is printed once. --dry-run prints all of them.`,
 		Example: `  muster compose up
 
   # Rebuild and update one service

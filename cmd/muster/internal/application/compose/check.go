@@ -219,7 +219,7 @@ func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []txn
 		done, err := tx.DryRun(ctx, d.API)
 		if err == nil {
 			for _, warning := range done.Warnings {
-				d.Report.Warnf("%s", warning)
+				d.Once.Warnf("%s", warning)
 			}
 			for op, i := range stepOf {
 				endsStep := op == len(stepOf)-1 || stepOf[op+1] != i

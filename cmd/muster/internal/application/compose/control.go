@@ -106,7 +106,7 @@ func (c *Client) Start(ctx context.Context, file *File, o StartOptions) error {
 		if err != nil {
 			return err
 		}
-		if err := c.checkDeployed(v.Now(), names); err != nil {
+		if err := c.checkDeployed(ctx, v.Now(), names, o.Services); err != nil {
 			return err
 		}
 		launch := func(ctx context.Context, u *unit.Unit) error { return c.control().Resume(ctx, v, u, names) }
@@ -116,7 +116,7 @@ func (c *Client) Start(ctx context.Context, file *File, o StartOptions) error {
 
 // checkDeployed reports the services that `start` cannot start. As in Docker, that is an error only if the project has no
 // services, or if a service would wait for a missing service.
-func (c *Client) checkDeployed(s watched.Snapshot, names []string) error {
+func (c *Client) checkDeployed(ctx context.Context, s watched.Snapshot, names, named []string) error {
 	deployed := graphOf(c.Deployed(s))
 	if len(deployed) == 0 {
 		return fmt.Errorf("project %s has no services in namespace %s: create them with `muster compose up`", c.Project, c.Namespace)
@@ -130,7 +130,9 @@ func (c *Client) checkDeployed(s watched.Snapshot, names []string) error {
 		}
 	}
 	for _, name := range missing {
-		c.Report.Warnf("service %s is not deployed: create it with `muster compose up %[1]s`", name)
+		if slices.Contains(named, name) || !slices.Contains(c.skipped(ctx), name) {
+			c.Report.Warnf("service %s is not deployed: create it with `muster compose up %[1]s`", name)
+		}
 	}
 	return nil
 }

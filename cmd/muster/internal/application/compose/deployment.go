@@ -9,6 +9,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data/standby"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/images"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/lifecycle"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/once"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
@@ -33,6 +34,7 @@ type deployment struct {
 	handovers *handover.Planner
 	standbys  *standby.Planner
 	announcer *announce.Announcer
+	warner    warner
 
 	// store is the application's record, claim the revision that is deployed, and declared has that revision's objects.
 	store    *revision.Store
@@ -57,6 +59,7 @@ func (c *Client) newDeployment(v *watched.View, file File, o UpOptions) *deploym
 	d.Update = &update.Update{
 		Scope:  c.Scope,
 		Report: c.Report,
+		Once:   &once.Log{Output: c.Report},
 		Local:  c.Local,
 		File:   file.Project,
 		View:   v,
@@ -75,7 +78,7 @@ func (c *Client) newDeployment(v *watched.View, file File, o UpOptions) *deploym
 	}
 	d.handovers = &handover.Planner{Update: d.Update, KnownVolumes: d.images.KnownVolumes, GetsCopy: d.data.GetsCopy}
 	d.standbys = &standby.Planner{Update: d.Update}
-	d.announcer = &announce.Announcer{Update: d.Update, Wait: o.Wait, OmitEndpoints: o.omitEndpoints}
+	d.announcer = &announce.Announcer{Update: d.Update, Wait: o.Wait, OmitEndpoints: o.forRun}
 	return d
 }
 

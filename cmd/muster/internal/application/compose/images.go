@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -99,6 +100,10 @@ func (c *Client) pinImages(ctx context.Context, sel Selection, options UpOptions
 		before := maps.Clone(d.remembered.Images)
 		var errs []error
 		for _, name := range names {
+			if len(sel.Services) == 0 && slices.Contains(d.Skip, name) {
+				c.Report.Progress(name, "skipped")
+				continue
+			}
 			errs = append(errs, pin(ctx, d.images, d.file.AllServices()[name]))
 			if ctx.Err() != nil {
 				return errors.New("interrupted: repeat the command to continue")
@@ -129,7 +134,6 @@ func (d *deployment) storeImages(ctx context.Context) error {
 // readImages has the nodes pull and read the images of the units that change, and translates the project with the
 // images' digests and VOLUMEs. It leaves nothing behind, except a new namespace.
 func (d *deployment) readImages(ctx context.Context) error {
-	printed := d.Plan.Warnings
 	checked := len(d.Objects)
 	translateErr := d.translate()
 	namespaceErr := d.CreateNamespace(ctx)
@@ -150,7 +154,7 @@ func (d *deployment) readImages(ctx context.Context) error {
 		return err
 	}
 	d.images.MarkChecked(read)
-	d.printWarnings(printed)
+	d.warner.print()
 	d.data.WarnOfUnimportedImageVolumes(d.images.KnownVolumes)
 	if len(d.Objects) == checked {
 		return nil

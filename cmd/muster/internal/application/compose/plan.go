@@ -68,10 +68,20 @@ func (d *deployment) readCluster(ctx context.Context) (err error) {
 		d.remembered.Images[tag] = images.Pinned{Reference: reference}
 	}
 	d.secrets = d.client.knownSecrets(d.Before)
+	d.recall(ctx)
 	d.updateDomains()
 	d.images.PinArchitecture()
 	d.file.Translate = d.keepingTemplates(ctx, d.file.Translate)
 	return nil
+}
+
+// recall applies the values of --skip and the warnings that the project remembers.
+func (d *deployment) recall(ctx context.Context) {
+	mayRemember := d.rollback == nil && !d.BelowLevel6(ctx) // Both belong to the files, which a rollback does not change.
+	if mayRemember {
+		d.Skip, d.remembered.Skip = mergeSkip(d.file, d.UpOptions, d.remembered.Skip)
+	}
+	d.warner = newWarner(d.Update, d.UpOptions, mayRemember)
 }
 
 // selectNode sets the node that has the project's absolute paths, if it is known.
@@ -112,7 +122,7 @@ func (f File) Declares(service string) bool {
 func (d *deployment) translateOptions() translate.Options {
 	options := translate.Options{
 		Namespace:    d.Namespace,
-		Skip:         d.Skip,
+		Skip:         slices.Concat(d.Skip, d.bystanders),
 		Node:         d.Node,
 		Images:       map[string]string{},
 		Mounts:       d.data.MountOptions(),
@@ -123,7 +133,7 @@ func (d *deployment) translateOptions() translate.Options {
 	}
 	options.Domains = slices.DeleteFunc(slices.Clone(d.remembered.Domains), func(domain string) bool {
 		_, disabled := d.file.DisabledServices[domainService(domain)]
-		return disabled || slices.Contains(d.Skip, domainService(domain))
+		return disabled || slices.Contains(options.Skip, domainService(domain))
 	})
 	options.SharedNetworks = d.joinedByOthers()
 	for name, image := range d.remembered.Images {

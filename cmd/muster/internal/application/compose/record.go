@@ -36,10 +36,8 @@ type record struct {
 	Unset   []string `json:"unset,omitempty"`
 	// InPlace is the project's directory on Node, if relative paths are mounted in place.
 	InPlace string `json:"inPlace,omitempty"`
-	// Skip has the values of --skip.
+	// Skip has the values of --skip that still apply.
 	Skip []string `json:"skip,omitempty"`
-	// Warned has the digests of the warnings about the files that `up` has printed.
-	Warned []string `json:"warned,omitempty"`
 	// Hostnames has, by service, the hostnames that its replicas had before they had numbers.
 	Hostnames map[string][]string `json:"hostnames,omitempty"`
 	// Current lists the services that were planned with the pod templates of feature level 6.

@@ -45,6 +45,7 @@ func (c *Client) Run(ctx context.Context, file File, o RunOptions) error {
 	}
 	o.Name = translate.Name(cmp.Or(o.Name, name+"-run-"+rand.String(6)))
 	o.Up.Services = []string{name}
+	o.Up.forRun = true
 	// The view outlasts an interruption, which the container's command may handle.
 	return c.Watch(context.WithoutCancel(ctx), watched.AllKinds, func(watching context.Context, v *watched.View) error {
 		starting, cancel := context.WithCancel(watching)
@@ -67,7 +68,7 @@ func (c *Client) createOneOff(ctx context.Context, v *watched.View, file File, o
 	d, err := c.planOneOff(ctx, v, file, o)
 	if err != nil {
 		// The project may have been deployed with --skip, for a service that this run does not need.
-		o.Up.Skip = slices.Concat(o.Up.Skip, c.bystanders(v.Now(), file, o))
+		o.Up.bystanders = c.bystanders(v.Now(), file, o)
 		d, err = c.planOneOff(ctx, v, file, o)
 	}
 	if err != nil {
@@ -128,7 +129,6 @@ func (c *Client) startDependencies(ctx context.Context, v *watched.View, file Fi
 	if len(c.UnitsOf(v.Now(), up.Services)) > 0 { // An earlier command has printed the project's warnings.
 		file = withoutWarnings(file)
 	}
-	up.omitEndpoints = true // Standard output is the command's.
 	if _, err := c.Up(ctx, file, up); err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func withoutWarnings(file File) File {
 
 // provideForOneOff takes those steps of `up` that create the images, volumes and Secrets of a pod, and change no other pod.
 func (d *deployment) provideForOneOff(ctx context.Context) error {
-	d.printWarnings(nil)
+	d.warner.print()
 	volumeErr := d.data.PlanVolumes(ctx)
 	_, dryRunErr := d.dryRun(ctx)
 	if err := errors.Join(d.checkOwners(), d.checkRenames(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {
@@ -178,6 +178,7 @@ func (d *deployment) provideForOneOff(ctx context.Context) error {
 	if err := d.applyObjects(ctx); err != nil {
 		return err
 	}
+	d.warner.save(ctx, false)
 	return d.data.FillVolumes(ctx)
 }
 

@@ -74,7 +74,9 @@ type UpOptions struct {
 	// BaseRevision, unless it is 0, is the revision whose input the user has edited for a Paste.
 	BaseRevision int
 
-	omitEndpoints bool
+	// forRun is true if the command is `run`, which skips the bystanders without remembering that.
+	forRun     bool
+	bystanders []string
 	// replans is the revision of a plan whose names another project has taken, or 0.
 	replans int
 }
@@ -141,10 +143,11 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.previewImages(ctx); err != nil {
 		return txn.Unchanged(err)
 	}
-	d.printWarnings(nil)
+	d.warner.print()
 	d.holdOrphans(ctx)
 	d.warnOfOrphans()
 	d.warnOfPaste()
+	reportSkipped(d.Report, d.file, d.UpOptions)
 	if err := d.checkAttach(); err != nil {
 		return err
 	}
@@ -180,7 +183,9 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.claimRevision(ctx); err != nil {
 		return txn.Unchanged(err)
 	}
-	return d.finishRevision(ctx, d.apply(ctx))
+	err := d.apply(ctx)
+	d.warner.save(ctx, err == nil && !d.NoStart && !d.forRun)
+	return d.finishRevision(ctx, err)
 }
 
 // apply performs the steps of a claimed revision, and observes the services.
@@ -215,15 +220,6 @@ func (d *deployment) apply(ctx context.Context) error {
 		return err
 	}
 	return d.announcer.Announce(ctx)
-}
-
-// printWarnings prints the warnings of the plan that are not among the printed ones.
-func (d *deployment) printWarnings(printed []string) {
-	for _, warning := range d.Plan.Warnings {
-		if !slices.Contains(printed, warning) {
-			d.Report.Warnf("%s", warning)
-		}
-	}
 }
 
 // forgetImages removes the images of the services that have left the file from the record.

@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/once"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/exposure"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
@@ -35,7 +36,9 @@ func (a *Announcer) reportExposure(ctx context.Context, e exposure.Exposure) {
 		a.Report.Warnf("%s", warning)
 	}
 	for _, note := range e.Notes() {
-		a.Report.Note(note)
+		if a.Once.IsNew(once.Key("", note)) {
+			a.Report.Note(note)
+		}
 	}
 }
 

@@ -94,6 +94,8 @@ type Plan struct {
 	Volumes  []Volume
 	Mounts   Mounts
 	Warnings []string
+	// Origins has an entry for each of the Warnings that begins with the position of a setting.
+	Origins map[string]Origin
 	Prefixed []Prefixed
 	// DatabaseMounts are the mount paths at which Options.OneOff can write to the files of a known database.
 	DatabaseMounts []string

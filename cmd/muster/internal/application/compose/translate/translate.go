@@ -63,6 +63,7 @@ func Translate(p *project.Project, options Options) (*Plan, error) {
 		byName:  map[string]*service{},
 		claims:  map[string]*claim{},
 	}
+	t.plan.Origins = map[string]Origin{}
 	t.plan.BelowLevel5 = options.BelowLevel5
 	t.listServices()
 	if options.Mounts.Only != nil {
@@ -117,7 +118,10 @@ func (t *translator) warn(at project.Path, format string, args ...any) {
 	if t.omitsWarning(at) {
 		return
 	}
-	t.plan.Warnings = appendNew(t.plan.Warnings, t.project.Describe(at, fmt.Sprintf(format, args...)))
+	message := fmt.Sprintf(format, args...)
+	text := t.project.Describe(at, message)
+	t.plan.Warnings = appendNew(t.plan.Warnings, text)
+	t.plan.Origins[text] = originOf(at, message)
 }
 
 // advice chooses between the remedies for a user of `up`, of a Git source and of the dashboard.

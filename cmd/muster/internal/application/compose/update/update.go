@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/once"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
@@ -30,6 +31,8 @@ import (
 type Update struct {
 	scope.Scope
 	Report *report.Output
+	// Once reports what a project needs to hear only once.
+	Once *once.Log
 	// Local is nil in a cluster.
 	Local *workstation.Machine
 	File  *types.Project
