@@ -12,8 +12,12 @@ import (
 // anyOtherUser stands for all users except root, between which Pod Security does not distinguish.
 const anyOtherUser = 65534
 
-// GrantUsers returns the users with which Pod Security admits a pod's container. r is a request to create a pod.
-func (c *Chain) GrantUsers(r *Request, pod *corev1.Pod, container string) (agentexec.Grant, error) {
+// GrantUsers returns the users with which Pod Security admits a pod's container. r is a request to create the pod.
+func (c *Chain) GrantUsers(r *Request, container string) (agentexec.Grant, error) {
+	pod, ok := r.Object.(*corev1.Pod)
+	if !ok {
+		return agentexec.Grant{}, nil
+	}
 	security := c.For(r.Kind, "").named([]string{"PodSecurity"}, false)
 	r.Warn = func(string) {}
 	r.Annotate = func(_, _ string) {}

@@ -4,16 +4,16 @@ import (
 	"context"
 	"fmt"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/model/agentexec"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
+	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
 // GrantUsers decides which users the caller may act as in a container of the target pod: those with which the caller
 // could create the pod. Only the agent can resolve a user's name, so the decision covers all users.
-func (s *Service) GrantUsers(ctx context.Context, t Target, pod *corev1.Pod, container string) (grant agentexec.Grant, err error) {
+func (s *Service) GrantUsers(ctx context.Context, t Target, pod registry.Object, container string) (grant agentexec.Grant, err error) {
 	t.Subresource = ""
 	err = s.authorize(ctx, "create", Target{Kind: t.Kind, Namespace: t.Namespace}, nil)
 	if apierrors.IsForbidden(err) {
@@ -24,7 +24,7 @@ func (s *Service) GrantUsers(ctx context.Context, t Target, pod *corev1.Pod, con
 		return grant, err
 	}
 	_, err = s.committer.commit(ctx, false, func(p *plan) (_ Outcome, err error) {
-		grant, err = s.admission.GrantUsers(s.request(ctx, p, admission.Create, t, nil, nil), pod, container)
+		grant, err = s.admission.GrantUsers(s.request(ctx, p, admission.Create, t, pod, nil), container)
 		return Outcome{operation: -1}, err
 	})
 	return grant, err
