@@ -24,7 +24,7 @@ var (
 )
 
 // mountLocal mounts the client's files. Files that no service writes go into a Secret or an image, and follow every
-// change. The other files go into a PVC, once.
+// change. The other files go into a PVC.
 func (c *container) mountLocal(m mount) {
 	c.addSource(m.Target, m.Source)
 	short := c.project.Local[m.Source]
@@ -96,6 +96,9 @@ func (c *container) mountWritten(m mount, root string) {
 	isFirst := c.claims[c.directory(root).Claim] == nil
 	claim := c.mountCopy(m, root)
 	state := "is copied only once " + c.advice("(unless you use :ro or --directories in-place)", "(with :ro, it follows commits)", "(unless you use :ro)")
+	if !c.options.BelowLevel6 {
+		state = "is a copy, which gets your edits " + c.advice("with up, restart and start", "with each commit", "with each deployment")
+	}
 	if claim.Upload == "" {
 		state = "does not exist, and is not created"
 	}

@@ -43,7 +43,11 @@ func (t *translator) translateSources() *Plan {
 			t.buildPod(p)
 		}
 	}
-	return &Plan{Mounts: t.plan.Mounts}
+	plan := &Plan{Mounts: t.plan.Mounts}
+	for _, name := range sortedKeys(t.claims) {
+		plan.Volumes = append(plan.Volumes, t.claims[name].Volume)
+	}
+	return plan
 }
 
 // addSource begins the description of a mount. local is empty for a secret or config that is not a file.
