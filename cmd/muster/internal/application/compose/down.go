@@ -97,7 +97,7 @@ func (c *Client) tearDown(ctx context.Context, v *watched.View, r removal, confi
 	if err := c.forgetRemoved(ctx, before, r); err != nil {
 		return err
 	}
-	if err := c.rememberHostnames(ctx, v); err != nil {
+	if err := c.rememberHostnames(ctx, v, r.units); err != nil {
 		return err
 	}
 	for _, u := range r.shared {

@@ -2,12 +2,12 @@ package compose
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/hostnames"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/internal/model/numbering"
@@ -26,10 +26,8 @@ func (d *deployment) keepHostnames(ctx context.Context) error {
 	}
 	kept := d.client.keptHostnames(d.Before, d.remembered)
 	d.remembered.Hostnames = kept
-	for _, u := range d.Deployed(d.View.Now()) {
-		if err := d.control.KeepHostnames(ctx, d.View, u, kept); err != nil {
-			return fmt.Errorf("service %s: %w", u.Name(), err)
-		}
+	if err := d.control.KeepAllHostnames(ctx, d.View, d.Deployed(d.View.Now()), kept); err != nil {
+		return err
 	}
 	for _, u := range d.Units {
 		scheme := kept.SchemeOf(d.Project, u)
@@ -43,8 +41,16 @@ func (d *deployment) keepHostnames(ctx context.Context) error {
 	return nil
 }
 
-// rememberHostnames copies the hostnames to the record, which outlasts the workloads.
-func (c *Client) rememberHostnames(ctx context.Context, v *watched.View) error {
+// rememberHostnames precedes a removal. An undo finds the hostnames on the workloads, and `up` finds them in the record.
+func (c *Client) rememberHostnames(ctx context.Context, v *watched.View, removed []*unit.Unit) error {
+	r, _ := c.record(v.Now()) // A damaged record must not prevent a removal.
+	if err := c.control().KeepAllHostnames(ctx, v, removed, r.Hostnames); err != nil {
+		return err
+	}
+	return c.recordHostnames(ctx, v)
+}
+
+func (c *Client) recordHostnames(ctx context.Context, v *watched.View) error {
 	stored := v.Now()[c.RecordKey()]
 	r, damage := c.record(v.Now())
 	kept := c.keptHostnames(v.Now(), r)

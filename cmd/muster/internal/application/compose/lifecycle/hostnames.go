@@ -2,8 +2,10 @@ package lifecycle
 
 import (
 	"context"
+	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/hostnames"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
@@ -14,9 +16,19 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// KeepHostnames gives the workload of an earlier release its numbering.Scheme, so that new pods get the hostnames of its
+// KeepAllHostnames calls keepHostnames for each unit.
+func (c *Controller) KeepAllHostnames(ctx context.Context, v *watched.View, units []*unit.Unit, remembered hostnames.Kept) error {
+	for _, u := range units {
+		if err := c.keepHostnames(ctx, v, u, remembered); err != nil {
+			return fmt.Errorf("service %s: %w", u.Name(), err)
+		}
+	}
+	return nil
+}
+
+// keepHostnames gives the workload of an earlier release its numbering.Scheme, so that new pods get the hostnames of its
 // present pods. It restarts nothing. remembered may be nil.
-func (c *Controller) KeepHostnames(ctx context.Context, v *watched.View, u *unit.Unit, remembered hostnames.Kept) error {
+func (c *Controller) keepHostnames(ctx context.Context, v *watched.View, u *unit.Unit, remembered hostnames.Kept) error {
 	if numbering.Of(u.Workload, nil) != nil || u.Workload.GetDeletionTimestamp() != nil {
 		return nil
 	}
@@ -28,11 +40,12 @@ func (c *Controller) KeepHostnames(ctx context.Context, v *watched.View, u *unit
 	for key, value := range scheme.Annotations() {
 		values[key] = value
 	}
-	if err := c.Write(ctx, v, u, txn.PatchOp(u.Workload, txn.MetadataPatch("annotations", values))); err != nil {
-		return err
+	_, err := c.API.Transact(ctx, txn.PatchOp(u.Workload, txn.MetadataPatch("annotations", values)))
+	if txn.Ignore(err, apierrors.IsNotFound) != nil {
+		return txn.Reason(err)
 	}
 	// The caller's next step needs the annotations, and a status that belongs to them.
-	_, err := v.Within(ctx, verdict.TransientTimeout, func(s watched.Snapshot) bool {
+	_, err = v.Within(ctx, verdict.TransientTimeout, func(s watched.Snapshot) bool {
 		w := s[watched.KeyOf(u.Workload)]
 		if w == nil || numbering.Of(w, nil) == nil {
 			return w == nil

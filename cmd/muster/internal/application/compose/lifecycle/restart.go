@@ -15,7 +15,7 @@ import (
 
 // Restart restarts a unit's services among names. The services in reruns may repeat finished work.
 func (c *Controller) Restart(ctx context.Context, v *watched.View, u *unit.Unit, names, reruns []string) error {
-	if err := c.KeepHostnames(ctx, v, u, nil); err != nil {
+	if err := c.keepHostnames(ctx, v, u, nil); err != nil {
 		return err
 	}
 	s := v.Now()

@@ -26,7 +26,7 @@ import (
 
 // Resume starts a unit's services among names that are stopped, have exited or wait for a restart.
 func (c *Controller) Resume(ctx context.Context, v *watched.View, u *unit.Unit, names []string) error {
-	if err := c.KeepHostnames(ctx, v, u, nil); err != nil {
+	if err := c.keepHostnames(ctx, v, u, nil); err != nil {
 		return err
 	}
 	observed := u.Workload

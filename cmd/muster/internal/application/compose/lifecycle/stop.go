@@ -71,7 +71,7 @@ func inReverseOrder(ctx context.Context, units []*unit.Unit, do func(context.Con
 
 // StopServices stops a unit's services among names. The pods stay only if they run other services.
 func (c *Controller) StopServices(ctx context.Context, v *watched.View, u *unit.Unit, names []string, grace *int64) (err error) {
-	if err := c.KeepHostnames(ctx, v, u, nil); err != nil {
+	if err := c.keepHostnames(ctx, v, u, nil); err != nil {
 		return err
 	}
 	pods := workload.Pods(v.Now(), u.Workload)
