@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/musterhq/muster/internal/model/clientinfo"
+	"github.com/musterhq/muster/internal/model/composemeta"
+	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 	"github.com/musterhq/muster/internal/model/rollout"
 )
@@ -26,6 +28,9 @@ func Combine(changes []Change) Change {
 	positions := map[instance]int{}
 	for _, c := range changes {
 		for _, d := range c.Objects {
+			if d.onlyKeepsHostnames() {
+				continue
+			}
 			id := instance{d.Key(), string(d.object().GetUID())}
 			if at, seen := positions[id]; seen {
 				out.Objects[at] = out.Objects[at].then(d)
@@ -37,6 +42,22 @@ func Combine(changes []Change) Change {
 	}
 	out.Objects = slices.DeleteFunc(out.Objects, func(d Delta) bool { return d.object() == nil })
 	return withoutRecords(out)
+}
+
+// onlyKeepsHostnames reports whether a write only records the hostnames that the pods of a Compose service have. The
+// former state had those hostnames too, so an undo must leave them.
+func (d Delta) onlyKeepsHostnames() bool {
+	if d.Before == nil || d.After == nil || d.Deletes() || !composemeta.Managed(d.Before) {
+		return false
+	}
+	if numbering.Of(d.Before, nil) != nil || numbering.Of(d.After, nil) == nil {
+		return false
+	}
+	after := d.After.DeepCopy()
+	for _, key := range numbering.Keys() {
+		unset(after, "metadata", "annotations", key)
+	}
+	return reflect.DeepEqual(objectdiff.Visible(d.Before.Object), objectdiff.Visible(after.Object))
 }
 
 // then adds a later write of the same object. The result is empty if the object was created and deleted.
