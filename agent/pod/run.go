@@ -32,14 +32,16 @@ func (w *worker) runContainers(ctx context.Context, pod *corev1.Pod, a *plan.Act
 	if starting { // Devices are not part of admission, because a hung plugin would then block all new pods.
 		err = w.eachProvider(ctx, pod, func(p device.Provider) error { return p.Prepare(ctx, pod) })
 	}
-	if err != nil && ctx.Err() == nil {
+	mayBeFinal := err != nil
+	if err == nil {
+		err = w.prepare(ctx, pod, starting)
+		_, mayBeFinal = errors.AsType[*runtime.SysctlError](err)
+	}
+	if mayBeFinal && ctx.Err() == nil {
 		p := w.setupFailed(pod, err)
 		if p.Step == plan.Finish {
 			return 0, w.finish(ctx, pod, p.Grace)
 		}
-	}
-	if err == nil {
-		err = w.prepare(ctx, pod, starting)
 	}
 	if err != nil {
 		w.publish(pod)
@@ -80,7 +82,7 @@ func (w *worker) eachProvider(ctx context.Context, pod *corev1.Pod, call func(de
 	return nil
 }
 
-// setupFailed decides what follows from an error of the pod's devices or volumes.
+// setupFailed decides what follows from an error of the pod's devices, sysctls or volumes.
 func (w *worker) setupFailed(pod *corev1.Pod, err error) plan.Plan {
 	o := w.observe(pod)
 	o.Done, o.SetupErr = plan.Run, err

@@ -19,3 +19,12 @@ func (e *CommandError) Error() string { return e.Cause.Error() }
 
 // Unwrap returns the cause.
 func (e *CommandError) Unwrap() error { return e.Cause }
+
+// SysctlError means that the kernel lacks one of a sandbox's sysctls, or rejects its value.
+type SysctlError struct{ Cause error }
+
+// Error implements error.
+func (e *SysctlError) Error() string { return e.Cause.Error() }
+
+// Unwrap returns the cause.
+func (e *SysctlError) Unwrap() error { return e.Cause }

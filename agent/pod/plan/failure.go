@@ -11,6 +11,8 @@ import (
 	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/driver"
+	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
 )
 
@@ -108,7 +110,7 @@ func runsOnce(spec *corev1.PodSpec) bool {
 		!slices.ContainsFunc(spec.InitContainers, func(c corev1.Container) bool { return !restart.Sidecar(&c) && mayRestart(c) })
 }
 
-// afterSetupError fails a pod that can never get its devices or volumes, unless it is running. Other errors are retried.
+// afterSetupError fails a pod that can never get its devices, sysctls or volumes, unless it is running. Other errors are retried.
 func (o *Observed) afterSetupError() Plan {
 	p := Plan{Step: Wait}
 	if o.Running() {
@@ -118,6 +120,10 @@ func (o *Observed) afterSetupError() Plan {
 		failure := rejection(e.Reason, e.Message)
 		failure.Rejected = !o.Found
 		return o.finish(failure, nil)
+	}
+	_, likeDocker := o.Pod.Annotations[dockercompat.ContainerOptions] // As in Kubernetes, other pods keep trying.
+	if e, ok := errors.AsType[*runtime.SysctlError](o.SetupErr); ok && likeDocker && !podstate.EverRan(o.Pod) {
+		return o.finish(rejection("SysctlInvalid", e.Error()), nil)
 	}
 	if errors.Is(o.SetupErr, driver.ErrDiscarded) {
 		// The pod can never start, and the PVC cannot be deleted while the pod waits for it.

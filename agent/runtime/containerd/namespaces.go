@@ -10,6 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/linux/nsfile"
 	"github.com/musterhq/muster/internal/linux/osthread"
 )
@@ -67,7 +68,7 @@ func (p pins) pin() (err error) {
 	}
 	for key, value := range p.sysctls {
 		if err := p.setSysctl(key, value); err != nil {
-			return err
+			return &runtime.SysctlError{Cause: err}
 		}
 	}
 	for _, kind := range p.kinds {

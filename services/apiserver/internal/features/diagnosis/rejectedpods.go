@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/rollout"
 )
 
 // rejectedPod returns the symptom of a pod that its node has not admitted, and whose controller keeps replacing the pod.
@@ -43,7 +44,10 @@ func (s *podRules) rejection(p *podGroup) *problem {
 		next:        "Change the pod template, or select nodes that can run the pods.",
 		command:     pods.of(p.pod).describe(),
 	}
-	if status.Reason == "SysctlForbidden" {
+	switch status.Reason {
+	case "SysctlInvalid":
+		out.next = "Correct or remove the sysctl."
+	case "SysctlForbidden":
 		out.next = "Remove the sysctl, or have an administrator add it to the nodes' setting allowed-unsafe-sysctls."
 		out.namesAdmin = true
 	}
@@ -58,7 +62,7 @@ func (s *podRules) lacksAdmittedPods(rejected *corev1.Pod) bool {
 		return owner.kind == daemonSets || owner.kind == statefulSets
 	}
 	set, _ := get[appsv1.ReplicaSet](s.scan, owner)
-	if set == nil {
+	if set == nil || s.isSuperseded(set) {
 		return false
 	}
 	missing := ptr.Deref(set.Spec.Replicas, 1)
@@ -71,4 +75,14 @@ func (s *podRules) lacksAdmittedPods(rejected *corev1.Pod) bool {
 		}
 	}
 	return missing > 0 && set.Status.ReadyReplicas < ptr.Deref(set.Spec.Replicas, 1)
+}
+
+// isSuperseded reports whether a ReplicaSet has an earlier template of its Deployment, which the user has already changed.
+func (s *podRules) isSuperseded(set *appsv1.ReplicaSet) bool {
+	owner := metav1.GetControllerOfNoCopy(set)
+	if owner == nil || owner.Kind != deployments.name {
+		return false
+	}
+	d, _ := get[appsv1.Deployment](s.scan, ownerRef(set.Namespace, owner))
+	return d != nil && rollout.NumberOf(set) < rollout.NumberOf(d)
 }

@@ -16,6 +16,11 @@ func TestPodsThatANodeRejects(t *testing.T) {
 	admitted := pod("web-3", "creationTimestamp: @0s,", "nodeName: n2,", waiting("ContainerCreating", ""))
 	const ofDaemonSet = `v1 Pod shop/agent-1 meta: {ownerReferences: [{apiVersion: apps/v1, kind: DaemonSet, name: agent, controller: true}]},
 		spec: {nodeName: n1}, status: {` + status + `}`
+	const deployment = `apps/v1 Deployment shop/web meta: {annotations: {deployment.kubernetes.io/revision: "2"}}, spec: {}`
+	revision := func(number int) string {
+		return fmt.Sprintf(`apps/v1 ReplicaSet shop/web-h meta: {annotations: {deployment.kubernetes.io/revision: "%d"},
+			ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: web, controller: true}]}, spec: {replicas: 1}`, number)
+	}
 	for name, c := range map[string]struct {
 		objects list
 		want    bool
@@ -24,7 +29,9 @@ func TestPodsThatANodeRejects(t *testing.T) {
 		"during the next attempt":   {list{set(1), rejected, unseen}, true},
 		"another node admits a pod": {list{set(1), rejected, admitted}, false},
 		"a replica is missing":      {list{set(2), rejected, admitted}, true},
-		"the template has changed":  {list{set(0), rejected}, false},
+		"no replicas":               {list{set(0), rejected}, false},
+		"the current revision":      {list{deployment, revision(2), rejected}, true},
+		"an earlier revision":       {list{deployment, revision(1), rejected}, false},
 		"long ago":                  {list{set(1), pod("web-1", "creationTimestamp: @11m,", "nodeName: n1,", status)}, false},
 		"DaemonSet":                 {list{ofDaemonSet}, true},
 	} {

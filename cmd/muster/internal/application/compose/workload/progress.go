@@ -18,7 +18,7 @@ import (
 )
 
 // lastingRejections are the reasons of rejected pods that depend only on the pod and on the node's configuration.
-var lastingRejections = []string{"SysctlForbidden", "AppArmor"}
+var lastingRejections = []string{"SysctlForbidden", "SysctlInvalid", "AppArmor"}
 
 // Progress is the state of a workload's current template.
 type Progress struct {
