@@ -101,6 +101,7 @@ func (c *Client) planOneOff(ctx context.Context, v *watched.View, file File, o R
 		return nil, fmt.Errorf("the name %s is in use: choose another --name, or remove the one-off container with `kubectl delete job`", o.Name)
 	}
 	d.NoDeps = true
+	d.Once.OneOff = o.Name
 	d.file.Translate = func(options translate.Options) (*translate.Plan, error) {
 		options.OneOff = &o.OneOff
 		return file.Translate(options)

@@ -21,6 +21,14 @@ const warnedField = "warned"
 
 const onceNote = "Warnings about the project's files are printed once. `muster compose up --dry-run` lists them again."
 
+// warnedIn returns the keys in the record's ConfigMap, which may be nil.
+func warnedIn(record sdk.Object) []string {
+	if stored, exists := record.(*corev1.ConfigMap); exists {
+		return strings.Fields(stored.Data[warnedField])
+	}
+	return nil
+}
+
 // warner prints the warnings of a plan, and remembers them for the project.
 type warner struct {
 	*update.Update
@@ -28,16 +36,18 @@ type warner struct {
 	remembers     bool
 	notesOverlaps bool
 	skipped       []string
+	// isPartial is true if the command names services, so that the server checks only some objects.
+	isPartial bool
 }
 
 // newWarner lets only `up` and `run` on the command line omit warnings. A Git source and the dashboard show just those of the
 // last deployment.
 func newWarner(up *update.Update, o UpOptions, mayRemember bool) warner {
-	w := warner{Update: up, skipped: o.Skip}
+	w := warner{Update: up, skipped: o.Skip, isPartial: len(o.Services) > 0}
 	w.remembers = mayRemember && o.isByHand() && !o.DryRun
 	w.notesOverlaps = mayRemember && o.isByHand() && !o.forRun
-	if stored, exists := up.Before[up.RecordKey()].(*corev1.ConfigMap); exists && w.remembers {
-		up.Once.Known = strings.Fields(stored.Data[warnedField])
+	if w.remembers {
+		up.Once.Known = warnedIn(up.Before[up.RecordKey()])
 	}
 	return w
 }
@@ -83,7 +93,8 @@ func (w warner) noteOverlaps() {
 func (w warner) save(ctx context.Context, complete bool) {
 	checked := func(service string) bool {
 		_, isDisabled := w.File.DisabledServices[service]
-		return complete && !isDisabled && !slices.Contains(w.skipped, service)
+		isOmitted := isDisabled || slices.Contains(w.skipped, service) || (service == "" && w.isPartial)
+		return complete && !isOmitted
 	}
 	if !w.remembers || slices.Equal(w.Once.Merge(w.Once.Known, checked), w.Once.Known) {
 		return
@@ -92,7 +103,7 @@ func (w warner) save(ctx context.Context, complete bool) {
 	if err != nil {
 		return
 	}
-	keys := w.Once.Merge(strings.Fields(stored.Data[warnedField]), checked)
+	keys := w.Once.Merge(warnedIn(stored), checked)
 	patch := txn.JSON(map[string]any{"data": map[string]string{warnedField: strings.Join(keys, " ")}})
 	_, _ = w.API.Transact(ctx, txn.PatchOp(stored, []byte(patch)))
 }

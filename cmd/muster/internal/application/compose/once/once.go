@@ -13,6 +13,9 @@ import (
 // maxKeys bounds what a project stores. The messages beyond it are repeated.
 const maxKeys = 2000
 
+// oneOffs replaces the service in the keys of the messages that name a one-off container. No later command checks those.
+const oneOffs = "(run)"
+
 // Key identifies a message without revealing its text. service is "" for a message about the whole project.
 func Key(service, text string) string {
 	return fmt.Sprintf("%s:%.6x", service, sha256.Sum256([]byte(text)))
@@ -23,6 +26,8 @@ type Log struct {
 	Output *report.Output
 	// Known has the keys that the project has stored. It is empty for a command that prints all messages.
 	Known []string
+	// OneOff is the name of the deployment's one-off container, or "". That name differs in each run.
+	OneOff string
 
 	current []string
 }
@@ -35,7 +40,12 @@ func (l *Log) IsNew(key string) bool {
 
 // Warnf prints a warning about the whole project, if it is new.
 func (l *Log) Warnf(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); l.IsNew(Key("", text)) {
+	text := fmt.Sprintf(format, args...)
+	key := Key("", text)
+	if l.OneOff != "" && strings.Contains(text, l.OneOff) {
+		key = Key(oneOffs, strings.ReplaceAll(text, l.OneOff, ""))
+	}
+	if l.IsNew(key) {
 		l.Output.Warnf("%s", text)
 	}
 }
@@ -45,7 +55,7 @@ func (l *Log) Warnf(format string, args ...any) {
 func (l *Log) Merge(stored []string, checked func(service string) bool) []string {
 	keys := slices.DeleteFunc(slices.Clone(stored), func(key string) bool {
 		service, _, _ := strings.Cut(key, ":")
-		return checked(service)
+		return service != oneOffs && checked(service)
 	})
 	keys = append(keys, l.current...)
 	slices.Sort(keys)
