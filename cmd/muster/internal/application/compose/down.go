@@ -152,11 +152,11 @@ func (c *Client) disposableRecord(s watched.Snapshot, deleted []sdk.Object) sdk.
 		return nil
 	}
 	r, err := c.record(s)
-	if err != nil || r.Node != "" || len(r.Domains) > 0 {
+	if err != nil || r.Node != "" || len(r.Domains) > 0 || (len(r.Skip) > 0 && !r.FromGit) {
 		return nil
 	}
 	keepsData := len(watched.All[*corev1.PersistentVolumeClaim](s)) > len(deleted) // It may be in an external volume.
-	if len(r.Hostnames) > 0 && keepsData {
+	if keepsData && (len(r.Hostnames) > 0 || len(warnedIn(stored)) > 0) {
 		return nil
 	}
 	for _, image := range r.Images {

@@ -47,6 +47,19 @@ func TestWarningsArePrintedOnce(t *testing.T) {
 	})
 }
 
+func TestWarningsAreRememberedAsLongAsTheData(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = `{services: {web: {image: runs, cpu_shares: 5, volumes: ["data:/data"]}}, volumes: {data: {}}}`
+		c.must(c.up(file, options{}))
+		c.down(c.load(file), compose.DownOptions{})
+		c.must(c.up(file, options{}))
+		c.prints("!cpu_shares")
+		c.down(c.load(file), compose.DownOptions{Volumes: true})
+		c.must(c.up(file, options{}))
+		c.prints("cpu_shares")
+	})
+}
+
 func TestOnlyWorkersThatOverlapAreNamed(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		c.must(c.up(`
@@ -66,6 +79,9 @@ func TestSkipIsRemembered(t *testing.T) {
 		const file = "services: {web: {image: runs" + socket + "}, a: {image: runs}, b: {image: runs}}"
 		c.must(c.up(file, options{Skip: []string{"a", "web:/s"}}))
 		c.expect("+b +web")
+		c.down(c.load(file), compose.DownOptions{})
+		c.must(c.up(file, options{}))
+		c.takeEvents()
 		c.must(c.up(file, options{Skip: []string{"b"}}))
 		c.must(c.up(file, options{}))
 		c.prints("a: skipped", "b: skipped")
