@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/agent/volume/kubeletdir"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/process/wait"
 )
@@ -101,6 +102,10 @@ func (s *Set) SetUp(ctx context.Context, pod *corev1.Pod, starting bool, failed 
 			return err
 		}
 	}
+	if err := s.seedFiles(ctx, pod, paths); err != nil && starting {
+		failed(err)
+		return err
+	}
 	s.Cache.Settle()
 	if !s.Ready() {
 		s.Expose(pod, paths)
@@ -115,10 +120,14 @@ func (s *Set) UpdateLive(ctx context.Context, pod *corev1.Pod) error {
 	if err := s.Cache.RenewSecrets(ctx, pod); err != nil {
 		return err
 	}
+	if !s.Ready() && len(dockercompat.SeededFiles(pod.Annotations, &pod.Spec)) > 0 { // The agent has just started.
+		_ = s.SetUp(ctx, pod, false, func(error) {}) // It has reported its errors.
+	}
 	if err := volume.UpdateLive(ctx, s.VolumesDir(), pod, s.Cache); err != nil {
 		s.Event(pod, corev1.EventTypeWarning, "FailedMount", "%v", err)
 	}
-	return nil
+	_ = s.seedFiles(ctx, pod, s.paths) // It has reported its errors.
+	return ctx.Err()
 }
 
 // checkHostPaths returns an error if a host path lacks the data that it had.

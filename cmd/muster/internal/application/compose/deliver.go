@@ -123,9 +123,22 @@ func (d *delivery) prepare(ctx context.Context, s watched.Snapshot, names []stri
 	if err := d.checkVolumes(ctx, s); err != nil {
 		return err
 	}
+	if !d.plan.IsEmpty() {
+		if err := d.resolveConflicts(ctx, s, names, translated.Mounts.Sources); err != nil {
+			return err
+		}
+	}
 	err = images.Upload(ctx, d.plan)
 	if errors.Is(err, image.ErrDenied) {
 		return fmt.Errorf("%w: %s", err, d.registryAdvice())
+	}
+	return err
+}
+
+func (d *delivery) resolveConflicts(ctx context.Context, s watched.Snapshot, names []string, sources []*translate.Source) error {
+	kept, err := d.keptFiles(ctx, s, names, sources)
+	for _, m := range kept {
+		d.plan.KeepChanged(m)
 	}
 	return err
 }

@@ -34,8 +34,9 @@ func (c *Client) RollBack(ctx context.Context, request revision.Request, content
 		options.Paste = &Paste{Input: content.Input, Unset: content.Unset}
 	}
 	err := c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
-		content.Objects = edits.RenameReplaced(v.Now(), content.Objects)
-		file, err := c.fileOf(content, c.wouldRepeat(v.Now(), request.Restores))
+		var renamed []string
+		content.Objects, renamed = edits.RenameReplaced(v.Now(), content.Objects)
+		file, err := c.fileOf(content, c.wouldRepeat(v.Now(), request.Restores, renamed))
 		if err != nil {
 			return err
 		}
@@ -56,8 +57,8 @@ func (c *Client) RollBack(ctx context.Context, request revision.Request, content
 }
 
 // wouldRepeat returns the workloads that have completed in a revision, and would run again because they no longer have
-// a record of that.
-func (c *Client) wouldRepeat(s watched.Snapshot, number int) map[string]bool {
+// a record of that, or because they are among those whose templates are changed.
+func (c *Client) wouldRepeat(s watched.Snapshot, number int, changed []string) map[string]bool {
 	record := c.recordIn(s)
 	target := record.Revision(number)
 	if target == nil {
@@ -69,7 +70,8 @@ func (c *Client) wouldRepeat(s watched.Snapshot, number int) map[string]bool {
 	}
 	for _, u := range c.Deployed(s) {
 		key := watched.KeyOf(u.Workload).String()
-		if slices.ContainsFunc(completion.Of(u.Workload), func(run completion.Run) bool { return run.Template == target.Completed[key] }) {
+		hasRecord := slices.ContainsFunc(completion.Of(u.Workload), func(run completion.Run) bool { return run.Template == target.Completed[key] })
+		if hasRecord && !slices.Contains(changed, key) {
 			delete(repeated, key)
 		}
 	}

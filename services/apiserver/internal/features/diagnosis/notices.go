@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/poddata"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -123,7 +124,7 @@ func (s *noticeRules) sharedInUpdates(d *appsv1.Deployment) string {
 		return ""
 	}
 	for _, l := range poddata.Of(&d.Spec.Template.Spec) {
-		if l.Kind != poddata.Claim || !l.Writable {
+		if l.Kind != poddata.Claim || !l.Writable || dockercompat.IsSeeded(&d.Spec.Template, l.Volume) {
 			continue
 		}
 		claim, _ := get[corev1.PersistentVolumeClaim](s.scan, ref{claims, d.Namespace, l.Name})

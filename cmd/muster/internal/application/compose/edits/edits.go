@@ -1,4 +1,4 @@
-// Package edits gives deployed services the edited files of their read-only mounts, secrets and configs, and changes
+// Package edits gives deployed services the edited files of their mounts, secrets and configs, and changes
 // nothing else. See DESIGN.md.
 package edits
 
@@ -25,7 +25,11 @@ type Mount struct {
 	*translate.Source
 	Unit    *unit.Unit
 	Service string
+	// Claim is the PVC of a writable file, or "".
+	Claim string
 
+	// isSeeded is true for a writable file. volume and subPath then describe the file's source.
+	isSeeded  bool
 	container *corev1.Container
 	volume    corev1.Volume
 	subPath   string
@@ -95,11 +99,27 @@ func mountsOf(deployed []*unit.Unit, sources []*translate.Source) (mounts []Moun
 				if i := slices.IndexFunc(sources, isSource); i >= 0 {
 					m.Source = sources[i]
 				}
-				mounts = append(mounts, m)
+				mounts = append(mounts, m.withSeed())
 			}
 		}
 	}
 	return mounts
+}
+
+// withSeed replaces the volume of a writable file with that of its source.
+func (m Mount) withSeed() Mount {
+	template := workload.Template(m.Unit.Workload)
+	seed, isSeeded := seedOf(template.Annotations, &template.Spec, m.Container, m.Target)
+	if !isSeeded {
+		return m
+	}
+	if claim := m.volume.PersistentVolumeClaim; claim != nil {
+		m.Claim = claim.ClaimName
+	}
+	m.isSeeded = true
+	m.volume = seed
+	m.subPath = translate.Content
+	return m
 }
 
 // serviceOf returns the service of a container or of its pre_start hook.
@@ -127,6 +147,9 @@ func (p *Plan) compareSecret(s watched.Snapshot, m Mount, all []Mount) {
 		return other.volume.Secret != nil && other.volume.Secret.SecretName == name && other.Name != m.Name
 	})
 	data, index := translate.Pack(m.Files, m.subPath)
+	if m.isSeeded {
+		data, index = m.Seed()
+	}
 	switch {
 	case m.IsRead && old != nil && reflect.DeepEqual(itemsOf(old, m), index.Items) && maps.EqualFunc(old.Data, data, bytes.Equal):
 	case m.IsLarge, m.IsRead && isShared:
@@ -174,10 +197,10 @@ func (m Mount) liveSecret(name string, data map[string][]byte, index dockercompa
 
 func (p *Plan) replaceVolume(m Mount) {
 	switch {
+	case m.isSeeded, !m.IsLarge && m.Secret == nil:
+		p.skip(m)
 	case m.IsLarge:
 		p.Volumes = append(p.Volumes, &Volume{Mount: m})
-	case m.Secret == nil || m.Secret.Labels[translate.LabelService] == "":
-		p.skip(m)
 	default:
 		data, index := translate.Pack(m.Files, translate.SubPathIn(m.container, m.Target))
 		p.Volumes = append(p.Volumes, &Volume{Mount: m, New: m.liveSecret(m.Secret.Name, data, index)})

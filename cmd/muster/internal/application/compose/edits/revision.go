@@ -23,9 +23,7 @@ import (
 func (p *Plan) Revise(objects []json.RawMessage) (revised []json.RawMessage, err error) {
 	byKey := map[string]json.RawMessage{}
 	for _, raw := range objects {
-		var o metav1.PartialObjectMetadata
-		_ = json.Unmarshal(raw, &o) // A rollback reports a damaged object.
-		byKey[watched.Key{Kind: o.Kind, Name: o.Name}.String()] = raw
+		byKey[keyOf(raw)] = raw
 	}
 	add := func(secret *corev1.Secret) {
 		byKey[watched.KeyOf(secret).String()] = json.RawMessage(txn.JSON(manifest(secret).Fields))
@@ -54,10 +52,11 @@ func (p *Plan) Revise(objects []json.RawMessage) (revised []json.RawMessage, err
 }
 
 // RenameReplaced prepares an earlier revision for a rollback. It gives another name to each Secret whose files have been
-// replaced since, so that new pods get the earlier files, and the present pods keep theirs until then.
-func RenameReplaced(s watched.Snapshot, objects []json.RawMessage) []json.RawMessage {
-	objects = slices.Clone(objects)
-	for _, raw := range slices.Clone(objects) {
+// replaced since, so that new pods get the earlier files, and the present pods keep theirs until then. It also
+// returns the keys of the objects that it has changed.
+func RenameReplaced(s watched.Snapshot, stored []json.RawMessage) (objects []json.RawMessage, changed []string) {
+	objects = slices.Clone(stored)
+	for _, raw := range stored {
 		wanted := &corev1.Secret{}
 		if json.Unmarshal(raw, wanted) != nil || wanted.Kind != "Secret" {
 			continue
@@ -70,7 +69,18 @@ func RenameReplaced(s watched.Snapshot, objects []json.RawMessage) []json.RawMes
 			objects[i] = bytes.ReplaceAll(objects[i], []byte(wanted.Name), []byte(name))
 		}
 	}
-	return objects
+	for i, raw := range objects {
+		if !bytes.Equal(raw, stored[i]) {
+			changed = append(changed, keyOf(raw))
+		}
+	}
+	return objects, changed
+}
+
+func keyOf(raw json.RawMessage) string {
+	var o metav1.PartialObjectMetadata
+	_ = json.Unmarshal(raw, &o) // A rollback reports a damaged object.
+	return watched.Key{Kind: o.Kind, Name: o.Name}.String()
 }
 
 // isTaken reports whether the Secret with a name has other files than wanted, because one of the two was delivered.

@@ -27,6 +27,8 @@ type File struct {
 	Mode    fs.FileMode
 	// Owner is UID:GID if other users cannot read the file, and otherwise empty.
 	Owner string
+	// LocalOwner is UID:GID on Linux, and otherwise empty.
+	LocalOwner string
 }
 
 // Stat is os.Stat, but a path that leads through a dangling symlink is an error instead of missing. The symlink's
@@ -80,7 +82,7 @@ func (p *Project) ReadTree(root string) (files []File, err error) {
 			size += info.Size()
 			content, err := os.ReadFile(name)
 			mode, owner := permissions(info)
-			files = append(files, File{Path: relative, Content: content, Mode: mode, Owner: owner})
+			files = append(files, File{Path: relative, Content: content, Mode: mode, Owner: owner, LocalOwner: ownerOf(info)})
 			return err
 		}
 		if !info.IsDir() {

@@ -23,8 +23,8 @@ var (
 	stateFile = pattern(`(\.(db|sqlite3?|log)|acme\.json)$`)
 )
 
-// mountLocal mounts the client's files. Files that no service writes go into a Secret or an image, and follow every
-// change. The other files go into a PVC.
+// mountLocal mounts the client's files. Read-only paths go into a Secret or an image, a small writable file is seeded from
+// a Secret, and the other files go into a PVC.
 func (c *container) mountLocal(m mount) {
 	c.addSource(m.Target, m.Source)
 	short := c.project.Local[m.Source]
@@ -73,6 +73,8 @@ func (c *container) mountUnwritten(m mount, root string) {
 		c.reject(m.at, "%v", err)
 	case err != nil:
 		c.reject(m.at, "cannot read %s: %v; make it readable, or mount an absolute path of a node", short, err)
+	case !m.ReadOnly && c.pod.level6 && len(files) == 1:
+		c.mountSeeded(m, files[0])
 	default:
 		if !m.ReadOnly {
 			c.warn(m.at, "%s is mounted read-only; add :ro, or mount its directory if the service writes to the file", short)

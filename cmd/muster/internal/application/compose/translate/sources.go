@@ -29,6 +29,8 @@ type Source struct {
 	IsRead, IsLarge bool
 	Files           []project.File
 	Directory       Directory
+	// SeedOwner is the owner of a writable file, or nil for root.
+	SeedOwner *dockercompat.Owner
 	// Secret is the planned Secret with the Files, or nil.
 	Secret *corev1.Secret
 }
@@ -56,6 +58,9 @@ func (c *container) addSource(target, local string) {
 	if local != "" {
 		relative, _ := filepath.Rel(c.project.WorkingDir, local) // A path on another drive keeps its name.
 		source.Name = filepath.ToSlash(cmp.Or(relative, local))
+		if filepath.IsLocal(relative) && relative != "." {
+			source.Name = "./" + source.Name
+		}
 	}
 	c.plan.Mounts.Sources = append(c.plan.Mounts.Sources, source)
 }
@@ -71,12 +76,18 @@ func Pack(files []project.File, subPath string) (map[string][]byte, dockercompat
 		key := strconv.Itoa(i)
 		data[key] = file.Content
 		index.Items = append(index.Items, corev1.KeyToPath{Key: key, Path: path.Join(subPath, file.Path), Mode: new(int32(file.Mode))})
-		var owner dockercompat.Owner
-		if _, err := fmt.Sscanf(file.Owner, "%d:%d", &owner.UID, &owner.GID); err == nil {
-			index.Owner = &owner
-		}
+		index.Owner = cmp.Or(parseOwner(file.Owner), index.Owner)
 	}
 	return data, index
+}
+
+// parseOwner returns nil for root, and for a text that is not UID:GID.
+func parseOwner(text string) *dockercompat.Owner {
+	var owner dockercompat.Owner
+	if _, err := fmt.Sscanf(text, "%d:%d", &owner.UID, &owner.GID); err != nil || owner == (dockercompat.Owner{}) {
+		return nil
+	}
+	return &owner
 }
 
 // SubPathIn returns the subPath of a container's mount of a Secret. A mount that has another inside it needs the whole

@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/internal/model/completion"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/model/rollout"
 )
@@ -100,5 +101,7 @@ func images(w prune.Object) (names []string) {
 }
 
 func writesData(w prune.Object) bool {
-	return slices.ContainsFunc(poddata.Of(&w.Template().Spec), func(l poddata.Location) bool { return l.Writable })
+	return slices.ContainsFunc(poddata.Of(&w.Template().Spec), func(l poddata.Location) bool {
+		return l.Writable && !dockercompat.IsSeeded(w.Template(), l.Volume)
+	})
 }

@@ -1,0 +1,26 @@
+package translate_test
+
+import (
+	"testing"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+)
+
+func TestWritableFile(t *testing.T) {
+	const mount = `volumes: ["./nginx.conf:/etc/nginx.conf"]`
+	checkWeb(t, map[string]string{
+		mount: `
+			Deployment seededFiles:{/etc/nginx.conf:seed-
+			Deployment !readOnly
+			Deployment maxSurge:1
+			Persistent mount:file
+			warnings with :ro, the service can move between nodes`,
+		mount + `, user: "70:71"`:          "Secret owner:{UID:70,GID:71}",
+		mount + `, scale: 2`:               "Deployment emptyDir\nPersistent !shop\nwarnings separate copy",
+		mount + `, deploy: {mode: global}`: "DaemonSet emptyDir\nPersistent !shop",
+	})
+	const compose = "services: {web: {image: app, " + mount + "}}"
+	for _, options := range []translate.Options{{BelowLevel6: true}, {KeptAtLevel5: []string{"web"}}} {
+		run(t, compose, options).expect(t, compose, "Deployment readOnly:true\nPersistent !shop\nSecret !live-files\nwarnings mounted read-only")
+	}
+}
