@@ -25,20 +25,6 @@ import (
 
 // translateWithMounts is the first translation. It decides how each relative path is mounted, and changes nothing.
 func (d *deployment) translateWithMounts(ctx context.Context) error {
-	if err := d.translateFirst(ctx); err != nil {
-		return err
-	}
-	if err := d.data.DropOutdatedCopies(ctx); err != nil {
-		return err
-	}
-	if err := d.data.PlanUploads(ctx); err != nil {
-		return err
-	}
-	return errors.Join(d.data.CheckInPlace(ctx), d.standbys.Check(ctx), d.checkRenewal())
-}
-
-// translateFirst reads no large directory.
-func (d *deployment) translateFirst(ctx context.Context) error {
 	d.data.OpenVolume = volumeOpener{Update: d.Update, client: d.client}.open
 	previous := data.Place{Node: d.remembered.Node, Directory: d.remembered.InPlace}
 	place, err := d.data.ChooseMounts(d.client.imageStore(ctx, d.Before), previous, d.Node)
@@ -50,7 +36,16 @@ func (d *deployment) translateFirst(ctx context.Context) error {
 		d.Node = place.Node
 		d.remembered.Node = place.Node
 	}
-	return d.translate()
+	if err := d.translate(); err != nil {
+		return err
+	}
+	if err := d.data.DropOutdatedCopies(ctx); err != nil {
+		return err
+	}
+	if err := d.data.PlanUploads(ctx); err != nil {
+		return err
+	}
+	return errors.Join(d.data.CheckInPlace(ctx), d.standbys.Check(ctx), d.checkRenewal())
 }
 
 // describeMounts adds to the output of a dry run.

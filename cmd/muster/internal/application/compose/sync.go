@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -46,20 +45,28 @@ func (c *Client) SyncDirectories(ctx context.Context, file *File, services []str
 		return nil
 	}
 	return c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
-		d := c.newDeployment(v, *file, UpOptions{})
-		err := d.readCluster(ctx)
-		if err == nil {
-			err = d.translateFirst(ctx)
-		}
-		if err != nil {
-			c.Report.Warnf("the changes of writable directories are not copied, because the project cannot be translated: %v", err)
-			return nil
-		}
-		units := c.UnitsOf(d.Before, services)
-		return d.data.Sync(ctx, func(claim string) bool {
-			return slices.ContainsFunc(units, func(u *unit.Unit) bool { return len(mountsOfClaim(specOf(u), claim)) > 0 })
-		})
+		return c.syncVolumes(ctx, v, *file, services)
 	})
+}
+
+// syncVolumes translates only the services' mounts, so that the rest of the file may have errors.
+func (c *Client) syncVolumes(ctx context.Context, v *watched.View, file File, services []string) error {
+	d := c.newDeployment(v, file, UpOptions{})
+	d.data.OpenVolume = volumeOpener{Update: d.Update, client: c}.open
+	plan, err := file.Translate(translate.Options{
+		Namespace: c.Namespace,
+		Mounts:    translate.MountOptions{Uploads: true, Only: append([]string{}, services...)},
+		Names:     c.Names(d.Before),
+	})
+	if err != nil {
+		return nil //nolint:nilerr // The delivery of the other files reports the same error.
+	}
+	units := c.UnitsOf(d.Before, services)
+	mounted := slices.DeleteFunc(plan.Volumes, func(volume translate.Volume) bool {
+		return !slices.ContainsFunc(units, func(u *unit.Unit) bool { return len(mountsOfClaim(specOf(u), volume.Claim)) > 0 })
+	})
+	remembered, _ := c.record(d.Before) // Only `up` needs a readable record.
+	return d.data.Sync(ctx, mounted, remembered.FromGit)
 }
 
 func specOf(u *unit.Unit) *corev1.PodSpec {
@@ -106,23 +113,25 @@ func (o volumeOpener) open(ctx context.Context, claim string, entries []string, 
 			volume.Mounted = append(volume.Mounted, m.SubPath)
 		}
 	}
+	if pod, container := findContainer(volume, pods, claim, entries); pod != nil {
+		if err := o.use(pod, container, volume, do); err == nil || ctx.Err() != nil {
+			return err
+		}
+	}
+	return o.openInNewPod(ctx, claim, volume, do) // The container may have exited meanwhile, because it needs the edit.
+}
+
+// findContainer returns a running container that reaches all entries, or a nil pod. It sets the volume's path.
+func findContainer(volume *filesync.Volume, pods []*corev1.Pod, claim string, entries []string) (*corev1.Pod, string) {
 	for _, pod := range pods {
 		for _, c := range pod.Spec.Containers {
 			volume.Dir = mountPathOf(pod, &c, claim, entries)
-			if volume.Dir != "" && isSteady(pod, workload.Status(pod, c.Name)) {
-				return o.use(pod, c.Name, volume, do)
+			if volume.Dir != "" && workload.Status(pod, c.Name).State.Running != nil {
+				return pod, c.Name
 			}
 		}
 	}
-	return o.openInNewPod(ctx, claim, volume, do)
-}
-
-// steadyAfter is how long a container that has restarted must run before it is unlikely to exit during a copy.
-const steadyAfter = time.Minute
-
-func isSteady(pod *corev1.Pod, status *corev1.ContainerStatus) bool {
-	running := status.State.Running
-	return running != nil && !workload.Terminating(pod) && (status.RestartCount == 0 || time.Since(running.StartedAt.Time) > steadyAfter)
+	return nil, ""
 }
 
 // mayRun reports whether a container runs, or will start without a command of the user.

@@ -1,6 +1,8 @@
 package compose_test
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -91,6 +93,22 @@ func TestAnotherMountDoesNotReceiveTheEdit(t *testing.T) {
 	})
 }
 
+func TestEditReachesAServiceThatExitsDuringTheCopy(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.startWithRows(withDirectory)
+		c.writeRows("second")
+		client := c.client()
+		client.OpenFiles = func(container podexec.Container) containerfiles.Files {
+			if strings.Contains(container.Pod, "-cp-") {
+				return c.openFiles(container)
+			}
+			return containerfiles.Files{Run: func(context.Context, []string, podexec.Streams) error { return errors.New("container not found") }}
+		}
+		c.must(client.SyncDirectories(c.Context(), c.load(withDirectory), []string{"db"}))
+		c.volumeHas("base/rows", "second")
+	})
+}
+
 func TestSyncDirectoriesCopiesOnlyForTheSelectedServices(t *testing.T) {
 	const file = `services: {db: {image: runs, volumes: ["./state/db:/data"]}, web: {image: runs}}`
 	simulate(t, func(c *cluster) {
@@ -100,7 +118,14 @@ func TestSyncDirectoriesCopiesOnlyForTheSelectedServices(t *testing.T) {
 		c.must(c.client().SyncDirectories(c.Context(), c.load(file), []string{"web"}))
 		c.must(c.client().SyncDirectories(c.Context(), nil, []string{"db"}))
 		c.volumeHas("base/rows", "first")
+		rejected := strings.Replace(file, "web: {image: runs", "web: {image: runs, volumes: ['/var/run/docker.sock:/sock']", 1)
+		c.must(c.client().Restart(c.Context(), c.load(rejected), []string{"db"}, false))
+		c.volumeHas("base/rows", "second")
+
+		c.push(file)
+		c.writeRows("not committed")
 		c.must(c.client().SyncDirectories(c.Context(), c.load(file), []string{"db"}))
+		c.says("commit the files", true)
 		c.volumeHas("base/rows", "second")
 	})
 }

@@ -3,8 +3,6 @@ package data
 import (
 	"cmp"
 	"context"
-	"errors"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -79,18 +77,26 @@ func (p *Planner) copyChanges(ctx context.Context) error {
 	return nil
 }
 
-// Sync copies the local changes into the PVCs that have data and that isSelected accepts. It applies nothing else of the plan.
-func (p *Planner) Sync(ctx context.Context, isSelected func(claim string) bool) error {
+// Sync copies the local changes into the volumes that have data. A project of a Git source gets them only if a flag
+// decides conflicts, which the source cannot do.
+func (p *Planner) Sync(ctx context.Context, volumes []translate.Volume, fromGit bool) error {
 	s := p.syncer(ctx)
+	p.DryRun = fromGit && s != nil && s.Policy.Choice == conflict.Undecided
 	var errs []error
-	for _, v := range slices.DeleteFunc(p.Volumes(), func(v translate.Volume) bool { return !isSelected(v.Claim) }) {
-		if claim := update.ClaimIn(p.Before, v.Claim); p.follows(s, v) && update.HasData(claim) {
-			_, err := p.planChanges(ctx, s, p.newFill(v), claim)
-			errs = append(errs, err)
+	for _, v := range volumes {
+		claim := update.ClaimIn(p.Before, v.Claim)
+		if !p.follows(s, v) || !update.HasData(claim) {
+			continue
 		}
+		f := p.newFill(v)
+		hasChanged, err := p.planChanges(ctx, s, f, claim)
+		if hasChanged && p.DryRun {
+			p.Report.Warnf("your edits of %s do not reach the services, because a Git source deploys the project: commit the files", f)
+		}
+		errs = append(errs, err)
 	}
-	if err := errors.Join(errs...); err != nil {
-		return txn.Unchanged(err)
+	if err := txn.Unchanged(errs...); err != nil || p.DryRun {
+		return err
 	}
 	return p.copyChanges(ctx)
 }

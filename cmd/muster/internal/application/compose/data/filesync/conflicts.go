@@ -143,10 +143,10 @@ func (d *Directory) warnOfForeignFiles() {
 func (d *Directory) perform(ctx context.Context, t transfer, decided decision) error {
 	subject := "volume " + d.claim
 	if err := d.saveReplaced(ctx, t, decided.copied); err != nil {
-		return fmt.Errorf("save the service's version of the files in %s: %w", d.local.Name, err)
+		return fmt.Errorf("save the service's version: %w", err)
 	}
 	if err := t.run(ctx, decided.copied); err != nil {
-		return fmt.Errorf("copy the changes of %s into %s: %w", d.local.Name, subject, err)
+		return err
 	}
 	copied, deleted := d.names(decided.copied)
 	if len(copied) > 0 {

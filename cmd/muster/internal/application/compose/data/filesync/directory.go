@@ -18,7 +18,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 )
 
-// Opener calls do with access to a PVC. entries are the paths in the PVC that do uses.
+// Opener calls do with access to a PVC. entries are the paths in the PVC that do uses. If do fails, the Opener may
+// call it again with another container.
 type Opener func(ctx context.Context, claim string, entries []string, do func(*Volume) error) error
 
 // Syncer has what the directories of one command share.
@@ -155,21 +156,14 @@ func (d *Directory) Check(ctx context.Context, dryRun bool) error {
 	if dryRun || d.Unattended {
 		return nil
 	}
-	return d.inVolume(ctx, func(t transfer) error {
-		_, err := d.decide(t)
-		return err
-	})
+	return d.inVolume(ctx, func(transfer, decision) error { return nil })
 }
 
 // Apply copies the changes, and records the new base. It compares again, because the service may have written since Check.
 func (d *Directory) Apply(ctx context.Context) error {
 	var pending []threeway.Change
-	err := d.inVolume(ctx, func(t transfer) error {
-		decided, err := d.decide(t)
+	err := d.inVolume(ctx, func(t transfer, decided decision) error {
 		pending = decided.pending
-		if err != nil {
-			return err
-		}
 		return d.perform(ctx, t, decided)
 	})
 	if err != nil && d.Unattended && ctx.Err() == nil {
@@ -186,8 +180,8 @@ func (d *Directory) Apply(ctx context.Context) error {
 	return d.record(ctx, pending)
 }
 
-// inVolume calls do with the volume's side of the changes, if there are any.
-func (d *Directory) inVolume(ctx context.Context, do func(transfer) error) error {
+// inVolume compares the changes with the volume, if there are any, and calls do with the decision.
+func (d *Directory) inVolume(ctx context.Context, do func(transfer, decision) error) error {
 	if len(d.diff.Changes) == 0 {
 		return nil
 	}
@@ -195,18 +189,24 @@ func (d *Directory) inVolume(ctx context.Context, do func(transfer) error) error
 	for _, c := range d.diff.Changes {
 		entries = append(entries, c.Path)
 	}
-	var failure error
+	var rejection error
 	err := d.Open(ctx, d.claim, entries, func(v *Volume) error {
 		found, err := v.stat(ctx, d.diff.Changes)
-		if err == nil {
-			failure = do(transfer{Volume: v, local: d.local, remote: found})
+		if err != nil {
+			return err
+		}
+		t := transfer{Volume: v, local: d.local, remote: found}
+		var decided decision
+		decided, rejection = d.decide(t)
+		if rejection == nil {
+			err = do(t, decided)
 		}
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("compare %s with volume %s: %w", d.local.Name, d.claim, err)
+		return fmt.Errorf("copy the changes of %s into volume %s: %w", d.local.Name, d.claim, err)
 	}
-	return failure
+	return rejection
 }
 
 func (d *Directory) record(ctx context.Context, pending []threeway.Change) error {
