@@ -32,6 +32,14 @@ func TestAStoppedComposeServiceIsNoProblem(t *testing.T) {
 	}
 }
 
+func TestTheServiceOfAStoppedReplicaIsNoProblem(t *testing.T) {
+	const workload = `apps/v1 Deployment shop/web meta: {annotations: {muster-compose/stopped: "{}"}},
+		spec: {replicas: 0, template: {metadata: {labels: {app: web}}}}`
+	source := parse(t, workload, service("web", `app: web, muster.io/replica: "2"`), ingress("web", 80))
+	source.measured = traffic("no_endpoint", [2]int{9, 9}, [2]int{9, 9})
+	expect(t, find(source))
+}
+
 func TestOneOffsSendNoAlert(t *testing.T) {
 	const labels = `labels: {com.docker.compose.oneoff: "True", `
 	oneOff := func(jobStatus, podStatus string) list {
