@@ -67,6 +67,7 @@ func (o Options) validate(name string, spec *corev1.PodSpec, at *field.Path) fie
 	errs = append(errs, validateTimeout(o.StopTimeoutSeconds, at.Child("stopTimeoutSeconds"))...)
 	errs = append(errs, o.validateDevices(at)...)
 	errs = append(errs, o.validateTmpfs(c, at.Child("tmpfs"))...)
+	errs = append(errs, o.validateSeededFiles(spec, c, at.Child("seededFiles"))...)
 	return append(errs, o.Healthcheck.validate(at.Child("healthcheck"))...)
 }
 

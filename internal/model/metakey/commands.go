@@ -32,7 +32,7 @@ func commandKeys() []Key {
 		written(Label, ComposePublisher, pod, "The project of a pod that has a published Service"),
 		written(Annotation, ComposeServices, units, "The workload's Compose services"),
 		written(Annotation, ComposeStopped, units, "A user has stopped the service. A stopped DaemonSet also selects it as a node label"),
-		written(Annotation, ComposeMount, claim, "Whether the PVC is a `bind` mount or an `anonymous` volume"),
+		written(Annotation, ComposeMount, claim, "Whether the PVC is a `bind` mount, a writable `file` or an `anonymous` volume"),
 		written(Annotation, ComposeSourceDigest, claim, "The digest of the local files that were copied or ignored"),
 		written(Annotation, ComposeVolumeName, claim, "The volume's custom `name`, by which other projects in the namespace share the PVC"),
 		written(Annotation, ComposeUnfilled, claim, "The first copy into the PVC has not finished"),

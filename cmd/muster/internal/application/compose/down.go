@@ -202,7 +202,7 @@ func (c *Client) claimsToDelete(s watched.Snapshot, file *File, removed []*unit.
 		case bool(volume.External), len(o.Services) > 0 && !usedByRemoved:
 		case otherUser != "":
 			c.Report.Warnf("volume %s is kept, because %s uses it", claim.Name, otherUser)
-		case mount == translate.MountBind:
+		case mount == translate.MountBind, mount == translate.MountFile:
 			c.Report.Warnf("volume %s is kept, because it has the files of a bind mount, which Docker also keeps", claim.Name)
 		case file == nil, mount == translate.MountAnonymous, enabled[claim.Name], isDeclared && usedByRemoved:
 			claims = append(claims, claim)

@@ -179,6 +179,9 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.checkReplacements(ctx, results); err != nil {
 		return txn.Unchanged(err)
 	}
+	if err := markKeptFiles(ctx, d); err != nil {
+		return txn.Unchanged(err)
+	}
 	d.warnOfAbandonedVolumes()
 	if err := d.claimRevision(ctx); err != nil {
 		return txn.Unchanged(err)
@@ -211,6 +214,7 @@ func (d *deployment) apply(ctx context.Context) error {
 		return d.createUnits(ctx)
 	}
 	updated, startErr := d.startUnits(ctx)
+	d.client.reportReplacedFiles(ctx, d.Before, d.View.Now())
 	if startErr == nil {
 		startErr = d.control.RemoveAll(ctx, d.View, d.lateOrphans, d.client.Grace)
 	}

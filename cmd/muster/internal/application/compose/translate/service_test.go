@@ -84,7 +84,7 @@ func TestMounts(t *testing.T) {
 			Deployment mountPath:/b,name:data,subPath:x
 			Deployment type:Recreate
 			volumes Claim:data DockerName:shop_data`,
-		`volumes: ["./nginx.conf:/etc/nginx.conf"]`:  "Deployment mode:420\nwarnings !127.0.0.11\nwarnings read-only\nPersistent !shop",
+		`volumes: ["./nginx.conf:/etc/nginx.conf"]`:  "Deployment mode:420\nwarnings !127.0.0.11\nwarnings is writable",
 		`volumes: ["./html:/html:ro"]`:               "Deployment path:content/css/a.css\nDeployment subPath:content\nDeployment maxSurge:1",
 		`volumes: ["./html:/a", "./html/css:/b:ro"]`: "Deployment readOnly:true,subPath:css\nvolumes shop/html Group\nSecret !web",
 		`volumes: ["./html:/html:ro", "./nginx.conf:/html/a.conf:ro"]`: `
