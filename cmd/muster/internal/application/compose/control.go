@@ -87,7 +87,7 @@ func (c *Client) Restart(ctx context.Context, file *File, named []string, depend
 			return err
 		}
 		launch := func(ctx context.Context, u *unit.Unit) error { return c.control().Restart(ctx, v, u, names, reruns) }
-		return c.control().Start(ctx, v, units, verdict.Started, d.unlessRenewed(launch))
+		return c.control().Start(ctx, v, units, verdict.Started, d.launching(launch))
 	})
 }
 
@@ -110,7 +110,7 @@ func (c *Client) Start(ctx context.Context, file *File, o StartOptions) error {
 			return err
 		}
 		launch := func(ctx context.Context, u *unit.Unit) error { return c.control().Resume(ctx, v, u, names) }
-		return c.control().StartWithin(ctx, v, c.UnitsOf(v.Now(), names), lifecycle.GoalOf(o.Wait), o.WaitTimeout, d.unlessRenewed(launch))
+		return c.control().StartWithin(ctx, v, c.UnitsOf(v.Now(), names), lifecycle.GoalOf(o.Wait), o.WaitTimeout, d.launching(launch))
 	})
 }
 

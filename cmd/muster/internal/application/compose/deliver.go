@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	batchv1 "k8s.io/api/batch/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/edits"
@@ -40,6 +41,7 @@ type delivery struct {
 // around delivers the files, calls act with a new view, and records the result as that of a revision.
 func (d *delivery) around(ctx context.Context, act func(context.Context, *watched.View) error) error {
 	var err error
+	d.plan = &edits.Plan{}
 	if d.mountsFiles() {
 		err = d.deliver(ctx)
 	}
@@ -104,7 +106,6 @@ func (d *delivery) prepare(ctx context.Context, s watched.Snapshot, names []stri
 		Secrets:      d.knownSecrets(s),
 	})
 	if err != nil {
-		d.plan = &edits.Plan{}
 		d.Report.Warnf("edited files do not reach the services: %v", err)
 		return nil
 	}
@@ -162,8 +163,8 @@ func (d *delivery) checkVolumes(ctx context.Context, s watched.Snapshot) error {
 		d.plan.Volumes = slices.DeleteFunc(d.plan.Volumes, func(v *edits.Volume) bool { return v.Unit.IsIdle(s) })
 	}
 	for _, v := range d.plan.Volumes {
-		if isTask(v.Unit.Workload) {
-			return fmt.Errorf("service %s runs once, and needs a new Job for the edited %s: run `muster compose up %[1]s`", v.Service, v.Name)
+		if job, isJob := v.Unit.Workload.(*batchv1.Job); isJob && !unit.JobHasEnded(s, job) {
+			return fmt.Errorf("service %s is still running, and needs a new Job for the edited %s: run `muster compose up %[1]s`", v.Service, v.Name)
 		}
 		if d.keepsPods {
 			return fmt.Errorf("service %s needs new pods for the edited %s, which is large or was empty: run `muster compose restart %[1]s`",
@@ -185,7 +186,7 @@ func (d *delivery) write(ctx context.Context, s watched.Snapshot) error {
 		d.Report.Progress(path, "updated")
 	}
 	for _, u := range d.plan.Units() {
-		if !u.IsIdle(s) {
+		if !u.IsIdle(s) && !isTask(u.Workload) {
 			d.renewed = append(d.renewed, watched.KeyOf(u.Workload))
 		}
 	}
@@ -218,13 +219,18 @@ func (d *delivery) claimRevision(ctx context.Context, s watched.Snapshot) error 
 	return err
 }
 
-// unlessRenewed returns a launch that skips the units whose pods the delivery has replaced.
-func (d *delivery) unlessRenewed(launch func(context.Context, *unit.Unit) error) func(context.Context, *unit.Unit) error {
+// launching returns a launch that gives a Job its new volumes, and skips the units whose pods the delivery has replaced.
+func (d *delivery) launching(launch func(context.Context, *unit.Unit) error) func(context.Context, *unit.Unit) error {
 	return func(ctx context.Context, u *unit.Unit) error {
-		if !slices.Contains(d.renewed, watched.KeyOf(u.Workload)) {
-			return launch(ctx, u)
+		if slices.Contains(d.renewed, watched.KeyOf(u.Workload)) {
+			u.StartedPods = true
+			return nil
 		}
-		u.StartedPods = true
-		return nil
+		next, err := d.plan.NextJob(u.Workload)
+		if err != nil {
+			return err
+		}
+		u.Workload = next
+		return launch(ctx, u)
 	}
 }

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
@@ -172,5 +174,19 @@ func TestRestartReplacesVolumes(t *testing.T) {
 			c.must(c.reload(file))
 		}
 		s.stores(2)
+	})
+}
+
+func TestFinishedJobRunsAgainWithANewVolume(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = `services: {task: {image: succeeds, restart: "no", volumes: ["./in:/in:ro"]}}`
+		c.files("in/none=")
+		c.must(c.up(file, options{}))
+		time.Sleep(time.Minute)
+		c.files("in/a=1")
+		c.must(c.restart(file))
+		if volume := list[*batchv1.Job](c.Context(), c)[0].Spec.Template.Spec.Volumes[0]; volume.Secret == nil || volume.EmptyDir != nil {
+			c.Errorf("the Job has the volume %v", volume)
+		}
 	})
 }

@@ -2,21 +2,26 @@ package edits
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	"k8s.io/client-go/util/csaupgrade"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/filesimage"
@@ -32,14 +37,26 @@ const (
 	replaceTimeout = 30 * time.Second
 )
 
-// Write replaces the Secrets and the volumes. It returns the workloads that it has changed.
+// Write replaces the Secrets and the volumes. It returns the workloads that it has changed. A Job is immutable, so it
+// needs NextJob.
 func (p *Plan) Write(ctx context.Context, api *sdk.Client) (changed []sdk.Object, _ error) {
 	for _, e := range p.Secrets {
 		if err := e.write(ctx, api); err != nil {
 			return nil, fmt.Errorf("replace secret/%s, which has %s: %w", e.New.Name, e.Name, txn.Reason(err))
 		}
 	}
+	for _, v := range p.Volumes {
+		if v.New == nil {
+			continue
+		}
+		if _, err := new(sdk.Transaction).Add(manifest(v.New).Apply()).Commit(ctx, api); err != nil {
+			return nil, fmt.Errorf("create secret/%s, which has %s: %w", v.New.Name, v.Name, txn.Reason(err))
+		}
+	}
 	for _, u := range p.Units() {
+		if _, isJob := u.Workload.(*batchv1.Job); isJob {
+			continue
+		}
 		stored, err := p.writeVolumes(ctx, api, u)
 		if err != nil {
 			return nil, fmt.Errorf("service %s: %w", u.Name(), txn.Reason(err))
@@ -90,18 +107,12 @@ func (e *Secret) write(ctx context.Context, api *sdk.Client) error {
 func (p *Plan) writeVolumes(ctx context.Context, api *sdk.Client, u *unit.Unit) (sdk.Object, error) {
 	w := u.Workload
 	kind := sdk.MetadataOf(nil, sdk.TypeName(w))
-	tx := &sdk.Transaction{}
-	for _, v := range p.Volumes {
-		if v.Unit == u && v.New != nil {
-			tx.Add(manifest(v.New).Apply())
-		}
-	}
-	tx.Add(kind.PatchOp(w.GetNamespace(), w.GetName(), types.StrategicMergePatchType, p.patchOf(u), sdk.FieldManager(patchManager)))
-	done, err := tx.Commit(ctx, api)
+	patch := kind.PatchOp(w.GetNamespace(), w.GetName(), types.StrategicMergePatchType, p.patchOf(u), sdk.FieldManager(patchManager))
+	done, err := new(sdk.Transaction).Add(patch).Commit(ctx, api)
 	if err != nil {
 		return nil, err
 	}
-	fields, err := txn.StoredFields(done, tx.Len()-1)
+	fields, err := txn.StoredFields(done, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +121,21 @@ func (p *Plan) writeVolumes(ctx context.Context, api *sdk.Client, u *unit.Unit) 
 		return nil, err
 	}
 	return stored.Typed, handOver(ctx, api, stored.Typed)
+}
+
+// NextJob returns a Job with its new volumes, for its next run. It returns any other workload as it is.
+func (p *Plan) NextJob(w sdk.Object) (sdk.Object, error) {
+	job, isJob := w.(*batchv1.Job)
+	i := slices.IndexFunc(p.Volumes, func(v *Volume) bool { return watched.KeyOf(v.Unit.Workload) == watched.KeyOf(w) })
+	if !isJob || i < 0 {
+		return w, nil
+	}
+	patched, err := strategicpatch.StrategicMergePatch([]byte(txn.JSON(job)), p.patchOf(p.Volumes[i].Unit), job)
+	if err != nil {
+		return nil, err
+	}
+	next := &batchv1.Job{}
+	return next, json.Unmarshal(patched, next)
 }
 
 // handOver gives the patched fields to `up`, which otherwise could not remove them.
