@@ -204,7 +204,7 @@ func (v version) removeUnused(others []version) {
 	}
 }
 
-// remove keeps the directory if it has saved files. What remains after an error is only wasted space.
+// remove ignores errors, because what remains is only wasted space.
 func (v version) remove() {
 	for _, name := range []string{v.path, v.recordPath(), path.Dir(v.path)} {
 		_ = v.root.Remove(name)
@@ -222,8 +222,7 @@ func (v version) overwrite(s Source, digest string) (saved string, err error) {
 	}
 	defer f.Close()
 	if conflicts {
-		saved = v.path + ".replaced-" + time.Now().UTC().Format("20060102T150405.000Z")
-		if err := v.save(f, saved); err != nil {
+		if saved, err = v.save(f); err != nil {
 			return "", err
 		}
 	}

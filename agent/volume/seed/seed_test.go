@@ -68,6 +68,7 @@ func TestWritesLastUntilTheSourceChanges(t *testing.T) {
 	v.update(kept, "written", "")
 	v.update(v.file("1", "c"), "written", "")
 	v.update(v.file("1", "d"), "d", "written")
+	v.update(v.file("rollback", "c"), "written", "")
 	if !os.SameFile(mounted, v.stat("1")) {
 		t.Error("a running container has lost its file")
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"syscall"
+	"time"
 )
 
 // writeNew creates the file with all its content, unless another pod has done that.
@@ -42,27 +43,49 @@ func (v version) publish(s Source, name func(tmp string) error) error {
 	if err != nil {
 		return err
 	}
-	return v.syncDirectory()
+	return v.syncDirectory(path.Dir(v.path))
 }
 
-func (v version) syncDirectory() error {
-	dir, err := v.root.OpenFile(path.Dir(v.path), os.O_RDONLY|syscall.O_DIRECTORY, 0)
+func (v version) syncDirectory(name string) error {
+	dir, err := v.root.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
 	if err != nil {
 		return err
 	}
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-func (v version) save(from *os.File, name string) error {
-	to, err := v.open(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL)
+// save copies the open file to another version, so that a rollback or a restore of its source gets the file again.
+func (v version) save(from *os.File) (string, error) {
+	dir := path.Dir(v.path) + ".replaced-" + time.Now().UTC().Format("20060102T150405.000000Z")
+	saved := version{root: v.root, path: path.Join(dir, path.Base(v.path))}
+	if err := v.root.Mkdir(dir, 0o755); err != nil {
+		return "", err
+	}
+	err := saved.copyFrom(from)
+	if err == nil {
+		err = errors.Join(saved.writeRecord(v.readRecord()), v.syncDirectory("."))
+	}
+	if err != nil {
+		saved.remove()
+		return "", err
+	}
+	return saved.path, nil
+}
+
+// copyFrom creates the file with the content, the attributes and the time of another file.
+func (v version) copyFrom(from *os.File) error {
+	info, err := from.Stat()
+	if err != nil {
+		return err
+	}
+	to, err := v.open(v.path, os.O_WRONLY|os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(to, from)
-	if err := errors.Join(err, to.Sync(), to.Close()); err != nil {
-		return errors.Join(err, v.root.Remove(name))
-	}
-	return v.syncDirectory()
+	owner := info.Sys().(*syscall.Stat_t)
+	err = errors.Join(err, to.Chown(int(owner.Uid), int(owner.Gid)), to.Chmod(info.Mode().Perm()))
+	return errors.Join(err, v.root.Chtimes(v.path, time.Time{}, info.ModTime()), to.Sync(), to.Close())
 }
 
 // fill truncates last, so that a reader never sees an empty file.
