@@ -31,15 +31,9 @@ func (d *Directory) decide(t transfer) (result decision, _ error) {
 		return result, err
 	}
 	for _, g := range groups {
-		choice := conflict.TakeLocal
-		if g.Conflict {
-			choice = d.choices[d.question(g)]
-		}
-		if choice == conflict.TakeLocal && g.Bond == threeway.Database && len(t.Users) > 0 {
-			if err := d.openDatabase(g, t.Users); err != nil {
-				return result, err
-			}
-			choice = conflict.Undecided
+		choice, err := d.choose(t, g)
+		if err != nil {
+			return result, err
 		}
 		switch choice {
 		case conflict.TakeLocal:
@@ -87,15 +81,27 @@ func (d *Directory) question(g threeway.Group) string {
 	return d.local.display(g.Changes[0].Path)
 }
 
-// openDatabase rejects the copy of an SQLite database that a service may have open.
-func (d *Directory) openDatabase(g threeway.Group, users []string) error {
+// choose follows resolve. It rejects the replacement of an SQLite database that a service may have open.
+func (d *Directory) choose(t transfer, g threeway.Group) (conflict.Choice, error) {
+	choice := conflict.TakeLocal
+	if g.Conflict {
+		choice = d.choices[d.question(g)]
+	}
+	replacesDatabase := choice == conflict.TakeLocal && g.Bond == threeway.Database && t.remote[g.Path].Type != agentexec.Missing
+	switch {
+	case replacesDatabase && d.Policy.Choice == conflict.KeepService:
+		return conflict.KeepService, nil
+	case !replacesDatabase || len(t.Users) == 0:
+		return choice, nil
+	}
 	err := fmt.Errorf("the SQLite database %s has changed, but cannot be replaced while a service may have it open: "+
-		"first run `muster compose stop %s`", d.local.display(g.Path), strings.Join(users, " "))
+		"first run `muster compose stop %s`, or keep the service's database with --%s",
+		d.local.display(g.Path), strings.Join(t.Users, " "), conflict.KeepFlag)
 	if d.Unattended {
 		d.notCopied("%v", err)
-		return nil
+		return conflict.Undecided, nil
 	}
-	return err
+	return conflict.Undecided, err
 }
 
 // checkDatabases reports the data directories that have changed locally, as after a return to Docker. They stop a start, which

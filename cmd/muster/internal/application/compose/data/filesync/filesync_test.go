@@ -1,6 +1,7 @@
 package filesync_test
 
 import (
+	"archive/tar"
 	"context"
 	"io/fs"
 	"os"
@@ -30,6 +31,7 @@ type fixture struct {
 	*testing.T
 	filesync.Syncer
 	local, remote string
+	origin        string
 	volume        filesync.Volume
 	output        strings.Builder
 	opened        int
@@ -113,7 +115,7 @@ func (f *fixture) check() (*filesync.Directory, error) {
 	if secret, err := sdk.Get[*corev1.Secret](f.Context(), f.API, "shop", "config.files"); err == nil {
 		objects[watched.KeyOf(secret)] = secret
 	}
-	dir, err := f.Compare(f.Context(), filesync.Source{Path: f.local, Name: "./config"}, claim, objects)
+	dir, err := f.Compare(f.Context(), filesync.Source{Path: f.local, Name: "./config", Origin: f.origin}, claim, objects)
 	f.must(err)
 	return dir, dir.Check(f.Context(), false)
 }
@@ -207,6 +209,45 @@ func TestSQLiteIsReplacedAsAWholeWhileNoServiceRuns(t *testing.T) {
 	f.volume.Users = nil
 	f.must(f.sync())
 	f.has(f.remote, "db="+sqlite+"2")
+}
+
+func TestRunningServiceGetsOnlyNewSQLiteDatabases(t *testing.T) {
+	f := synced(t, "db="+sqlite+"1")
+	f.volume.Users = []string{"app"}
+	f.write(f.local, "db="+sqlite+"2", "new="+sqlite+"1")
+	f.fails("--ignore-local-changes")
+	f.Policy.Choice = conflict.KeepService
+	f.must(f.sync())
+	f.has(f.remote, "db="+sqlite+"1", "new="+sqlite+"1")
+}
+
+func TestCommittedFileGetsThePresentTime(t *testing.T) {
+	f := synced(t, "page=1")
+	f.origin = "git"
+	f.write(f.local, "page=2")
+	f.must(os.Chtimes(filepath.Join(f.local, "page"), time.Time{}, time.Unix(1, 0)))
+	f.must(f.sync())
+	if at := f.stat("page").ModTime(); at.Unix() == 1 {
+		t.Errorf("the file has the checkout's time %v", at)
+	}
+}
+
+func TestOwners(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can change owners")
+	}
+	f := synced(t, "edited=1", "service/old=1")
+	f.must(os.Chown(filepath.Join(f.remote, "edited"), 1883, 1883))
+	f.must(os.Chown(filepath.Join(f.remote, "service"), 999, 999))
+	f.write(f.local, "edited=2", "service/deep/new=1", "new=1")
+	f.must(os.Chown(filepath.Join(f.local, "new"), 1000, 1000))
+	f.must(f.sync())
+	for name, want := range map[string]int{"edited": 1883, "service/deep": 999, "service/deep/new": 999, "new": 1000} {
+		header, err := tar.FileInfoHeader(f.stat(name), "")
+		if err != nil || header.Uid != want {
+			t.Errorf("%s: got %+v, %v, want the owner %d", name, header, err, want)
+		}
+	}
 }
 
 func TestCopyWithoutAList(t *testing.T) {

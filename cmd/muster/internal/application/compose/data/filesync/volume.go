@@ -11,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data/threeway"
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/containerfiles"
@@ -233,6 +234,9 @@ func (t transfer) setAttributes(header *tar.Header, c threeway.Change) {
 	header.Uname = ""
 	header.Gname = ""
 	header.Mode = int64(c.Local.Mode)
+	if t.local.Source.Origin != "" { // A checkout has fixed times, from which a web server would derive the same ETag.
+		header.ModTime = time.Now()
+	}
 	model := t.remote[c.Path]
 	isNew := model.Type == agentexec.Missing
 	if !isNew && !c.Chmod {
