@@ -8,6 +8,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
@@ -29,10 +30,12 @@ func (d *deployment) keepingTemplates(ctx context.Context, plain translation) tr
 	remedy := d.level5Remedy(ctx)
 	belowLevel6 := d.BelowLevel6(ctx)
 	pods, services, _ := d.API.CIDRs(ctx) // They only complete a warning.
+	keepsAddresses := d.client.usesPodAddresses(d.Before) && (!d.ForceRecreate || len(d.Services) > 0)
 	k := keeper{client: d.client, plain: plain, current: d.remembered.Current}
 	return func(options translate.Options) (*translate.Plan, error) {
 		options.BelowLevel5 = remedy != ""
 		options.BelowLevel6 = belowLevel6
+		options.PodAddresses = keepsAddresses
 		options.CIDRs.PodCIDR = pods
 		options.CIDRs.ServiceCIDR = services
 		options.Hostnames = d.client.keptHostnames(d.Before, d.remembered)
@@ -53,6 +56,18 @@ func (d *deployment) keepingTemplates(ctx context.Context, plain translation) tr
 		}
 		return plan, nil
 	}
+}
+
+// usesPodAddresses reports whether the project's services connect from their pods' addresses, as an earlier release has
+// deployed them. Their settings may trust only the pod CIDR.
+func (c *Client) usesPodAddresses(s watched.Snapshot) bool {
+	services := slices.DeleteFunc(watched.All[*corev1.Service](s), func(service *corev1.Service) bool {
+		return !c.Owns(service) || !dockercompat.Enabled(service.Annotations, dockercompat.AllPorts)
+	})
+	isSource := func(service *corev1.Service) bool {
+		return dockercompat.Enabled(service.Annotations, dockercompat.SourceAddress)
+	}
+	return len(c.Deployed(s)) > 0 && len(services) > 0 && !slices.ContainsFunc(services, isSource)
 }
 
 // lastingUnits returns the deployed units, unless the flags recreate them.

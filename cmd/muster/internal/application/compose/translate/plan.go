@@ -72,6 +72,8 @@ type Options struct {
 	BelowLevel6 bool
 	// KeptAtLevel5 lists the services that keep the pod templates of v0.5.0. The first service of a pod decides.
 	KeptAtLevel5 []string
+	// PodAddresses keeps the services connecting from their pods' addresses instead of their cluster IPs.
+	PodAddresses bool
 	// Hostnames has, by service, the hostnames that replace those of its first replicas.
 	Hostnames map[string][]string
 }
@@ -95,7 +97,7 @@ type Plan struct {
 	Mounts   Mounts
 	Warnings []string
 	// Origins has an entry for each of the Warnings that begins with the position of a setting.
-	Origins map[string]Origin
+	Origins  map[string]Origin
 	Prefixed []Prefixed
 	// DatabaseMounts are the mount paths at which Options.OneOff can write to the files of a known database.
 	DatabaseMounts []string

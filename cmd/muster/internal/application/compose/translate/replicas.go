@@ -26,7 +26,7 @@ func ReplicaPrefix(project, service, container string) string {
 func (t *translator) schemeOf(p *pod) *numbering.Scheme {
 	first := p.first()
 	isOneOff := t.options.OneOff != nil && t.options.OneOff.Config.Name == first.Name
-	if t.options.BelowLevel6 || t.options.BelowLevel5 || isOneOff || t.isScheduled(first) {
+	if t.options.BelowLevel6 || isOneOff || t.isScheduled(first) {
 		return nil
 	}
 	return &numbering.Scheme{Prefix: ReplicaPrefix(t.project.Name, first.Name, first.object), Kept: t.options.Hostnames[first.Name]}
@@ -56,7 +56,7 @@ func (t *translator) nameReplicas(s *service, own *corev1.Service) (additional [
 	replicas := s.pod.first().GetScale()
 	if replicas <= 1 {
 		rename(own, func(names []string) []string { return appendNew(names, first...) })
-		setSourceAddress(s, own)
+		t.setSourceAddress(s, own)
 		return nil
 	}
 	if replicas > maxNamedReplicas {
@@ -76,13 +76,13 @@ func (t *translator) replicaService(s *service, own *corev1.Service, number int,
 	object.Name = t.objectName("Service", t.derivedName(s, "replica-"+strconv.Itoa(number)), s)
 	object.Spec.Selector[dockercompat.Replica] = strconv.Itoa(number)
 	rename(object, func([]string) []string { return names })
-	setSourceAddress(s, object)
+	t.setSourceAddress(s, object)
 	return object
 }
 
 // setSourceAddress lets a pod connect from the cluster IP of its first service.
-func setSourceAddress(s *service, object *corev1.Service) {
-	if s == s.pod.first() && object.Spec.ClusterIP != corev1.ClusterIPNone {
+func (t *translator) setSourceAddress(s *service, object *corev1.Service) {
+	if s == s.pod.first() && object.Spec.ClusterIP != corev1.ClusterIPNone && !t.options.PodAddresses {
 		object.Annotations[dockercompat.SourceAddress] = "true"
 	}
 }
