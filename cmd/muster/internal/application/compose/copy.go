@@ -73,7 +73,7 @@ func (c *Client) Copy(ctx context.Context, target CopyTarget, transfer func([]po
 		if err != nil {
 			return errors.New(sdk.Reason(err))
 		}
-		defer c.DeleteTemporaryPod(ctx, pod)
+		defer c.ReleaseVolumes(ctx, pod)
 		if err := c.awaitCopyPod(ctx, v, pod); err != nil {
 			return fmt.Errorf("service %s is not running, and a pod for the copy %w; use `muster volume export` or `muster volume import`",
 				target.Service, err)

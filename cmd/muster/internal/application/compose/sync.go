@@ -172,20 +172,12 @@ func (o volumeOpener) openInNewPod(ctx context.Context, claim string, volume *fi
 	if err != nil {
 		return fmt.Errorf("create a pod for the copy: %s", sdk.Reason(err))
 	}
-	defer o.release(ctx, pod)
+	defer o.ReleaseVolumes(ctx, pod)
 	if err := o.client.awaitCopyPod(ctx, o.View, pod); err != nil {
 		return fmt.Errorf("a pod for the copy %w", err)
 	}
 	volume.Dir = volumeMountPath
 	return o.use(pod, pod.Spec.Containers[0].Name, volume, do)
-}
-
-// release deletes a temporary pod with its grace period. After a forced deletion, the next pod would fail to mount the volume
-// until the container has terminated.
-func (o volumeOpener) release(ctx context.Context, pod *corev1.Pod) {
-	if err := sdk.Delete[*corev1.Pod](ctx, o.API, o.Namespace, pod.Name, sdk.DeleteOptions{}); err != nil {
-		o.DeleteTemporaryPod(ctx, pod)
-	}
 }
 
 func (o volumeOpener) volumePod(u *unit.Unit, claim string) *corev1.Pod {

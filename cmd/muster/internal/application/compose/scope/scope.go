@@ -66,6 +66,14 @@ func (sc *Scope) DeleteTemporaryPod(ctx context.Context, pod *corev1.Pod) {
 	_, _ = sc.API.Transact(ctx, prune.DeleteOp(pod, sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))}))
 }
 
+// ReleaseVolumes deletes a temporary pod with its grace period. After a forced deletion, the next pod would fail to mount the
+// volumes until the container has terminated.
+func (sc *Scope) ReleaseVolumes(ctx context.Context, pod *corev1.Pod) {
+	if err := sdk.Delete[*corev1.Pod](ctx, sc.API, sc.Namespace, pod.Name, sdk.DeleteOptions{}); err != nil {
+		sc.DeleteTemporaryPod(ctx, pod)
+	}
+}
+
 // Commit performs steps in as few transactions as possible.
 func (sc *Scope) Commit(ctx context.Context, steps []txn.Step) error {
 	for len(steps) > 0 {
