@@ -13,7 +13,7 @@ import (
 )
 
 func addIndexFlag(c *cobra.Command, to *int) {
-	c.Flags().IntVar(to, "index", 0, "`NUMBER` of a service's replica, counting from 1 for the oldest")
+	c.Flags().IntVar(to, "index", 0, "`NUMBER` of a service's replica, as in its name PROJECT-SERVICE-NUMBER")
 }
 
 // terminalFlags connect a command in a container with the user.
