@@ -3,20 +3,21 @@ package pod
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/pod/plan"
 	"github.com/musterhq/muster/agent/pod/podspec"
+	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 // acceptRequests records new requests, and sends their signals. A crash in between loses a signal, but none is sent twice.
 func (w *worker) acceptRequests(ctx context.Context, pod *corev1.Pod, p plan.Plan) error {
-	mayReload := func(c runtime.Container) bool { return p.Requested[c.Name].Last.Signal != "SIGKILL" }
-	if slices.ContainsFunc(p.Instances, mayReload) { // A container that starts gets its files like any other.
+	if slices.ContainsFunc(slices.Collect(maps.Values(p.Requested)), needsFiles) {
 		if err := w.volumes.UpdateLive(ctx, pod); err != nil {
 			return err
 		}
@@ -40,6 +41,11 @@ func (w *worker) acceptRequests(ctx context.Context, pod *corev1.Pod, p plan.Pla
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// needsFiles reports whether a request may leave a process running that must find its edited files.
+func needsFiles(r runstate.Requested) bool {
+	return r.Last.Action == dockercompat.Start || r.Last.Action == dockercompat.Signal && r.Last.Signal != "SIGKILL"
 }
 
 func (w *worker) stopRequested(ctx context.Context, pod *corev1.Pod, instances []runtime.Container) error {

@@ -109,7 +109,12 @@ func (c *Client) Start(ctx context.Context, file *File, o StartOptions) error {
 		if err := c.checkDeployed(ctx, v.Now(), names, o.Services); err != nil {
 			return err
 		}
-		launch := func(ctx context.Context, u *unit.Unit) error { return c.control().Resume(ctx, v, u, names) }
+		launch := func(ctx context.Context, u *unit.Unit) error {
+			if err := c.control().UpdateFiles(ctx, v, u, d.plan.Services()); err != nil {
+				return err
+			}
+			return c.control().Resume(ctx, v, u, names)
+		}
 		return c.control().StartWithin(ctx, v, c.UnitsOf(v.Now(), names), lifecycle.GoalOf(o.Wait), o.WaitTimeout, d.launching(launch))
 	})
 }

@@ -190,3 +190,19 @@ func TestFinishedJobRunsAgainWithANewVolume(t *testing.T) {
 		}
 	})
 }
+
+func TestStartHasTheAgentUpdateARunningService(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.files("conf/a=1 key=old")
+		c.must(c.up(configured, options{}))
+		c.files("key=new")
+		c.must(c.client().Start(c.Context(), c.load(configured), compose.StartOptions{}))
+		var asked []string
+		for _, pod := range list[*corev1.Pod](c.Context(), c) {
+			for container, request := range dockercompat.Requests(pod.Annotations) {
+				asked = append(asked, container+":"+string(request.Action))
+			}
+		}
+		c.equal(asked, "web:start")
+	})
+}

@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -34,13 +33,13 @@ func (s *podRules) rejection(p *podGroup) *problem {
 		return nil
 	}
 	status := &p.pod.Status
-	why := cmp.Or(strings.TrimPrefix(status.Message, "Pod was rejected: "), status.Reason)
+	why := cmp.Or(status.Message, status.Reason)
 	out := &problem{
 		id:          p.workload.id(finding.PodsRejected),
 		cause:       finding.PodsRejected,
 		title:       p.workload.name + " cannot start",
 		unable:      "start",
-		explanation: fmt.Sprintf("Node %s rejects the pods: %s", p.pod.Spec.NodeName, quote(why)),
+		explanation: fmt.Sprintf("Node %s reports: %s", p.pod.Spec.NodeName, quote(why)),
 		next:        "Change the pod template, or select nodes that can run the pods.",
 		command:     pods.of(p.pod).describe(),
 	}

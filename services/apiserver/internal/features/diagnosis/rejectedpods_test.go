@@ -36,7 +36,7 @@ func TestPodsThatANodeRejects(t *testing.T) {
 		"DaemonSet":                 {list{ofDaemonSet}, true},
 	} {
 		found := fmt.Sprint(find(parse(t, c.objects...)))
-		if got := strings.Contains(found, "Node n1 rejects the pods: forbidden sysctl"); got != c.want {
+		if got := strings.Contains(found, "Node n1 reports: Pod was rejected: forbidden sysctl"); got != c.want {
 			t.Errorf("%s: got %s", name, found)
 		}
 	}

@@ -215,6 +215,14 @@ func (p *Plan) skip(m Mount) {
 // IsEmpty reports whether there is nothing to write.
 func (p *Plan) IsEmpty() bool { return len(p.Secrets)+len(p.Volumes) == 0 }
 
+// Services returns the services whose Secrets are replaced.
+func (p *Plan) Services() (names []string) {
+	for _, e := range p.Secrets {
+		names = append(names, e.Service)
+	}
+	return names
+}
+
 // Paths returns the edited paths, sorted.
 func (p *Plan) Paths() []string {
 	var paths []string

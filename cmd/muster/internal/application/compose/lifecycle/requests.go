@@ -103,6 +103,21 @@ func (c *Controller) stopInPlace(ctx context.Context, v *watched.View, u *unit.U
 	return err
 }
 
+// UpdateFiles waits until the running containers of a unit's services among names have the present files of their Secrets.
+// A request to start does nothing else to a running container.
+func (c *Controller) UpdateFiles(ctx context.Context, v *watched.View, u *unit.Unit, names []string) error {
+	targets, _ := u.Divide(names)
+	for _, svc := range targets {
+		pods := slices.DeleteFunc(workload.Pods(v.Now(), u.Workload), func(pod *corev1.Pod) bool {
+			return workload.Status(pod, svc.Container).State.Running == nil || !unit.Reachable(pod)
+		})
+		if err := c.request(ctx, v, pods, []workload.Service{svc}, dockercompat.Request{Action: dockercompat.Start}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // shorten limits the grace period of the terminating pods among pods, unless grace is nil.
 func (c *Controller) shorten(ctx context.Context, pods []*corev1.Pod, grace *int64) error {
 	if grace == nil {
