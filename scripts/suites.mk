@@ -97,9 +97,14 @@ test-compose-sequences: debian-docker-sid images ## Play random commands, edits 
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/thirdparty/dockercompose -- -tags long -parallel 8 -count 1 -timeout 180m \
 		-run TestSequences $(ARGS) -seed $(or $(SEED),1) -sequences $(or $(COUNT),200) -script '$(SCRIPT)'
 
+test-compose-applications: debian-docker-sid images ## Use, edit, update, crash, stop, reboot and restore real applications with Docker Compose and with Muster; ONLY=redis; needs root and docker-compose
+	@scripts/setup mmdebstrap && integration/thirdparty/dockercompose/testdata/applications/images/base
+	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/thirdparty/dockercompose -- -tags long -count 1 -timeout 60m \
+		-run 'TestApplications/$(ONLY)' $(ARGS) -applications
+
 test-docker-compose: debian-docker-sid debian-servers images ## Run the same Compose projects with Docker Compose and with Muster; needs root, docker-compose and traefik
 	@FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/thirdparty/dockercompose -- -tags long -parallel 4 -count 1 -timeout 60m \
-		-skip '^TestSequences$$' $(ARGS)
+		-skip '^Test(Sequences|Applications)$$' $(ARGS)
 
 test-envtest: setup-cluster build ## Run other projects' envtest suites on Muster and on Kubernetes, and compare results, time and memory; ONLY=jobset; needs root and micromamba
 	go test -tags long -count 1 -parallel 3 -v -bench Start -benchtime 9x -timeout 120m ./integration/thirdparty/envtest $(ARGS)

@@ -81,6 +81,7 @@ func Suites() []Suite {
 		goTests("test-databases", "PostgreSQL, Patroni and Redis"),
 		goTests("test-docker-compose", "The same projects with Docker Compose"),
 		goTests("test-compose-sequences", "Random sequences with Docker Compose"),
+		goTests("test-compose-applications", "Real applications with Docker Compose"),
 		target("test-envtest", "Other projects' envtest packages, without the known differences", goTestOutput),
 		goTests("test-helm", "Helm and Flux"),
 		goTests("test-login", "OIDC login"),
