@@ -43,9 +43,11 @@ func TestRevert(t *testing.T) {
 	rescaled := plan.Delta{Before: web("a", 5), After: web("b", 2)}
 	autoscaler := object("HorizontalPodAutoscaler/web", "spec: {scaleTargetRef: {kind: Deployment, name: web}}")
 	secret := object("Secret/db", "data: {password: c2VjcmV0}")
+	stop := plan.Delta{Before: object("Pod/web-1"), After: object("Pod/web-1", "metadata: {annotations: {muster.io/container-requests: stop}}")}
 	run(t, map[string]scenario{
-		"only the changed fields": {world{history: []plan.Delta{image}, live: objects{web("b", 5)}}, lines("update deployment/web image: b → a")},
-		"already reverted":        {world{history: []plan.Delta{image}, live: objects{web("a", 5)}}, lines("")},
+		"request to a pod that is gone": {world{history: []plan.Delta{stop}}, lines("")},
+		"only the changed fields":       {world{history: []plan.Delta{image}, live: objects{web("b", 5)}}, lines("update deployment/web image: b → a")},
+		"already reverted":              {world{history: []plan.Delta{image}, live: objects{web("a", 5)}}, lines("")},
 		"changed again": {world{history: []plan.Delta{image, {Before: web("b", 1), After: web("c", 1)}, {Before: web("c", 1), After: web("c", 2)}}, live: objects{web("c", 2)}},
 			lines("error: spec.template.spec.containers[web].image of deployment/web has changed since, in change 2 by ann…")},
 		"changed in a gap": {world{history: []plan.Delta{image}, live: objects{web("c", 1)}}, lines("error: spec.template.spec.containers[web].image of deployment/web has changed since, and the history…")},

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/completion"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/objectdiff"
 )
 
@@ -27,7 +28,9 @@ func (p *planner) revert(key Key, d Delta) {
 	}
 	live := p.get(key, d.After.GroupVersionKind().Version)
 	if live == nil || live.GetDeletionTimestamp() != nil {
-		p.reject("%s has been deleted since: undo the deletion first, with `muster undo %s`", key, key.argument())
+		if !onlyRequests(before, after) {
+			p.reject("%s has been deleted since: undo the deletion first, with `muster undo %s`", key, key.argument())
+		}
 		return
 	}
 	live = withoutValues(live, d.Before, d.After)
@@ -64,6 +67,16 @@ func (p *planner) revert(key Key, d Delta) {
 		p.warn(key, "Its controller, %s %s, may change it again.", ref.Kind, ref.Name)
 	}
 	p.update(live, want, patches)
+}
+
+// onlyRequests reports whether an update only stops, starts or signals containers. Such requests end with their pod.
+func onlyRequests(before, after objectdiff.Object) bool {
+	without := func(fields objectdiff.Object) objectdiff.Object {
+		o := (&Object{Object: fields}).DeepCopy()
+		unset(o, "metadata", "annotations", dockercompat.ContainerRequests)
+		return o.Object
+	}
+	return len(objectdiff.Fields(without(before), without(after))) == 0
 }
 
 // requireData rejects an update that would start pods without their data.
