@@ -81,7 +81,7 @@ func (d *delivery) deliver(ctx context.Context) error {
 			return err
 		}
 		if err := d.prepare(ctx, s, names); err != nil {
-			return txn.Unchanged(err)
+			return txn.Unchanged(d.allConflicts(err, func() error { return d.checkDirectories(ctx, v, *d.sel.File, names) }))
 		}
 		if err := d.SyncDirectories(ctx, d.sel.File, names); err != nil || d.plan.IsEmpty() {
 			return err

@@ -45,12 +45,20 @@ func (c *Client) SyncDirectories(ctx context.Context, file *File, services []str
 		return nil
 	}
 	return c.Watch(ctx, watched.AllKinds, func(ctx context.Context, v *watched.View) error {
-		return c.syncVolumes(ctx, v, *file, services)
+		d, mounted := c.mountedVolumes(v, *file, services)
+		remembered, _ := c.record(d.Before) // Only `up` needs a readable record.
+		return d.data.Sync(ctx, mounted, remembered.FromGit)
 	})
 }
 
-// syncVolumes translates only the services' mounts, so that the rest of the file may have errors.
-func (c *Client) syncVolumes(ctx context.Context, v *watched.View, file File, services []string) error {
+// checkDirectories returns what would stop SyncDirectories.
+func (c *Client) checkDirectories(ctx context.Context, v *watched.View, file File, services []string) error {
+	d, mounted := c.mountedVolumes(v, file, services)
+	return d.data.CheckSync(ctx, mounted)
+}
+
+// mountedVolumes translates only the services' mounts, so that the rest of the file may have errors.
+func (c *Client) mountedVolumes(v *watched.View, file File, services []string) (*deployment, []translate.Volume) {
 	d := c.newDeployment(v, file, UpOptions{})
 	d.data.OpenVolume = volumeOpener{Update: d.Update, client: c}.open
 	plan, err := file.Translate(translate.Options{
@@ -59,14 +67,12 @@ func (c *Client) syncVolumes(ctx context.Context, v *watched.View, file File, se
 		Names:     c.Names(d.Before),
 	})
 	if err != nil {
-		return nil //nolint:nilerr // The delivery of the other files reports the same error.
+		return d, nil // The delivery of the other files reports the same error.
 	}
 	units := c.UnitsOf(d.Before, services)
-	mounted := slices.DeleteFunc(plan.Volumes, func(volume translate.Volume) bool {
+	return d, slices.DeleteFunc(plan.Volumes, func(volume translate.Volume) bool {
 		return !slices.ContainsFunc(units, func(u *unit.Unit) bool { return len(mountsOfClaim(specOf(u), volume.Claim)) > 0 })
 	})
-	remembered, _ := c.record(d.Before) // Only `up` needs a readable record.
-	return d.data.Sync(ctx, mounted, remembered.FromGit)
 }
 
 func specOf(u *unit.Unit) *corev1.PodSpec {

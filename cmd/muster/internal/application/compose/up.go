@@ -160,7 +160,7 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.checkPrefixes(ctx); err != nil {
 		return txn.Unchanged(err)
 	}
-	volumeErr := d.data.PlanVolumes(ctx)
+	volumeErr := d.client.allConflicts(d.data.PlanVolumes(ctx), func() error { return markKeptFiles(ctx, d) })
 	results, dryRunErr := d.dryRun(ctx)
 	if err := txn.Unchanged(d.checkOwners(), d.checkRenames(), d.checkPaste(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {
 		return err

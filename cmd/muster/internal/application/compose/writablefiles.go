@@ -38,8 +38,19 @@ func (c *Client) keptFiles(ctx context.Context, s watched.Snapshot, names []stri
 		if choices[title(m)] == conflict.TakeLocal {
 			c.Report.Progress(m.Service, fmt.Sprintf("its version of %s stays in volume %s", m.Name, m.Claim))
 		}
+		if choices[title(m)] == conflict.KeepService {
+			c.Report.Progress(m.Service, "keeps its version of "+m.Name)
+		}
 	}
 	return slices.DeleteFunc(conflicting, func(m edits.Mount) bool { return choices[title(m)] != conflict.KeepService }), err
+}
+
+// allConflicts adds the conflicts that find returns to those of err.
+func (c *Client) allConflicts(err error, find func() error) error {
+	if c.Local == nil {
+		return err
+	}
+	return c.Local.Conflicts.Complete(err, find)
 }
 
 // hasConflict is false if the file cannot be read, because the agent keeps each version that it replaces.

@@ -81,6 +81,27 @@ func TestConflictOfAWritableFile(t *testing.T) {
 	}
 }
 
+func TestConflictNamesAllFilesThatTheFlagsDecide(t *testing.T) {
+	const file = `services: {db: {image: runs, volumes: ["./state/db:/data", "./app.conf:/app.conf"]}}`
+	simulate(t, func(c *cluster) {
+		c.files("app.conf=1")
+		c.must(c.up(file, options{}))
+		for _, claim := range list[*corev1.PersistentVolumeClaim](c.Context(), c) {
+			claim.Spec.VolumeName = claim.Name
+			_, err := c.api.Transact(c.Context(), sdk.UpdateOp(claim))
+			c.must(err)
+		}
+		c.writeRows("first")
+		c.must(c.up(file, options{}))
+		c.serviceWrites("base/rows", "written")
+		c.writeRows("second")
+		c.files("app.conf=2 .container/app.conf=written")
+		c.fails(c.up(file, options{}), "files: ./state/db/base/rows, ./app.conf in service db")
+		err := c.client().Kill(c.Context(), compose.Selection{File: c.load(file)}, "SIGHUP")
+		c.fails(err, "files: ./app.conf in service db, ./state/db/base/rows")
+	})
+}
+
 func TestWritableFileKeepsUpdatesAndRollbacks(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		c.files("app.conf=1")

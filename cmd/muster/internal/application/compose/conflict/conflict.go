@@ -3,6 +3,7 @@ package conflict
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -50,6 +51,33 @@ func (p Policy) Resolve(files []string) (map[string]Choice, error) {
 		choices[file] = choice
 	}
 	return choices, nil
+}
+
+// Complete follows an error with conflicts. It adds those that find returns, because the advised flags decide them too.
+// Any other error is returned unchanged, and so is a conflict at whose prompt the user has cancelled.
+func (p Policy) Complete(err error, find func() error) error {
+	if !errors.As(err, new(*Error)) || p.Ask != nil {
+		return err
+	}
+	all := &Error{}
+	others := all.collect(errors.Join(err, find()))
+	return errors.Join(append(others, all)...)
+}
+
+// collect adds the conflicts among joined errors to e, and returns the other errors.
+func (e *Error) collect(err error) (others []error) {
+	if joined, isJoined := err.(interface{ Unwrap() []error }); isJoined {
+		for _, part := range joined.Unwrap() {
+			others = append(others, e.collect(part)...)
+		}
+		return others
+	}
+	var found *Error
+	if !errors.As(err, &found) {
+		return []error{err}
+	}
+	e.Files, e.Command = append(e.Files, found.Files...), cmp.Or(e.Command, found.Command)
+	return nil
 }
 
 // Error means that the user has not decided.
