@@ -125,6 +125,7 @@ func (d *deployment) translateOptions() translate.Options {
 		Skip:         slices.Concat(d.Skip, d.bystanders),
 		Node:         d.Node,
 		Images:       map[string]string{},
+		PodLabels:    map[string]map[string]string{},
 		Mounts:       d.data.MountOptions(),
 		ReadsImages:  true,
 		ImageVolumes: d.remembered.Volumes,
@@ -141,6 +142,9 @@ func (d *deployment) translateOptions() translate.Options {
 	}
 	for _, claim := range d.Claims(d.Before) {
 		options.Claims = append(options.Claims, claim.Name)
+	}
+	for _, u := range d.Deployed(d.Before) {
+		options.PodLabels[workload.ServiceLabel(u.Workload)] = workload.Template(u.Workload).Labels
 	}
 	return options
 }

@@ -60,6 +60,8 @@ type Options struct {
 	ImageVolumes []ImageVolumes
 	// Claims are the PVCs that exist.
 	Claims []string
+	// PodLabels has the labels of the deployed pod templates, by their LabelService.
+	PodLabels map[string]map[string]string
 	// Names has the objects of the projects in the namespace.
 	Names Names
 	// Secrets is nil without a cluster. The name of each Secret then has a digest of its content.

@@ -224,7 +224,7 @@ func (t *translator) addClaims(pods []*pod) {
 	for _, name := range sortedKeys(t.claims) {
 		claim := t.claims[name]
 		if claim.Group == "" {
-			colocate(claim)
+			t.colocate(claim)
 		}
 		if !claim.External {
 			t.add(corev1.SchemeGroupVersion.WithKind(ClaimKind), &claim.object)
@@ -243,8 +243,8 @@ func (t *translator) addClaims(pods []*pod) {
 
 // colocate handles the PVCs that are connected with first through their pods. If two shared PVCs have different pods,
 // they could land on different nodes, and a pod that mounts both could never run. Only then is affinity required,
-// because adding it restarts the pods.
-func colocate(first *claim) {
+// because adding it restarts the pods. Once all of the PVCs exist, they hold the deployed pods, which then stay as they are.
+func (t *translator) colocate(first *claim) {
 	claims := []*claim{first}
 	var pods, sharing []*pod
 	var node string
@@ -266,10 +266,17 @@ func colocate(first *claim) {
 		claim.Group = first.Claim
 		claim.Node = node
 	}
+	hasNewClaim := slices.ContainsFunc(claims, func(c *claim) bool { return !slices.Contains(t.options.Claims, c.Claim) })
 	for _, p := range pods {
 		p.node = node
-		if needsAffinity && node == "" {
-			affinity, term := labelForAffinity(p, groupLabel, first.Claim)
+		var group string
+		if deployed, exists := t.options.PodLabels[p.name]; exists && !hasNewClaim {
+			group = deployed[groupLabel]
+		} else if needsAffinity {
+			group = first.Claim
+		}
+		if group != "" && node == "" {
+			affinity, term := labelForAffinity(p, groupLabel, group)
 			affinity.RequiredDuringSchedulingIgnoredDuringExecution = []corev1.PodAffinityTerm{term}
 		}
 	}
