@@ -31,7 +31,7 @@ var keyWriters = map[string]string{
 		~alert-rules ~all-ports ~dns-aliases ~not-ready-fallback ~published ~networks ~completed
 		~request-headers-secret ~response-headers ~regex-redirects ~git-source ~inventory ~inventory-format ~prune ~application-record
 		~capture-on-update ~source-address ~replica-name ~replica-hostnames ~live-files
-		muster-compose/services muster-compose/stopped muster-compose/mount muster-compose/source-digest muster-compose/unfilled
+		muster-compose/services muster-compose/stopped muster-compose/mount muster-compose/source muster-compose/source-digest muster-compose/unfilled
 		muster-compose/files-of muster-compose/unused-since muster-compose/followed-tags muster-compose/volume-name muster-restore/copy-of`,
 	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~vxlan-port ~wireguard-key
 		~wireguard-key-proof ~path ~size-limit ~disarmed ~data-lost ~promised ~orphans upgrade.~order upgrade.~report`,

@@ -10,12 +10,12 @@ const (
 	ComposeServices       = "muster-compose/services"
 	ComposeStopped        = "muster-compose/stopped"
 	ComposeMount          = "muster-compose/mount"
+	ComposeSource         = "muster-compose/source"
 	ComposeSourceDigest   = "muster-compose/source-digest"
 	ComposeVolumeName     = "muster-compose/volume-name"
 	ComposeUnfilled       = "muster-compose/unfilled"
 	ComposeFilesOf        = "muster-compose/files-of"
 	ComposeUnusedSince    = "muster-compose/unused-since"
-	ComposeCopiedFiles    = "muster-compose/copied-files"
 	ComposeInput          = "muster-compose/input"
 	ComposeFollowedTags   = "muster-compose/followed-tags"
 	RestoreCopyOf         = "muster-restore/copy-of"
@@ -36,10 +36,9 @@ func commandKeys() []Key {
 		written(Annotation, ComposeSourceDigest, claim, "The digest of the local files that were copied or ignored"),
 		written(Annotation, ComposeVolumeName, claim, "The volume's custom `name`, by which other projects in the namespace share the PVC"),
 		written(Annotation, ComposeUnfilled, claim, "The first copy into the PVC has not finished"),
-		written(Annotation, "muster-compose/source", secret, "The relative path whose files the Secret has"),
+		written(Annotation, ComposeSource, secret, "The relative path whose files the Secret has"),
 		written(Label, ComposeFilesOf, secret, "The project whose uploaded directory the Secret records"),
 		written(Annotation, ComposeUnusedSince, secret, "Since when no workload has used the uploaded directory"),
-		written(Value, ComposeCopiedFiles, secret, "The `type` of the list of the local files that a PVC has received"),
 		written(Value, ComposeInput, secret, "The `type` of a project's pasted files"),
 		written(Label, ComposeFollowedTags, []string{"ConfigMap"}, "The ConfigMap records a Git source's checks of image tags"),
 		written(Annotation, RestoreCopyOf, claim, "The PVC among whose restore points this copy is listed"),

@@ -12,10 +12,11 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/metakey"
 )
 
 // AnnotationSource is on the Secret of a mount, and has Source.Name.
-const AnnotationSource = "muster-compose/source"
+const AnnotationSource = metakey.ComposeSource
 
 // Content is the file or directory in a Secret volume. Mounting it as a subPath hides the volume's symlinks.
 const Content = "content"
