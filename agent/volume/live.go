@@ -93,6 +93,11 @@ func writeLive(dir string, pod *corev1.Pod, volume string, files []file) error {
 		}
 		names = append(names, file{path: sub})
 	}
+	for _, point := range v.mountPoints { // A container reaches a mount on a file through the file's link.
+		if info, err := os.Stat(v.path(point)); err == nil && !info.IsDir() {
+			names = append(names, file{path: point})
+		}
+	}
 	return linkNames(dir, names, realDirs(pod, volume, files))
 }
 
@@ -101,12 +106,14 @@ func (v *liveVolume) path(name string) string { return filepath.Join(v.dir, data
 func (v *liveVolume) findMounts(pod *corev1.Pod, volume string) {
 	for _, c := range Containers(pod) {
 		for _, m := range c.VolumeMounts {
-			if m.Name != volume || m.SubPath == "" {
+			if m.Name != volume {
 				continue
 			}
-			v.subPaths = append(v.subPaths, filepath.Clean(m.SubPath))
-			for _, below := range c.VolumeMounts {
-				point, err := filepath.Rel(filepath.Join("/", m.MountPath), filepath.Join("/", below.MountPath))
+			if m.SubPath != "" {
+				v.subPaths = append(v.subPaths, filepath.Clean(m.SubPath))
+			}
+			for _, below := range mountPaths(pod, &c) {
+				point, err := filepath.Rel(filepath.Join("/", m.MountPath), filepath.Join("/", below))
 				if err == nil && filepath.IsLocal(point) {
 					v.mountPoints = append(v.mountPoints, filepath.Join(m.SubPath, point))
 				}
@@ -153,14 +160,14 @@ func isDir(name string) bool {
 	return err == nil && info.IsDir()
 }
 
-// update overwrites a mounted file. It replaces any other file atomically, which also works for a running program.
+// update overwrites a mounted file or a mount point. It replaces any other file atomically, which also works for a running program.
 func (v *liveVolume) update(f file) error {
 	name := v.path(f.path)
 	present, err := os.ReadFile(name)
 	switch {
 	case err == nil && bytes.Equal(present, f.data):
 		return setPermissions(name, f, v.group)
-	case err == nil && slices.Contains(v.subPaths, f.path):
+	case err == nil && (slices.Contains(v.subPaths, f.path) || slices.Contains(v.mountPoints, f.path)):
 		return errors.Join(overwrite(name, f.data), setPermissions(name, f, v.group))
 	}
 	tmp := filepath.Join(v.dir, newFile)

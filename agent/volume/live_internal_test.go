@@ -87,3 +87,19 @@ func TestLiveVolumeLinksNewNames(t *testing.T) {
 		t.Errorf("the volume has %s", listing(os.DirFS(dir)))
 	}
 }
+
+// The kernel detaches a container's mount when the node replaces or removes the mount point.
+func TestLiveVolumeKeepsAFileThatAMountHides(t *testing.T) {
+	dir := t.TempDir()
+	pod := mounting(corev1.VolumeMount{Name: "v", MountPath: "/conf"}, corev1.VolumeMount{Name: "other", MountPath: "/conf/sites/default"})
+	must(0, writeLive(dir, pod, "v", filesOf("a=1 sites/default=1")))
+	point := filepath.Join(dir, "sites/default")
+	opened := must(os.Open(point))
+	defer opened.Close()
+	for _, files := range []string{"a=1 sites/default=2", "a=1"} {
+		must(0, writeLive(dir, pod, "v", filesOf(files)))
+		if now, err := os.Stat(point); err != nil || !os.SameFile(now, must(opened.Stat())) {
+			t.Errorf("after %q, the mount point is gone: %v", files, err)
+		}
+	}
+}
