@@ -21,6 +21,8 @@ type Mount struct {
 	// Options are the mount options of a tmpfs or of the Memory, separated by commas. They override nosuid, nodev and noexec,
 	// which Memory always has. The caller has validated them.
 	Options string
+	// ForUser gives the file Host to a container's user who cannot write to it otherwise.
+	ForUser bool
 	// Shifted means that the files' owners are already those of the pod's user namespace, so the mount is not ID-mapped.
 	Shifted bool
 }

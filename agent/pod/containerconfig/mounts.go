@@ -155,6 +155,7 @@ func (b *Builder) volumeMounts(ctx context.Context, pod *corev1.Pod, in Instance
 			if err != nil {
 				return nil, err
 			}
+			out[i].ForUser = options.SeededFiles[m.MountPath] != "" && withSubPath && !out[i].ReadOnly
 		}
 	}
 	return out, nil

@@ -55,6 +55,7 @@ func (r *Runtime) CreateAndStart(ctx context.Context, podUID string, c runtime.C
 	if err != nil {
 		return runtime.Container{}, fmt.Errorf("create container %s: %w", c.Name, err)
 	}
+	unmapped := c.Mounts
 	c.Mounts = mounts
 	var ctr client.Container
 	leasedCtx, endLease, err := r.leaser.lease(ctx)
@@ -68,6 +69,9 @@ func (r *Runtime) CreateAndStart(ctx context.Context, podUID string, c runtime.C
 	var ending sync.WaitGroup
 	defer ending.Wait()
 	ending.Go(func() { endLease(nil) }) // containerd syncs its database, which need not delay the start.
+	if err := giveToUser(ctx, ctr, unmapped); err != nil {
+		return runtime.Container{}, errors.Join(fmt.Errorf("create container %s: %w", c.Name, err), release())
+	}
 	started, err := r.start(ctx, sandbox, ctr, c)
 	return started, errors.Join(err, release())
 }
