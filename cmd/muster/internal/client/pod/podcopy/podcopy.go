@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/containerd/containerd/v2/pkg/archive/compression"
+
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/containerfiles"
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 	"github.com/musterhq/muster/internal/model/agentexec"
@@ -47,7 +49,7 @@ func (c Copier) Upload(ctx context.Context, source, destination string) error {
 		if to.kind != directory {
 			return fmt.Errorf("%s must be a directory to receive an archive", destination)
 		}
-		return c.unpackRemote(ctx, to.resolved, c.In)
+		return c.uploadStream(ctx, to.resolved)
 	}
 	from, err := statLocal(source, c.FollowLink)
 	if err != nil {
@@ -60,6 +62,16 @@ func (c Copier) Upload(ctx context.Context, source, destination string) error {
 	return pipe(
 		func(w io.Writer) error { return pack(w, filepath.FromSlash(from.resolved), name) },
 		func(r io.Reader) error { return c.unpackRemote(ctx, dir, r) })
+}
+
+// uploadStream also accepts a compressed archive, as Docker does.
+func (c Copier) uploadStream(ctx context.Context, dir string) error {
+	archive, err := compression.DecompressStream(c.In)
+	if err != nil {
+		return fmt.Errorf("read the archive: %w", err)
+	}
+	defer archive.Close()
+	return c.unpackRemote(ctx, dir, archive)
 }
 
 func (c Copier) unpackRemote(ctx context.Context, dir string, archive io.Reader) error {

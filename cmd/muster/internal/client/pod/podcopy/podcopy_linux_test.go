@@ -2,6 +2,7 @@ package podcopy_test
 
 import (
 	"archive/tar"
+	"bytes"
 	"context"
 	"errors"
 	"os/exec"
@@ -70,6 +71,21 @@ func testPathRules(t *testing.T, c podcopy.Copier) {
 			if got := shell(t, dir, listCopies); got != want || (err != nil) != (want == "") {
 				t.Errorf("%s %s: %q, %v; want %q", name, arguments, got, err, want)
 			}
+		}
+	}
+}
+
+func TestUploadOfAnArchive(t *testing.T) {
+	for _, flags := range []string{"-cf", "-czf"} {
+		dir := fixture(t)
+		archive, err := exec.Command("tar", "-C", dir, flags, "-", "d").Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := podcopy.Copier{Run: filestest.Directory(t, "/").Run, In: bytes.NewReader(archive)}
+		err = c.Upload(t.Context(), podcopy.Stream, dir+"to")
+		if got := shell(t, dir, listCopies); err != nil || got != "f:d/a" {
+			t.Errorf("tar %s: %q, %v", flags, got, err)
 		}
 	}
 }
