@@ -149,7 +149,7 @@ func (c trustCheck) check(at project.Path, subject, text string) {
 		case m.Name != "":
 			cause = fmt.Sprintf("trusts the name %s, which does not match, because %s", m.Name, c.reasons[m.Name])
 		case m.Range != c.network.Peers[0]:
-			cause = fmt.Sprintf("trusts %s, but services do not have Docker's addresses", m.Range)
+			cause = fmt.Sprintf("trusts %s, but services do not have Docker's addresses", strings.TrimSuffix(m.Range.String(), "/32"))
 		case len(c.service.routed) > 0: // The pod CIDR is right for the ingress.
 			continue
 		default:

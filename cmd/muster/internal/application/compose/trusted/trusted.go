@@ -34,7 +34,7 @@ var (
 	proxyWords = strings.Fields(`realipfrom remoteipinternalproxy remoteiptrustedproxy trustedprox trustprox proxytrust
 		knownproxies internalproxies forwardedallow trusteddownstream`)
 	clientWords = strings.Fields(`trust proxies proxyip proxyaddr realip allow whitelist requireip remoteip clientip sourcerange
-		mynetworks knownnetworks accesscontrol internalips`)
+		mynetworks knownnetworks relaynetworks accesscontrol internalips ignoreip`)
 )
 
 var (
@@ -45,13 +45,22 @@ var (
 	routes = regexp.MustCompile(`^(AllowedIPs|(SERVER_)?ALLOWEDIPS|(WG|WIREGUARD|INIT)_ALLOWED_IPS)`)
 	// positional matches the lines of pg_hba.conf, and the ACLs of HAProxy and Squid.
 	positional = regexp.MustCompile(`^\s*(host(no)?(ssl|gssenc)?\s+\S+\s+\S+\s|acl\s+\S+\s+src\s)`)
-	// listItem matches a line that has at most one value, in YAML, JSON, TOML or PHP.
-	listItem = regexp.MustCompile(`^\s*(- |\d+ *=>|array *\()?[\s"']*([\w:][\w.:/-]*\w|\*)?[\s"',;]*$`)
+	// listItem matches a line that has at most one value, in YAML, JSON, TOML, PHP or XML.
+	listItem = regexp.MustCompile(`^\s*(- |\d+ *=>|array *\(|<string>)?[\s"']*([\w:][\w.:/-]*\w|\*)?[\s"',;]*(</string>)?$`)
+	// blockEnd ends the scope of a setting, such as a location of nginx or a Directory of Apache.
+	blockEnd = regexp.MustCompile(`(?m)^\s*(}|</(Location|Directory|VirtualHost))`)
 	entry    = regexp.MustCompile(`[\w*][\w./-]*`)
 )
 
 // Find returns the mismatches in the text of a file, of a variable as NAME=VALUE, or of a command with an argument on each line.
 func (n Network) Find(text string) (found []Mismatch) {
+	for _, block := range blockEnd.Split(text, -1) {
+		found = append(found, n.findInBlock(block)...)
+	}
+	return found
+}
+
+func (n Network) findInBlock(text string) (found []Mismatch) {
 	entries := map[string][]string{}
 	var words []string
 	var word string

@@ -46,6 +46,10 @@ func TestMismatches(t *testing.T) {
 		"uvicorn\n--forwarded-allow-ips\n172.18.0.2":                                      "172.18.0.2/32 lacks 2",
 		"TRUSTED_PROXIES=192.168.90.254":                                                  "192.168.90.254/32 lacks 2",
 		"TRUSTED_PROXIES=10.244.0.0/16":                                                   "10.244.0.0/16 lacks 1",
+		"location /a {\n allow 172.16.0.0/12;\n}\nlocation /b {\n allow all;\n}":          docker,
+		"<KnownProxies>\n <string>172.16.0.0/12</string>\n</KnownProxies>":                docker,
+		"ignoreip = 127.0.0.1/8 172.16.0.0/12":                                            docker,
+		"RELAY_NETWORKS=:172.16.0.0/12":                                                   docker,
 		"set_real_ip_from traefik;":                                                       "traefik lacks 2",
 	} {
 		if got := find(text); got != want {
@@ -76,6 +80,7 @@ func TestNoFalseAlarms(t *testing.T) {
 		"trusted_proxies:\n  - 127.0.0.1\nupstreams:\n  - 172.17.0.1\n  - traefik",
 		"allow_origin: http://172.17.0.1:8080",
 		"DB_HOST=172.17.0.1",
+		"# location /old { allow 127.0.0.1; } allow 172.16.0.0/12;",
 	} {
 		if got := find(text); got != "" {
 			t.Errorf("%q: got %q", text, got)
