@@ -19,7 +19,8 @@ var harmfulSysctls = strings.Fields(`tcp_child_ehash_entries tcp_allowed_congest
 
 // machineSysctls begin with "net.", but Linux has only one value for all network namespaces.
 var machineSysctls = strings.Fields(`net.core.rmem_max net.core.wmem_max net.core.rmem_default net.core.wmem_default
-	net.core.netdev_* net.core.default_qdisc net.ipv4.tcp_mem net.ipv4.udp_mem net.ipv4.tcp_max_orphans net.ipv4.tcp_low_latency`)
+	net.core.netdev_* net.core.default_qdisc net.ipv4.tcp_mem net.ipv4.udp_mem net.ipv4.tcp_max_orphans net.ipv4.tcp_low_latency
+	net.ipv4.neigh.default.* net.ipv6.neigh.default.* net.netfilter.nf_conntrack_max net.nf_conntrack_max`)
 
 // AllowsSysctl reports whether every node lets a pod with ContainerOptions and its own network namespace set a sysctl.
 // The name's elements are separated by dots. Pod Security knows nothing of this rule.

@@ -36,6 +36,7 @@ func TestProcess(t *testing.T) {
 		`security_opt: ["no-new-privileges:true"]`:                 "Deployment allowPrivilegeEscalation:false",
 		`sysctls: {net.core.somaxconn: 9, vm.swappiness: 1}`:       "error vm.swappiness applies to the whole machine",
 		`sysctls: {net.core.somaxconn: 9, kernel.msgmax: 1}`:       "warnings kernel.msgmax\nwarnings !somaxconn",
+		`sysctls: {net.netfilter.nf_conntrack_max: 9}`:             "error nf_conntrack_max applies to the whole machine",
 		`sysctls: {net.core.rmem_max: 9}`:                          "error net.core.rmem_max applies to the whole machine",
 		`mem_limit: 8g, cpus: 0.1`:                                 "Deployment limits:{cpu:100m,memory:8Gi},requests:{cpu:0,memory:0}",
 		`platform: linux/x86_64, pull_policy: always`:              "Deployment kubernetes.io/arch:amd64\nDeployment imagePullPolicy:Always",
