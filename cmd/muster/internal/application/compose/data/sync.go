@@ -49,6 +49,9 @@ func (p *Planner) source(f *fill) filesync.Source {
 // planChanges prepares the copy of the files that have changed since the last copy into a PVC, and reports whether there are any.
 func (p *Planner) planChanges(ctx context.Context, s *filesync.Syncer, f *fill, claim *corev1.PersistentVolumeClaim) (bool, error) {
 	dir, err := s.Compare(ctx, p.source(f), claim, p.Before)
+	if ctx.Err() != nil {
+		return false, context.Cause(ctx)
+	}
 	if err != nil {
 		return false, p.unreadable(f, claim, err)
 	}
