@@ -64,6 +64,9 @@ func (c *container) mountUnwritten(m mount, root string) {
 	c.warnOfHiddenWrites(m)
 	files, err := c.project.ReadTree(m.Source)
 	c.source().Directory = c.imageDirectory(m)
+	if c.pod.level6 && len(files) == 1 && files[0].Path == "" {
+		c.warnOfSeparateCopy(m)
+	}
 	switch {
 	case errors.Is(err, project.ErrTooLarge) && root != "":
 		c.mountWritten(m, root)

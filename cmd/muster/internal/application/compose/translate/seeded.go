@@ -2,10 +2,12 @@ package translate
 
 import (
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
@@ -19,7 +21,7 @@ const MountFile = "file"
 const (
 	// seededSize is the default size of such a PVC.
 	seededSize = "128Mi"
-	// maxSeededStem leaves room for two hashes in the name of the file's Secret.
+	// maxSeededStem leaves space for two hashes in the name of the file's Secret.
 	maxSeededStem = 28
 )
 
@@ -71,7 +73,30 @@ func (c *container) mountVersions(m mount, name, subPath string) {
 	c.warn(m.at, "%s is writable, so the service gets a copy in the PVC %s; with :ro, the service can move between nodes", short, claim.Claim)
 }
 
-// seedOwner returns an owner who lets the service write to a file, or nil for root.
+// warnOfSeparateCopy reports a small file that another service can write to.
+func (c *container) warnOfSeparateCopy(m mount) {
+	if writer := c.otherWriter(m); writer != "" {
+		c.warn(m.at, "%s gets a separate copy of %s, without the changes of %s; to share the file, mount its directory in both services",
+			c.service.Name, c.project.Local[m.Source], writer)
+	}
+}
+
+// otherWriter returns another service that can write to a file, also through a directory other than the project's, or "".
+func (c *container) otherWriter(m mount) string {
+	writes := func(v types.ServiceVolumeConfig) bool {
+		source := c.sourceOf(v)
+		isParent := source != c.project.WorkingDir && strings.HasPrefix(m.Source, source+string(filepath.Separator))
+		return !v.ReadOnly && (source == m.Source || isParent)
+	}
+	for _, other := range c.active {
+		if other.Name != c.service.Name && slices.ContainsFunc(other.Volumes, writes) {
+			return other.Name
+		}
+	}
+	return ""
+}
+
+// seedOwner returns a file's first owner, or nil for root. The agent gives the file to a named user who cannot write to it.
 func (c *container) seedOwner(file project.File) *dockercompat.Owner {
 	user, group, _ := strings.Cut(c.service.User, ":")
 	if uid, err := strconv.ParseUint(user, 10, 31); err == nil {

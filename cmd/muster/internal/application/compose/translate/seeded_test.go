@@ -24,3 +24,15 @@ func TestWritableFile(t *testing.T) {
 		run(t, compose, options).expect(t, compose, "Deployment readOnly:true\nPersistent !shop\nSecret !live-files\nwarnings mounted read-only")
 	}
 }
+
+func TestFileThatAnotherServiceWrites(t *testing.T) {
+	enterProject(t)
+	for mounts, want := range map[[2]string]string{
+		{"./nginx.conf:/a", "./nginx.conf:/b:ro"}:    "warnings b gets a separate copy of ./nginx.conf, without the changes of a",
+		{"./nginx.conf:/a:ro", "./nginx.conf:/b:ro"}: "warnings !separate",
+		{".:/a", "./nginx.conf:/b:ro"}:               "warnings !separate",
+	} {
+		compose := "services: {a: {image: app, volumes: ['" + mounts[0] + "']}, b: {image: app, volumes: ['" + mounts[1] + "']}}"
+		run(t, compose, translate.Options{}).expect(t, compose, want)
+	}
+}

@@ -107,5 +107,5 @@ func (c *container) attachMemoryVolume(m mount, options []string) {
 
 // hasTmpfsIn reports whether the container has a tmpfs below a directory.
 func (c *container) hasTmpfsIn(dir string) bool {
-	return slices.ContainsFunc(sortedKeys(c.docker.Tmpfs), func(target string) bool { return strings.HasPrefix(target, dir+"/") })
+	return slices.ContainsFunc(sortedKeys(c.docker.Tmpfs), func(target string) bool { return isBelow(target, dir) })
 }
