@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/consts"
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/conflict"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 )
 
@@ -18,6 +20,19 @@ func addConflictFlags(c *cobra.Command) {
 	c.Flags().Bool(conflict.TakeFlag, false,
 		"copy your local version of each file that the service has also changed, and save the service's version")
 	c.MarkFlagsMutuallyExclusive(conflict.KeepFlag, conflict.TakeFlag)
+}
+
+// warnOfUnreadFile reports that a command with only --project-name copies no edits, if the default Compose file mounts local
+// files. The command cannot use that file, which may belong to another project.
+func (f *composeFlags) warnOfUnreadFile(c *cobra.Command) {
+	if f.project.Name == "" || len(f.project.Files) > 0 {
+		return
+	}
+	p, err := project.Load(c.Context(), f.project)
+	if err == nil && len(p.Local)+len(p.Secrets)+len(p.Configs) > 0 {
+		c.PrintErrf("Warning: with only --project-name, edited files do not reach the services; add --file, or set %s=%s instead\n",
+			consts.ComposeProjectName, f.project.Name)
+	}
 }
 
 func conflictPolicy(c *cobra.Command) conflict.Policy {

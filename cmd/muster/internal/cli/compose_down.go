@@ -64,6 +64,7 @@ outside volumes. Other services, and all with --timeout, restart in their pods.
 A service that has finished runs again only if you name it, or if the Compose file and the
 active profiles enable it.`,
 		RunE: func(c *cobra.Command, services []string) error {
+			f.warnOfUnreadFile(c)
 			return f.deployed(c, func(ctx context.Context, client *compose.Client, file *compose.File) error {
 				client.Grace = stopTimeout(c)
 				return client.Restart(ctx, file, services, !noDeps)

@@ -53,3 +53,20 @@ func TestComposeAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestProjectNameAloneWarnsAboutEdits(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("compose.yaml", []byte("services: {web: {image: nginx, volumes: [./conf:/conf]}}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("KUBECONFIG", "/none")
+	for line, warns := range map[string]bool{
+		"-p shop restart": true, "-p shop start": true, "-p shop kill -s HUP": true,
+		"-p shop kill": false, "-p shop -f compose.yaml restart": false, "restart": false,
+	} {
+		var out bytes.Buffer
+		if Main(Command(), strings.Fields("compose "+line), &out, &out); strings.Contains(out.String(), "edited files do not reach") != warns {
+			t.Errorf("%s: %s", line, &out)
+		}
+	}
+}

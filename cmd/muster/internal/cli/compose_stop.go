@@ -58,6 +58,7 @@ creates services nor applies changes from the Compose file: up does both.`,
 		RunE: func(c *cobra.Command, services []string) error {
 			options.Services = services
 			options.WaitTimeout = time.Duration(seconds) * time.Second
+			f.warnOfUnreadFile(c)
 			return f.deployed(c, func(ctx context.Context, client *compose.Client, file *compose.File) error {
 				return client.Start(ctx, file, options)
 			})
@@ -88,6 +89,9 @@ their mounts, secrets and configs.`,
 			name, known := dockercompat.ParseSignal(signal)
 			if !known {
 				return cmdline.UsageError(fmt.Errorf("--signal %s: use a name such as SIGHUP, or a number", signal))
+			}
+			if !compose.Stops(name) {
+				f.warnOfUnreadFile(c)
 			}
 			return f.deployed(c, func(ctx context.Context, client *compose.Client, file *compose.File) error {
 				orphans := len(services) == 0 && removesOrphans(c, file)

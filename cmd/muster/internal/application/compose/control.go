@@ -16,11 +16,16 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 )
 
+// Stops reports whether a signal usually ends a program.
+func Stops(signal string) bool {
+	return signal == lifecycle.KillSignal || slices.Contains(lifecycle.StopSignals, signal)
+}
+
 // Kill sends a signal, such as "SIGHUP", to the running containers of services and of their one-off commands. A service
 // that exits as a result is stopped, whatever its restart policy. Like Restart and Start, Kill first delivers the edited
 // files, unless the signal usually ends a program.
 func (c *Client) Kill(ctx context.Context, sel Selection, signal string) error {
-	stops := signal == lifecycle.KillSignal || slices.Contains(lifecycle.StopSignals, signal)
+	stops := Stops(signal)
 	d := &delivery{Client: c, keepsPods: true}
 	if !stops {
 		d.sel = sel
