@@ -45,7 +45,7 @@ func (w *worker) acceptRequests(ctx context.Context, pod *corev1.Pod, p plan.Pla
 
 // needsFiles reports whether a request may leave a process running that must find its edited files.
 func needsFiles(r runstate.Requested) bool {
-	return r.Last.Action == dockercompat.Start || r.Last.Action == dockercompat.Signal && r.Last.Signal != "SIGKILL"
+	return r.Last.Action == dockercompat.Start || (r.Last.Action == dockercompat.Signal && r.Last.Signal != "SIGKILL")
 }
 
 func (w *worker) stopRequested(ctx context.Context, pod *corev1.Pod, instances []runtime.Container) error {

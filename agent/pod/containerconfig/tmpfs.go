@@ -44,7 +44,7 @@ func tmpfsMounts(options dockercompat.Options, image imagefill.Image) (out []run
 func tmpfsMount(target, options string) runtime.Mount {
 	m := runtime.Mount{Container: target, Options: options}
 	for _, option := range dockercompat.TmpfsOptions(options) {
-		m.ReadOnly = option == "ro" || m.ReadOnly && option != "rw"
+		m.ReadOnly = option == "ro" || (m.ReadOnly && option != "rw")
 	}
 	return m
 }

@@ -217,7 +217,7 @@ func (w *walk) step(follow bool) error {
 	if err != nil {
 		return err
 	}
-	if !next.is(unix.S_IFLNK) || len(w.left) == 0 && !follow {
+	if !next.is(unix.S_IFLNK) || (len(w.left) == 0 && !follow) {
 		w.opened = append(w.opened, next)
 		return nil
 	}

@@ -47,7 +47,8 @@ func IsSeeded(template *corev1.PodTemplateSpec, volume string) bool {
 
 func seededFile(spec *corev1.PodSpec, c *corev1.Container, mountPath, source string) (_ SeededFile, problem string) {
 	v := volumeAt(spec, c, mountPath)
-	if v == nil || v.EmptyDir == nil && (v.PersistentVolumeClaim == nil || v.PersistentVolumeClaim.ReadOnly) {
+	isWritableClaim := v != nil && v.PersistentVolumeClaim != nil && !v.PersistentVolumeClaim.ReadOnly
+	if v == nil || (v.EmptyDir == nil && !isWritableClaim) {
 		return SeededFile{}, "the key must be the container's mountPath of an emptyDir volume or a writable PVC"
 	}
 	mount := c.VolumeMounts[slices.IndexFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return samePath(m.MountPath, mountPath) })]

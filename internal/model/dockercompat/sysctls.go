@@ -35,6 +35,6 @@ func IsMachineSysctl(name string) bool { return matchesSysctl(machineSysctls, na
 func matchesSysctl(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		prefix, isPrefix := strings.CutSuffix(pattern, "*")
-		return name == pattern || isPrefix && strings.HasPrefix(name, prefix)
+		return name == pattern || (isPrefix && strings.HasPrefix(name, prefix))
 	})
 }

@@ -65,7 +65,8 @@ func TestHostnamesOnNodes(t *testing.T) {
 	scheme := &numbering.Scheme{Prefix: "shop-agent", Kept: []string{numbering.KeptOn("n10", "agent-x7k2p")}}
 	for node, want := range map[string]string{"n10": "agent-x7k2p", "n1": "shop-agent-n1", "a.example.com": "shop-agent-a-example-com"} {
 		pod := &corev1.Pod{}
-		if scheme.AssignNode(pod, node); pod.Spec.Hostname != want {
+		scheme.AssignNode(pod, node)
+		if pod.Spec.Hostname != want {
 			t.Errorf("the hostname on %s is %s, want %s", node, pod.Spec.Hostname, want)
 		}
 	}

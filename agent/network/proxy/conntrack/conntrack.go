@@ -38,7 +38,7 @@ func DeleteStale(old, rules proxy.Rules) error {
 		old, rules = proxy.Changes(old, rules)
 	}
 	before, now := frontends(old), frontends(rules)
-	isCurrent := known && !mayBeStale(before, now) || len(before)+len(now) == 0
+	isCurrent := (known && !mayBeStale(before, now)) || len(before)+len(now) == 0
 	if isCurrent && len(sources) == 0 {
 		return nil
 	}

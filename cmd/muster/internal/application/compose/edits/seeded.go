@@ -44,7 +44,8 @@ func (m Mount) Conflicts(s watched.Snapshot, podName, digest string) bool {
 	seed := m.volume
 	if pod, exists := s[watched.Key{Kind: "Pod", Name: podName}].(*corev1.Pod); exists { // After a failed update, the pod has an earlier source.
 		var isSeeded bool
-		if seed, isSeeded = seedOf(pod.Annotations, &pod.Spec, m.Container, m.Target); !isSeeded {
+		seed, isSeeded = seedOf(pod.Annotations, &pod.Spec, m.Container, m.Target)
+		if !isSeeded {
 			return false
 		}
 	}

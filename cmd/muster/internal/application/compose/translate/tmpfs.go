@@ -60,7 +60,8 @@ func (c *container) attachTmpfs(m mount, options []string) {
 	c.checkTarget(m)
 	var accepted []string
 	for _, option := range options {
-		if option = normalSize(option); dockercompat.IsTmpfsOption(option) {
+		option = normalSize(option)
+		if dockercompat.IsTmpfsOption(option) {
 			accepted = append(accepted, option)
 		} else {
 			c.warn(m.at, "the tmpfs option %s has no effect", option)

@@ -148,7 +148,7 @@ func rangeOf(text string) netip.Prefix {
 }
 
 func covers(outer, inner netip.Prefix) bool {
-	return outer.Bits() == 0 || outer.Overlaps(inner) && outer.Bits() <= inner.Bits()
+	return outer.Bits() == 0 || (outer.Overlaps(inner) && outer.Bits() <= inner.Bits())
 }
 
 // isDockers reports whether a range has addresses of Docker's networks. Those are 172.17.0.0/16 and its successors, of which
