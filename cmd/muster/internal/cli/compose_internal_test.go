@@ -65,7 +65,8 @@ func TestProjectNameAloneWarnsAboutEdits(t *testing.T) {
 		"-p shop kill": false, "-p shop -f compose.yaml restart": false, "restart": false,
 	} {
 		var out bytes.Buffer
-		if Main(Command(), strings.Fields("compose "+line), &out, &out); strings.Contains(out.String(), "edited files do not reach") != warns {
+		Main(Command(), strings.Fields("compose "+line), &out, &out)
+		if strings.Contains(out.String(), "edited files do not reach") != warns {
 			t.Errorf("%s: %s", line, &out)
 		}
 	}

@@ -92,7 +92,7 @@ func (c *Client) Restart(ctx context.Context, file *File, named []string, depend
 			return err
 		}
 		launch := func(ctx context.Context, u *unit.Unit) error { return c.control().Restart(ctx, v, u, names, reruns) }
-		return c.control().Start(ctx, v, units, verdict.Started, d.launching(launch))
+		return c.control().Start(ctx, v, units, verdict.Started, d.launching(v, launch))
 	})
 }
 
@@ -120,7 +120,7 @@ func (c *Client) Start(ctx context.Context, file *File, o StartOptions) error {
 			}
 			return c.control().Resume(ctx, v, u, names)
 		}
-		return c.control().StartWithin(ctx, v, c.UnitsOf(v.Now(), names), lifecycle.GoalOf(o.Wait), o.WaitTimeout, d.launching(launch))
+		return c.control().StartWithin(ctx, v, c.UnitsOf(v.Now(), names), lifecycle.GoalOf(o.Wait), o.WaitTimeout, d.launching(v, launch))
 	})
 }
 

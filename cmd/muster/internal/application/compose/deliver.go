@@ -163,9 +163,6 @@ func (d *delivery) checkVolumes(ctx context.Context, s watched.Snapshot) error {
 		d.plan.Volumes = slices.DeleteFunc(d.plan.Volumes, func(v *edits.Volume) bool { return v.Unit.IsIdle(s) })
 	}
 	for _, v := range d.plan.Volumes {
-		if job, isJob := v.Unit.Workload.(*batchv1.Job); isJob && !unit.JobHasEnded(s, job) {
-			return fmt.Errorf("service %s is still running, and needs a new Job for the edited %s: run `muster compose up %[1]s`", v.Service, v.Name)
-		}
 		if d.keepsPods {
 			return fmt.Errorf("service %s needs new pods for the edited %s, which is large or was empty: run `muster compose restart %[1]s`",
 				v.Service, v.Name)
@@ -220,7 +217,7 @@ func (d *delivery) claimRevision(ctx context.Context, s watched.Snapshot) error 
 }
 
 // launching returns a launch that gives a Job its new volumes, and skips the units whose pods the delivery has replaced.
-func (d *delivery) launching(launch func(context.Context, *unit.Unit) error) func(context.Context, *unit.Unit) error {
+func (d *delivery) launching(v *watched.View, launch func(context.Context, *unit.Unit) error) func(context.Context, *unit.Unit) error {
 	return func(ctx context.Context, u *unit.Unit) error {
 		if slices.Contains(d.renewed, watched.KeyOf(u.Workload)) {
 			u.StartedPods = true
@@ -230,7 +227,11 @@ func (d *delivery) launching(launch func(context.Context, *unit.Unit) error) fun
 		if err != nil {
 			return err
 		}
+		hasNewVolumes := next != u.Workload
 		u.Workload = next
+		if job, isJob := next.(*batchv1.Job); isJob && hasNewVolumes && !u.IsIdle(v.Now()) {
+			return d.control().RerunJob(ctx, v, u, job)
+		}
 		return launch(ctx, u)
 	}
 }

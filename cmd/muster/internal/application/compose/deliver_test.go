@@ -206,3 +206,17 @@ func TestStartHasTheAgentUpdateARunningService(t *testing.T) {
 		c.equal(asked, "web:start")
 	})
 }
+
+func TestRunningJobIsReplacedForANewVolume(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = `services: {web: {image: runs, restart: "no", volumes: ["./in:/in:ro"]}}`
+		c.files("in/none=")
+		c.must(c.up(file, options{}))
+		c.files("in/a=1")
+		c.must(c.restart(file))
+		pods := list[*corev1.Pod](c.Context(), c)
+		if len(pods) != 1 || pods[0].Spec.Volumes[0].Secret == nil {
+			c.Errorf("want one pod with the Secret, got %v", pods)
+		}
+	})
+}

@@ -39,7 +39,7 @@ func (c *Controller) Restart(ctx context.Context, v *watched.View, u *unit.Unit,
 		c.noteLostFiles()
 	}
 	if job, isJob := u.Workload.(*batchv1.Job); isJob {
-		return c.rerunJob(ctx, v, u, job)
+		return c.RerunJob(ctx, v, u, job)
 	}
 	rerun := unit.Finished(s, u.Workload) || u.HasFinishedContainer(reruns)
 	return c.Write(ctx, v, u, txn.RestartOp(u.Workload, rerun))

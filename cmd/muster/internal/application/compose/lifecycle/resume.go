@@ -36,7 +36,7 @@ func (c *Controller) Resume(ctx context.Context, v *watched.View, u *unit.Unit, 
 	c.WarnOfNeighbours(u, observed, names)
 	r := stopped.Of(observed)
 	if job, isJob := observed.(*batchv1.Job); isJob && unit.JobHasEnded(v.Now(), job) {
-		return c.rerunJob(ctx, v, u, job)
+		return c.RerunJob(ctx, v, u, job)
 	}
 	if r != nil {
 		u.StartedPods = true
@@ -58,8 +58,8 @@ func (c *Controller) WarnOfNeighbours(u *unit.Unit, live sdk.Object, names []str
 	}
 }
 
-// rerunJob replaces a Job with a copy that lacks what the server and `stop` have added.
-func (c *Controller) rerunJob(ctx context.Context, v *watched.View, u *unit.Unit, job *batchv1.Job) error {
+// RerunJob replaces a Job with a copy that lacks what the server and `stop` have added.
+func (c *Controller) RerunJob(ctx context.Context, v *watched.View, u *unit.Unit, job *batchv1.Job) error {
 	next := &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace:   job.Namespace,
