@@ -17,7 +17,7 @@ import (
 func TestSignalWaitsForTheLiveFiles(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		dir := filepath.Join(r.config().Dir, "uid-a", "volumes")
-		defer volume.Remove(dir)
+		defer func() { _ = volume.Remove(dir) }()
 		r.cluster.secrets["files"] = &corev1.Secret{Data: map[string][]byte{"conf": []byte("old")}}
 		r.apply(with(simple("a"), func(p *corev1.Pod) {
 			p.Spec.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "files"}}}}

@@ -30,7 +30,9 @@ func mergeSkip(file File, o UpOptions, remembered []string) (now, later []string
 	return union(unnamed, given), union(unnamed, given)
 }
 
-func union(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
 
 // reportSkipped keeps a remembered --skip visible.
 func reportSkipped(to *report.Output, file File, o UpOptions) {

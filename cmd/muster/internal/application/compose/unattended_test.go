@@ -26,7 +26,9 @@ import (
 // brokenDigest is an image whose checked rollouts the fake cluster rolls back.
 const brokenDigest = "sha256:broken"
 
-func (c *cluster) source() unattended.Cluster { return unattended.Cluster{OpenFiles: c.openFiles, API: c.api} }
+func (c *cluster) source() unattended.Cluster {
+	return unattended.Cluster{OpenFiles: c.openFiles, API: c.api}
+}
 
 func (c *cluster) commit(text string) *unattended.Project {
 	c.Helper()

@@ -6,8 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/once"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/exposure"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/once"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/sdk"

@@ -96,7 +96,9 @@ func (p *Planner) planFixedCopy(ctx context.Context, f *fill, claim *corev1.Pers
 }
 
 // needsAllFiles reports whether the user expects the volumes to have exactly what Docker has.
-func (p *Planner) needsAllFiles() bool { return p.DockerVolumes == ImportVolumes && !p.IgnoreLocalChanges }
+func (p *Planner) needsAllFiles() bool {
+	return p.DockerVolumes == ImportVolumes && !p.IgnoreLocalChanges
+}
 
 func (p *Planner) isBind(claim string) bool {
 	m, planned := p.Manifests[watched.Key{Kind: update.ClaimKind, Name: claim}]

@@ -22,7 +22,7 @@ const (
 	// other files, it covers the modification time.
 	maxHashedFile  = 1 << 20
 	maxHashedBytes = 32 << 20
-	noFiles = filesync.NoFiles
+	noFiles        = filesync.NoFiles
 )
 
 // sourceSummary describes the source of a copy.

@@ -51,7 +51,9 @@ type Output struct {
 }
 
 // To returns the Output of one command.
-func To(r Reporter) *Output { return &Output{to: r, last: map[string]string{}, seen: map[string]bool{}} }
+func To(r Reporter) *Output {
+	return &Output{to: r, last: map[string]string{}, seen: map[string]bool{}}
+}
 
 // Progress reports a subject's progress, unless that is unchanged.
 func (o *Output) Progress(subject, text string) {

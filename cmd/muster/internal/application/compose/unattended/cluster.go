@@ -11,8 +11,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
-	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/containerfiles"
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 	"github.com/musterhq/muster/sdk"
@@ -25,7 +25,7 @@ type Cluster struct {
 	// Config has the address and the token for the built-in registry.
 	Config sdk.Config
 	// Access reaches the files in volumes. OpenFiles is as in compose.Client.
-	Access kubeconfig.Access
+	Access    kubeconfig.Access
 	OpenFiles func(podexec.Container) containerfiles.Files
 	// Namespace is "" for the project's default namespace.
 	Namespace string
@@ -70,10 +70,10 @@ func (c Cluster) client(api *sdk.Client, name string) (*compose.Client, *reporte
 	progress := cmp.Or(c.Progress, io.Discard)
 	out := &reporter{Terminal: report.Terminal{Out: progress, Err: progress}}
 	return &compose.Client{
-		Scope:    scope.Scope{API: api, Project: name, Namespace: c.namespaceOf(name)},
-		Access: c.Access,
+		Scope:     scope.Scope{API: api, Project: name, Namespace: c.namespaceOf(name)},
+		Access:    c.Access,
 		OpenFiles: c.OpenFiles,
-		Registry: c.registry(),
+		Registry:  c.registry(),
 		// A container's log may have credentials.
 		LastLines: func(context.Context, string, string, string, bool) []string { return nil },
 		Report:    report.To(out),

@@ -17,7 +17,7 @@ func (j *job) cluster() unattended.Cluster {
 		API:       j.api,
 		State:     j.snapshot.Client,
 		Config:    j.snapshot.Config,
-		Access: j.snapshot.Access,
+		Access:    j.snapshot.Access,
 		Namespace: j.Target.Namespace,
 		Request:   j.request(),
 		Progress:  j,

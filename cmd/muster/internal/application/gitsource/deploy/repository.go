@@ -14,9 +14,9 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/redact"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/runner"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/worker"
 	"github.com/musterhq/muster/internal/model/gitstatus"
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/sdk"
 )
 

@@ -53,7 +53,7 @@ func Serve(ctx context.Context, cfg Config) error {
 	repository := &Repository{
 		Client:    client,
 		Config:    cfg.Access.Client(),
-		Access: cfg.Access,
+		Access:    cfg.Access,
 		Namespace: cfg.Namespace,
 		Name:      cfg.Name,
 		Directory: directory,
