@@ -12,7 +12,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/internal/model/poddata"
@@ -29,7 +28,7 @@ func (d *deployment) checkRenames() error {
 		written := writableMounts(&workload.Template(u.Workload).Spec)
 		conflicts := func(m writableMount) bool { return slices.Contains(written, m) }
 		for _, old := range d.keptOrphans {
-			isNew := d.Before[watched.KeyOf(u.Workload)] == nil
+			isNew := len(d.UnitsOf(d.Before, []string{u.Name()})) == 0 // A deployed service may have another kind of workload.
 			if isNew && slices.ContainsFunc(writableMounts(&workload.Template(old.Workload).Spec), conflicts) {
 				remedy := fmt.Sprintf("run `muster compose down %s`", old.Name())
 				if !prune.IsKept(old.Workload) {

@@ -161,11 +161,7 @@ func (d *deployment) provideForOneOff(ctx context.Context) error {
 	d.warner.print()
 	volumeErr := d.data.PlanVolumes(ctx)
 	_, dryRunErr := d.dryRun(ctx)
-	var renameErr error
-	if len(d.UnitsOf(d.Before, d.Services)) == 0 { // A deployed service already runs alongside the orphans.
-		renameErr = d.checkRenames()
-	}
-	if err := errors.Join(d.checkOwners(), renameErr, d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {
+	if err := errors.Join(d.checkOwners(), d.checkRenames(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {
 		return err
 	}
 	if err := d.images.Provide(ctx); err != nil {

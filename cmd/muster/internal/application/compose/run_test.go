@@ -134,11 +134,12 @@ func TestProjects(t *testing.T) {
 	})
 }
 
-func TestRunOfADeployedServiceIgnoresAnOrphanOnItsVolume(t *testing.T) {
+func TestDeployedServiceIgnoresAnOrphanOnItsVolume(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		const service = "{image: app, restart: always, volumes: [data:/data]}"
 		c.must(c.up("{services: {a: "+service+", b: "+service+"}, volumes: {data: {}}}", options{}))
 		c.fails(c.runOnce("{services: {new: "+service+"}, volumes: {data: {}}}", "new", compose.RunOptions{}), "same image on the same volume")
 		c.must(c.runOnce("{services: {a: "+service+"}, volumes: {data: {}}}", "a", compose.RunOptions{}))
+		c.must(c.up(`{services: {a: {image: app, restart: "no", volumes: [data:/data]}}, volumes: {data: {}}}`, options{}))
 	})
 }
