@@ -30,14 +30,14 @@ var keyWriters = map[string]string{
 		~issuer ~seal ~acme-for ~former-token-sha256 ~routes-of ~routes-by ~front ~applied ~volume ~volume-attachment ~volume-lock
 		~alert-rules ~all-ports ~dns-aliases ~not-ready-fallback ~published ~networks ~completed
 		~request-headers-secret ~response-headers ~regex-redirects ~git-source ~inventory ~inventory-format ~prune ~application-record
-		~capture-on-update ~source-address ~replica-name ~replica-hostnames ~replica ~live-files
+		~capture-on-update ~source-address ~replica-name ~replica-hostnames ~replica ~live-files muster-compose/publisher
 		muster-compose/services muster-compose/stopped muster-compose/mount muster-compose/source muster-compose/source-digest muster-compose/unfilled
 		muster-compose/files-of muster-compose/unused-since muster-compose/followed-tags muster-compose/volume-name muster-restore/copy-of`,
 	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~vxlan-port ~wireguard-key
 		~wireguard-key-proof ~path ~size-limit ~disarmed ~data-lost ~promised ~orphans upgrade.~order upgrade.~report`,
 	"editor node": `~sleep-after ~record-metrics ~restart-state ~replaces ~agent-versions ~host-names ~keep-completed ~container-options
 		~completed-earlier ~image-volume-handover ~expected-host-paths ~findings ~container-requests
-		muster-compose/copy muster-compose/one-off muster-compose/writes-database muster-compose/started-at muster-compose/publisher`,
+		muster-compose/copy muster-compose/one-off muster-compose/writes-database muster-compose/started-at`,
 	// The role "edit" includes neither snapshots nor EndpointSlices.
 	"": `~backup ~standby ~standby-interval ~failover ~move-on-drain ~placement ~move-to ~promote ~data-source ~restored-from ~held-for-restore ~moment
 		~ingress ~default-storage-class ~default-snapshot-class ~node ~snapshot-batch ~trash-days ~original-paths
@@ -60,7 +60,8 @@ func TestNoKeyReachesAnothersObjects(t *testing.T) {
 			}
 			writers := map[string]bool{}
 			for _, kind := range key.On {
-				for who := range c.intruders {
+				// The editor is last. After its write, a node's patch of a label would change nothing, and so would succeed.
+				for _, who := range slices.Backward(slices.Sorted(maps.Keys(c.intruders))) {
 					// As in Kubernetes, a node can write any event, and so can say in its message whatever a finding can say.
 					writesAllEvents := kind == "Event" && who != "editor"
 					if !writesAllEvents && c.sets(t, who, key, kinds[kind], "victim") {
