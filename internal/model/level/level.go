@@ -73,6 +73,8 @@ const (
 	Moments = 6
 	// DockerContainers covers the identity of replicas, tmpfs mounts, edited files, and the agent's exec as another user.
 	DockerContainers = 6
+	// Operations covers the cluster settings, which an older server would ignore, and the collection of unused images.
+	Operations = 6
 )
 
 // Feature is an entry of the manual's table.
@@ -124,5 +126,7 @@ func Features() []Feature {
 		{Applications, "[Revisions of applications](applications.md)"},
 		{Moments, "[`muster restore`](../how-to/restore.md)"},
 		{DockerContainers, "Docker's [hostnames, tmpfs mounts and edited files](compose.md)"},
+		{Operations, "[cluster settings](../how-to/configure.md)"},
+		{Operations, "the collection of [unused images](images.md)"},
 	}
 }
