@@ -11,8 +11,10 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/endpoints"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/login"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/text/printable"
 	"github.com/musterhq/muster/internal/text/shell"
@@ -84,10 +86,14 @@ func appendAddress(addresses []string, host string, port int) []string {
 	return append(addresses, address)
 }
 
+func (r *run) opensServerFirewall() bool {
+	return slices.ContainsFunc(r.machines, func(m *machine) bool { return m.Role != Node && m.opensFirewall })
+}
+
 // failoverPort returns the gRPC port only if the servers seem open to this computer. With that port in a kubeconfig,
 // commands such as `muster image load` connect to every server.
 func (r *run) failoverPort(ctx context.Context, host string) int {
-	if r.tunnel != nil || slices.ContainsFunc(r.machines, func(m *machine) bool { return m.Role != Node && m.opensFirewall }) {
+	if r.tunnel != nil || r.opensServerFirewall() {
 		return memberaddr.RESTPort
 	}
 	responses := endpoints.Certificates(ctx, r.access, []string{memberaddr.Join(host, memberaddr.GRPCPort)})
@@ -99,7 +105,7 @@ func (r *run) failoverPort(ctx context.Context, host string) int {
 
 // mergeKubeconfig adds the cluster to the user's kubeconfig, and says how to use it.
 func (r *run) mergeKubeconfig(ctx context.Context, path string) (advice string, err error) {
-	_, certificate, err := endpoints.Discover(ctx, clusterv1.NewClusterServiceClient(r.client.Conn()))
+	members, certificate, err := endpoints.Discover(ctx, clusterv1.NewClusterServiceClient(r.client.Conn()))
 	if err != nil {
 		return "", err
 	}
@@ -121,14 +127,61 @@ func (r *run) mergeKubeconfig(ctx context.Context, path string) (advice string, 
 			}
 		}
 	}
+	access, kept := withOwnAddress(path, access, members)
 	merged, err := kubeconfig.Merge(path, access)
 	if err != nil {
 		return "", err
 	}
+	written, err := kubeconfig.LoadContext(path, merged.Context)
+	if err != nil {
+		return "", err
+	}
+	r.access.Entry = written.Entry
+	if err := r.rememberLogins(nil); err != nil {
+		return "", err
+	}
 	advice = fmt.Sprintf("The current context of %s is now %q.\n", path, merged.Context)
-	if r.tunnel != nil {
+	if r.tunnel != nil && !kept {
 		command := r.SSH.TunnelCommand(r.first.Destination, fmt.Sprintf("%d:localhost:%d", tunnelPort, memberaddr.RESTPort))
 		advice += "This computer cannot reach the server's port 6443. Before you use kubectl or muster, open a tunnel:\n  " + command + "\n"
 	}
 	return advice, nil
+}
+
+// withOwnAddress keeps the load balancer through which the kubeconfig already reaches the cluster.
+func withOwnAddress(path string, access kubeconfig.Access, members []*clusterv1.Member) (_ kubeconfig.Access, kept bool) {
+	old, err := kubeconfig.LoadContext(path, "")
+	if err != nil || !pki.Related(old.CAPEM(), access.CAPEM()) || !follow.HasOwnAddress(old.Entry, members) {
+		return access, false
+	}
+	access.Server, access.ServerName = old.Server, old.ServerName
+	if len(old.GRPC) == 1 && "https://"+old.GRPC[0] == old.Server {
+		access.GRPC = old.GRPC
+	}
+	return access, true
+}
+
+// updateKubeconfig writes the current servers and the logins of the run's machines to the kubeconfig, and forgets the
+// logins of removed machines. Call it after servers have joined or left. A failure is only a warning.
+func (r *run) updateKubeconfig(ctx context.Context, removed ...string) {
+	err := r.rememberLogins(removed)
+	if err == nil {
+		err = follow.Refresh(ctx, r.access, r.client, r.opensServerFirewall())
+	}
+	if err != nil && ctx.Err() == nil {
+		r.warn(fmt.Sprintf("the kubeconfig may not list the current servers: %v", err))
+	}
+}
+
+func (r *run) rememberLogins(removed []string) error {
+	if err := login.Forget(r.access, removed...); err != nil {
+		return err
+	}
+	destinations := map[string]string{}
+	for _, m := range r.machines {
+		if m.Name != "" && !slices.Contains(removed, m.Name) {
+			destinations[m.Name] = m.Destination
+		}
+	}
+	return login.Remember(r.access, r.SSH, destinations)
 }

@@ -1514,8 +1514,13 @@ type ListMembersResponse struct {
 	RefreshSeconds uint32 `protobuf:"varint,7,opt,name=refresh_seconds,json=refreshSeconds,proto3" json:"refresh_seconds,omitempty"`
 	// no_seccomp_default is true if containers without a seccomp profile run unconfined.
 	NoSeccompDefault bool `protobuf:"varint,8,opt,name=no_seccomp_default,json=noSeccompDefault,proto3" json:"no_seccomp_default,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// trusted_ca_pins are the pins of the CAs that the server trusts. Older servers leave it empty.
+	TrustedCaPins []string `protobuf:"bytes,9,rep,name=trusted_ca_pins,json=trustedCaPins,proto3" json:"trusted_ca_pins,omitempty"`
+	// signing_ca_pin is the pin of the CA that signs new client certificates. A client whose
+	// certificate is from another CA calls RotationService.Exchange.
+	SigningCaPin  string `protobuf:"bytes,10,opt,name=signing_ca_pin,json=signingCaPin,proto3" json:"signing_ca_pin,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListMembersResponse) Reset() {
@@ -1602,6 +1607,20 @@ func (x *ListMembersResponse) GetNoSeccompDefault() bool {
 		return x.NoSeccompDefault
 	}
 	return false
+}
+
+func (x *ListMembersResponse) GetTrustedCaPins() []string {
+	if x != nil {
+		return x.TrustedCaPins
+	}
+	return nil
+}
+
+func (x *ListMembersResponse) GetSigningCaPin() string {
+	if x != nil {
+		return x.SigningCaPin
+	}
+	return ""
 }
 
 // Member is a Raft member.
@@ -2180,7 +2199,7 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05level\x18\x01 \x01(\rR\x05level\"3\n" +
 	"\x12ListMembersRequest\x12\x1d\n" +
 	"\n" +
-	"with_state\x18\x01 \x01(\bR\twithState\"\xca\x02\n" +
+	"with_state\x18\x01 \x01(\bR\twithState\"\x98\x03\n" +
 	"\x13ListMembersResponse\x123\n" +
 	"\amembers\x18\x01 \x03(\v2\x19.muster.cluster.v1.MemberR\amembers\x12\x1d\n" +
 	"\n" +
@@ -2193,7 +2212,10 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"networking\x18\x06 \x01(\v2\x1d.muster.cluster.v1.NetworkingR\n" +
 	"networking\x12'\n" +
 	"\x0frefresh_seconds\x18\a \x01(\rR\x0erefreshSeconds\x12,\n" +
-	"\x12no_seccomp_default\x18\b \x01(\bR\x10noSeccompDefault\"\xc6\x03\n" +
+	"\x12no_seccomp_default\x18\b \x01(\bR\x10noSeccompDefault\x12&\n" +
+	"\x0ftrusted_ca_pins\x18\t \x03(\tR\rtrustedCaPins\x12$\n" +
+	"\x0esigning_ca_pin\x18\n" +
+	" \x01(\tR\fsigningCaPin\"\xc6\x03\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fraft_address\x18\x02 \x01(\tR\vraftAddress\x12\x16\n" +

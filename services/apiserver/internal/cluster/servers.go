@@ -16,6 +16,7 @@ import (
 
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/membership/quorum"
+	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -110,6 +111,10 @@ func (s *Service) ListMembers(ctx context.Context, r *clusterv1.ListMembersReque
 		Networking:       s.plan().Message(),
 		NoSeccompDefault: s.config.NoSeccompDefault,
 		RefreshSeconds:   join.RefreshSeconds(s.config.Replica.Store().View().Count("nodes", ""), false),
+		SigningCaPin:     s.config.Authority.PinFor(pki.AdminIdentity()),
+	}
+	for _, ca := range s.config.Authority.Bundle() {
+		out.TrustedCaPins = append(out.TrustedCaPins, pki.PinOf(ca))
 	}
 	if r.GetWithState() {
 		out.Members, out.HashIndex = s.config.Replica.MemberStatuses(ctx)

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"maps"
 	"net"
 	"net/url"
 	"slices"
@@ -44,6 +45,11 @@ func Discover(ctx context.Context, cluster clusterv1.ClusterServiceClient) ([]*c
 // Certificates returns the certificates of the servers that respond within a second. Each server may have
 // different --tls-san names.
 func Certificates(ctx context.Context, access kubeconfig.Access, addresses []string) []*x509.Certificate {
+	return slices.Collect(maps.Values(Probe(ctx, access, addresses)))
+}
+
+// Probe is Certificates by address.
+func Probe(ctx context.Context, access kubeconfig.Access, addresses []string) map[string]*x509.Certificate {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	dial := access.Dial
@@ -70,7 +76,13 @@ func Certificates(ctx context.Context, access kubeconfig.Access, addresses []str
 		})
 	}
 	asking.Wait()
-	return slices.DeleteFunc(found, func(c *x509.Certificate) bool { return c == nil })
+	byAddress := map[string]*x509.Certificate{}
+	for i, certificate := range found {
+		if certificate != nil {
+			byAddress[addresses[i]] = certificate
+		}
+	}
+	return byAddress
 }
 
 // HasLocalProxy reports whether this machine runs the cluster's local API proxy.

@@ -4,7 +4,6 @@ package kubeconfig
 import (
 	"cmp"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -17,7 +16,6 @@ import (
 	"syscall"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
@@ -50,6 +48,9 @@ type Access struct {
 	// Impersonate is the user to act as. Dial, if not nil, connects through a proxy. Write and Merge ignore both.
 	Impersonate sdk.Impersonate
 	Dial        sdkconfig.Dialer
+	// Entry is the cluster entry that the context was read from. It is nil unless Muster wrote that entry. Write and
+	// Merge ignore it.
+	Entry *Entry
 }
 
 // Client returns the sdk.Dial configuration for muster commands.
@@ -153,14 +154,8 @@ func (a Access) user() string { return a.KeyPair.Identity().User }
 
 // cluster returns the cluster entry.
 func (a Access) cluster() (*clientcmdapi.Cluster, error) {
-	raw, err := json.Marshal(sdkconfig.Servers{GRPC: a.GRPC})
-	if err != nil {
-		return nil, err
-	}
-	return &clientcmdapi.Cluster{
-		Server: a.Server, TLSServerName: a.ServerName, CertificateAuthorityData: a.CAPEM(),
-		Extensions: map[string]runtime.Object{sdkconfig.Extension: &runtime.Unknown{Raw: raw, ContentType: runtime.ContentTypeJSON}},
-	}, nil
+	cluster := &clientcmdapi.Cluster{CertificateAuthorityData: a.CAPEM()}
+	return cluster, Record{Server: a.Server, ServerName: a.ServerName, GRPC: a.GRPC}.storeIn(cluster)
 }
 
 // config returns a kubeconfig that contains only a.
@@ -209,6 +204,7 @@ func load(path, name, serverFile string) (Access, error) {
 	if err != nil {
 		return Access{}, fmt.Errorf("read kubeconfig %s: %w", files, err)
 	}
+	a.Entry = entryOf(config, cmp.Or(name, config.CurrentContext))
 	return a, nil
 }
 

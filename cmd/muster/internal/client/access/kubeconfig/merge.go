@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	clientcmdv1 "k8s.io/client-go/tools/clientcmd/api/v1"
@@ -19,7 +18,6 @@ import (
 
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/security/pki"
-	sdkconfig "github.com/musterhq/muster/sdk/kubeconfig"
 )
 
 // Merged describes the result of Merge.
@@ -112,12 +110,12 @@ func (a Access) addTo(config *clientcmdapi.Config, path string) (string, error) 
 	cluster := own.Clusters[a.Cluster]
 	if old := config.Clusters[name]; old != nil {
 		updated := old.DeepCopy()
-		updated.Server, updated.TLSServerName = cluster.Server, cluster.TLSServerName
 		updated.CertificateAuthority, updated.CertificateAuthorityData = "", cluster.CertificateAuthorityData
-		if updated.Extensions == nil {
-			updated.Extensions = map[string]runtime.Object{}
+		record, _ := recordOf(old) // Without a record, there are no logins to keep.
+		record = Record{Server: a.Server, ServerName: a.ServerName, GRPC: a.GRPC, Logins: record.Logins}
+		if err := record.storeIn(updated); err != nil {
+			return "", err
 		}
-		updated.Extensions[sdkconfig.Extension] = cluster.Extensions[sdkconfig.Extension]
 		cluster = updated
 	}
 	config.Clusters[name] = cluster
