@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/diskpolicy"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/process/support"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -149,6 +150,12 @@ type Config struct {
 	MetricsHistoryMiB uint32
 	// Eviction is the threshold of the node on this machine, to which the server's histories give way.
 	Eviction diskpolicy.Threshold
+	// Settings receives the cluster's settings, which override the other fields. The server creates it if it is nil.
+	Settings *settings.Live
+	// Flags returns this server's own values of the cluster's settings. With an error, a file's content is missing.
+	Flags func() (settings.Values, error)
+	// CheckSettings, if not nil, validates changed settings against what only the process knows, such as the components.
+	CheckSettings func(changed settings.Overrides) error
 	// Backups configures automatic backups; the zero value disables them.
 	Backups BackupConfig
 	// History holds the retention limits of the change journal; the zero value disables it.
@@ -169,6 +176,9 @@ type Config struct {
 func (c Config) withDefaults() (Config, error) {
 	if c.Name == "" || c.ClusterID == "" || c.KeyPair == nil || c.Authority == nil || c.Logger == nil {
 		return c, errors.New("new apiserver: name, cluster ID, authority, key pair and logger are required")
+	}
+	if c.Settings == nil {
+		c.Settings = settings.NewLive()
 	}
 	if c.DataDir == "" {
 		return c, errors.New("new apiserver: a data directory is required")

@@ -25,6 +25,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
+	"github.com/musterhq/muster/services/apiserver/internal/features/clustersettings"
 	"github.com/musterhq/muster/services/apiserver/internal/features/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry"
 	"github.com/musterhq/muster/services/apiserver/internal/features/journal"
@@ -51,6 +52,7 @@ const exportStallTimeout = time.Hour
 
 // features are the services that are built on the Kubernetes API. Only the files features*.go import their packages.
 type features struct {
+	settings  *clustersettings.Service
 	alerts    *alerts.Service
 	views     *view.Service
 	backups   *autobackup.Service
@@ -76,7 +78,7 @@ func (f *features) extendObjects(config *objects.Config, history HistoryConfig) 
 	}
 	config.Measures = f.measurers()
 	config.Admission.Hooks = append(config.Admission.Hooks, restore.Guard{})
-	config.Admission.Checks = append(config.Admission.Checks, f.alertsCheck())
+	config.Admission.Checks = append(config.Admission.Checks, f.alertsCheck(), f.settingsCheck())
 }
 
 // wireFeatures creates the features, once the core exists.
@@ -86,6 +88,9 @@ func (s *Server) wireFeatures(builtIn *registry.Table) error {
 	s.features.meter = resourcemetrics.New(s.objects, agents)
 	if s.config.CustomMetrics {
 		s.features.customMetrics = custommetrics.New(s.objects, agents)
+	}
+	if err := s.wireSettings(); err != nil {
+		return err
 	}
 	if err := s.wireBackups(); err != nil {
 		return err
@@ -149,7 +154,7 @@ func (s *Server) registerFeatures() {
 func (s *Server) featureLoops() []loop {
 	f := &s.features
 	loops := []loop{s.serveDashboard, f.images.Run, f.images.CatchUp, f.backups.Run, f.restores.Run, f.metricsHistory.Run, f.meter.Run}
-	loops = append(loops, s.agents.Run, f.recovery.Run, f.projects.Run, f.kept.Run)
+	loops = append(loops, s.agents.Run, f.recovery.Run, f.projects.Run, f.kept.Run, f.settings.Run)
 	loops = append(loops, s.config.Hold.after(f.views.Run), s.config.Hold.after(f.alerts.Run))
 	if f.customMetrics != nil {
 		loops = append(loops, f.customMetrics.Run)

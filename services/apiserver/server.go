@@ -176,7 +176,7 @@ func (s *Server) WaitReady(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	for _, done := range []<-chan struct{}{s.cluster.Settled(), s.bootstrap.Done(), s.features.dashboard.opened} {
+	for _, done := range []<-chan struct{}{s.cluster.Settled(), s.bootstrap.Done(), s.features.settings.Loaded(), s.features.dashboard.opened} {
 		select {
 		case <-done:
 		case <-ctx.Done():

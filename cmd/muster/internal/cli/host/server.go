@@ -9,6 +9,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/server"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/gctuner"
 	"github.com/musterhq/muster/services/apiserver"
 )
@@ -106,6 +107,7 @@ func runServer(c *cobra.Command, roles []component.Role) {
 
 // addServerFlags adds the flags that configure a server.
 func addServerFlags(c *cobra.Command, config *server.Config) {
+	config.Flags = func() (settings.Values, error) { return sharedFlags(c.Flags()) }
 	c.Flags().BoolVar(&config.NonVoter, "non-voter", false, "with --join, join permanently as a non-voter, which serves requests but does not count toward quorum")
 	c.Flags().DurationVar(&config.RemoveDeadAfter, "remove-dead-after", 10*time.Minute, "remove a voter that has been unreachable for this long, once another server has replaced it; 0 disables removal")
 	c.Flags().DurationVar(&config.RaiseLevelAfter, "raise-level-after", 24*time.Hour, "raise the feature level after all servers have supported a higher one for this long, which ends the rollback window; with 0, only muster upgrade confirm raises it")

@@ -26,6 +26,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/process/support"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -76,6 +77,8 @@ type Config struct {
 	DashboardSecretsFile string
 	// ManifestsDir holds manifests that the server applies; none if empty.
 	ManifestsDir string
+	// Flags returns the server's own values of the cluster's settings; see apiserver.Config.
+	Flags func() (settings.Values, error)
 	// Roles run in this process alongside the apiserver.
 	Roles []component.Role
 	// Disable lists the disabled components, from controllermanager.Components.
@@ -99,6 +102,7 @@ func Run(ctx context.Context, config Config) error {
 		return err
 	}
 	s := &controlPlane{config: config, membership: m, pairs: map[string]*pki.KeyPair{}, logger: config.Logger.With("component", "server")}
+	s.settings = settings.NewLive()
 	s.servers.Store(&m.APIAddresses)
 	s.crashes, s.rolesStarted = crashloop.New(config.DataDir), make(chan struct{})
 	if err := s.load(); err != nil {
@@ -138,6 +142,7 @@ type controlPlane struct {
 	own            *pki.KeyPair
 	pairs          map[string]*pki.KeyPair // of all roles, whether they run here or not
 	apiserver      *apiserver.Server
+	settings       *settings.Live
 	servers        atomic.Pointer[[]string] // gRPC addresses of all servers known
 	notReadyReason atomic.Pointer[string]   // why this server is not ready yet
 	gatherers      support.Gatherers
@@ -203,6 +208,8 @@ func (s *controlPlane) load() error {
 		DashboardHost:      s.config.DashboardHost,
 		DashboardIssuer:    s.config.DashboardIssuer,
 		ProjectWorker:      projectworker.Run,
+		Settings:           s.settings,
+		Flags:              s.config.Flags,
 		Backups:            s.config.backups(),
 		History:            s.config.History,
 		Hold:               s.apiHold(),

@@ -1,0 +1,141 @@
+// Package settings defines the settings that all servers of a cluster share, and decides which value applies on a server.
+//
+// A setting has the name of a server's flag. An administrator's value wins over every flag. Otherwise a server's own flag
+// applies. A value that all servers have in their flags is copied to the cluster, for the servers that join later.
+package settings
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// BackupTo is the key of the backup destination. The keys backup-s3-* apply only together with it.
+const BackupTo = "backup-to"
+
+// Values maps the names of settings to their values. A list is separated by commas. The value of a key that names a
+// file is the file's content.
+type Values map[string]string
+
+// Key describes a setting.
+type Key struct {
+	Name string
+	// File is true if the flag names a file.
+	File bool
+	// Secret is true if the value is stored in a Secret, and never shown.
+	Secret bool
+	// MayDiffer is true if different values on the servers are no mistake.
+	MayDiffer bool
+	// With is the key whose source also supplies this key, or empty.
+	With string
+
+	parse func(o *Overrides, value string) error
+}
+
+// Keys returns all settings, in the order of their names.
+func Keys() []Key {
+	keys := slices.Concat(backupKeys(), clusterKeys())
+	slices.SortFunc(keys, func(a, b Key) int { return strings.Compare(a.Name, b.Name) })
+	return keys
+}
+
+func backupKeys() []Key {
+	return []Key{
+		{Name: BackupTo, parse: destination(func(d *Destination, v string) { d.Location = v })},
+		{Name: "backup-s3-endpoint", With: BackupTo, parse: destination(func(d *Destination, v string) { d.Endpoint = v })},
+		{Name: "backup-s3-region", With: BackupTo, parse: destination(func(d *Destination, v string) { d.Region = v })},
+		{Name: "backup-s3-addressing", With: BackupTo, parse: destination(func(d *Destination, v string) { d.Addressing = v })},
+		{Name: "backup-s3-ca-file", With: BackupTo, File: true, parse: destination(func(d *Destination, v string) { d.CA = v })},
+		{
+			Name: "backup-s3-credentials-file", With: BackupTo, File: true, Secret: true,
+			parse: destination(func(d *Destination, v string) { d.Credentials = v }),
+		},
+		{Name: "backup-s3-credential-chain", With: BackupTo, parse: parseCredentialChain},
+		{Name: "backup-every", parse: into(parseDuration, func(o *Overrides) **duration { return &o.BackupEvery })},
+		{Name: "backup-keep", parse: into(parseCount, func(o *Overrides) **int { return &o.BackupKeep })},
+		{Name: "backup-verify-mib", parse: into(parseCount, func(o *Overrides) **int { return &o.BackupVerifyMiB })},
+		{Name: "backup-volumes", parse: into(parseBool, func(o *Overrides) **bool { return &o.BackupVolumes })},
+	}
+}
+
+func clusterKeys() []Key {
+	return []Key{
+		{Name: "load-balancer-pool", parse: into(parsePool, func(o *Overrides) **pool { return &o.LoadBalancerPool })},
+		{Name: "disable", parse: into(parseSet, func(o *Overrides) **[]string { return &o.Disable })},
+		{Name: "terminated-pod-gc-threshold", parse: into(parseCount, func(o *Overrides) **int { return &o.TerminatedPodThreshold })},
+		{Name: "default-unreachable-toleration-seconds", parse: into(parseSeconds, func(o *Overrides) **int64 { return &o.UnreachableSeconds })},
+		{Name: "default-not-ready-toleration-seconds", parse: into(parseSeconds, func(o *Overrides) **int64 { return &o.NotReadySeconds })},
+		{Name: "seccomp-default", parse: into(parseBool, func(o *Overrides) **bool { return &o.SeccompDefault })},
+		{Name: "service-account-issuer", parse: into(parseList, func(o *Overrides) **[]string { return &o.ServiceAccountIssuers })},
+		{Name: "service-account-jwks-uri", parse: into(parseText, func(o *Overrides) **string { return &o.ServiceAccountKeysURI })},
+		{Name: "api-audiences", parse: into(parseList, func(o *Overrides) **[]string { return &o.APIAudiences })},
+		{Name: "dashboard-host", parse: into(parseText, func(o *Overrides) **string { return &o.DashboardHost })},
+		{Name: "dashboard-issuer", parse: into(parseText, func(o *Overrides) **string { return &o.DashboardIssuer })},
+		{Name: "dashboard-port", parse: into(parsePort, func(o *Overrides) **uint16 { return &o.DashboardPort })},
+		{Name: "dashboard-oidc-secrets", File: true, Secret: true, parse: into(parseText, func(o *Overrides) **string { return &o.DashboardSecrets })},
+		{Name: "authentication-config", File: true, parse: into(parseText, func(o *Overrides) **string { return &o.AuthenticationConfig })},
+		{Name: "remove-dead-after", parse: into(parseDuration, func(o *Overrides) **duration { return &o.RemoveDeadAfter })},
+		{Name: "raise-level-after", parse: into(parseDuration, func(o *Overrides) **duration { return &o.RaiseLevelAfter })},
+		{Name: "tls-san", MayDiffer: true, parse: into(parseSet, func(o *Overrides) **[]string { return &o.TLSNames })},
+	}
+}
+
+// Lookup returns the setting with a name.
+func Lookup(name string) (Key, bool) {
+	for _, key := range Keys() {
+		if key.Name == name {
+			return key, true
+		}
+	}
+	return Key{}, false
+}
+
+// Shared reports whether a server's flag is a cluster setting.
+func Shared(name string) bool {
+	_, ok := Lookup(name)
+	return ok
+}
+
+// Parse validates an administrator's values.
+func Parse(values Values) (Overrides, error) {
+	var o Overrides
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		key, ok := Lookup(name)
+		if !ok {
+			return Overrides{}, unknown(name)
+		}
+		if _, has := values[key.With]; key.With != "" && !has {
+			return Overrides{}, fmt.Errorf("%s applies only together with %s", name, key.With)
+		}
+		if err := key.parse(&o, values[name]); err != nil {
+			return Overrides{}, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return o, nil
+}
+
+// Check validates the entries of the administrator's ConfigMap or Secret, and returns those that differ from before. The
+// credentials of a destination are in the other object, so the result has a destination only for the ConfigMap.
+func Check(values, before Values, inSecret bool) (Overrides, error) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		key, ok := Lookup(name)
+		switch {
+		case !ok:
+			return Overrides{}, unknown(name)
+		case key.Secret && !inSecret:
+			return Overrides{}, fmt.Errorf("%s is secret, so it belongs in the Secret %s", name, Name)
+		case inSecret && !key.Secret:
+			return Overrides{}, fmt.Errorf("%s belongs in the ConfigMap %s", name, Name)
+		}
+	}
+	changed := values.changed(before)
+	if inSecret {
+		changed.replace(BackupTo, nil)
+	}
+	return Parse(changed)
+}
+
+func unknown(name string) error {
+	return fmt.Errorf("%q is not a cluster setting: `muster settings` lists the settings", name)
+}
