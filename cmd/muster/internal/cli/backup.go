@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/internal/text/columns"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/backup/storage"
 )
 
 func newBackup() *cobra.Command {
@@ -182,7 +183,7 @@ You can pass any listed FILE to ` + "`muster backup inspect`" + ` or
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			var listed []backupclient.Entry
 			if len(args) == 1 {
-				listed, err = bucket.List(c.Context(), args[0])
+				listed, err = listDestination(c, &bucket, args[0])
 			} else if err = bucket.CheckUnused(); err == nil {
 				listed, err = flags.listBackups(c.Context())
 			}
@@ -196,6 +197,15 @@ You can pass any listed FILE to ` + "`muster backup inspect`" + ` or
 	bucket.Add(c)
 	output.Add(c)
 	return c
+}
+
+func listDestination(c *cobra.Command, bucket *cmdline.BucketFlags, location string) ([]backupclient.Entry, error) {
+	if storage.IsS3(location) {
+		if _, err := bucket.Resolve(c, location); err != nil {
+			return nil, err
+		}
+	}
+	return bucket.List(c.Context(), location)
 }
 
 func (f *accessFlags) listBackups(ctx context.Context) ([]backupclient.Entry, error) {

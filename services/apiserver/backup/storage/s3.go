@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -40,6 +42,63 @@ type S3Config struct {
 	Addressing string
 	// CAFile holds the endpoint's CA certificates in PEM; empty uses the system CAs.
 	CAFile string
+	// Credentials and CA are the content of such files. Each replaces its file.
+	Credentials, CA string
+}
+
+// HasCredentials reports whether any source of credentials is set.
+func (c S3Config) HasCredentials() bool {
+	return c.CredentialChain || c.CredentialsFile != "" || c.Credentials != ""
+}
+
+// HasSessionToken reports whether Credentials are temporary.
+func (c S3Config) HasSessionToken() bool {
+	keys, _ := parseCredentials(c.Credentials)
+	return keys[keyToken] != ""
+}
+
+// Inline returns the configuration with the content of its files instead of their paths, for use on another machine.
+func (c S3Config) Inline() (S3Config, error) {
+	if c.CredentialsFile != "" {
+		keys, err := c.keys()
+		if err != nil {
+			return c, err
+		}
+		c.Credentials = FormatCredentials(keys[keyID], keys[keySecret], keys[keyToken])
+		c.CredentialsFile = ""
+	}
+	if c.CAFile != "" {
+		text, _, err := c.authorities()
+		if err != nil {
+			return c, err
+		}
+		c.CA = string(text)
+		c.CAFile = ""
+	}
+	return c, nil
+}
+
+// AWSEndpoint returns the endpoint of an AWS region, or "" if the text is not the name of such a region.
+func AWSEndpoint(region string) string {
+	switch {
+	case !awsRegion.MatchString(region):
+		return ""
+	case strings.HasPrefix(region, "cn-"):
+		return "https://s3." + region + ".amazonaws.com.cn"
+	}
+	return "https://s3." + region + ".amazonaws.com"
+}
+
+// awsRegion does not match the regions of most other providers, such as fr-par, nyc3 or us-west-004.
+var awsRegion = regexp.MustCompile(`^[a-z]{2}(-gov)?-[a-z]{4,}-[1-9]$`)
+
+// FormatCredentials returns the content of a credentials file. The session token may be empty.
+func FormatCredentials(id, secret, token string) string {
+	text := fmt.Sprintf("%s = %s\n%s = %s\n", keyID, id, keySecret, secret)
+	if token != "" {
+		text += keyToken + " = " + token + "\n"
+	}
+	return text
 }
 
 // addressing maps S3Config.Addressing to the client's setting.
@@ -49,10 +108,10 @@ var addressing = map[string]minio.BucketLookupType{
 
 // check validates the configuration and returns the endpoint.
 func (c S3Config) check() (*url.URL, error) {
-	if c.Endpoint == "" || c.CredentialsFile == "" && !c.CredentialChain {
+	if c.Endpoint == "" || !c.HasCredentials() {
 		return nil, errors.New("an S3 bucket needs --backup-s3-endpoint and --backup-s3-credentials-file, or --backup-s3-credential-chain instead of the file")
 	}
-	if c.CredentialsFile != "" && c.CredentialChain {
+	if c.CredentialsFile+c.Credentials != "" && c.CredentialChain {
 		return nil, errors.New("set only one of --backup-s3-credentials-file and --backup-s3-credential-chain")
 	}
 	if _, ok := addressing[c.Addressing]; !ok {
@@ -62,7 +121,7 @@ func (c S3Config) check() (*url.URL, error) {
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
 		return nil, badflag.Errorf("backup-s3-endpoint", "--backup-s3-endpoint must be a URL without a user or a path, such as https://s3.eu-central-1.amazonaws.com")
 	}
-	if u.Scheme == "http" && c.CAFile != "" {
+	if u.Scheme == "http" && c.CAFile+c.CA != "" {
 		return nil, badflag.Errorf("backup-s3-ca-file", "--backup-s3-ca-file needs an endpoint that begins with https://")
 	}
 	if c.Addressing == "virtual-host" && net.ParseIP(u.Hostname()) != nil {
@@ -78,15 +137,24 @@ func (c S3Config) credentials() (*credentials.Credentials, error) {
 		_, err := keys.GetWithContext(nil)
 		return keys, err
 	}
-	text, err := readFile(c.CredentialsFile)
+	keys, err := c.keys()
+	if err != nil {
+		return nil, err
+	}
+	return credentials.NewStaticV4(keys[keyID], keys[keySecret], keys[keyToken]), nil
+}
+
+// keys returns the values of Credentials, or else of CredentialsFile.
+func (c S3Config) keys() (map[string]string, error) {
+	text, err := contentOrFile(c.Credentials, c.CredentialsFile)
 	if err != nil {
 		return nil, fmt.Errorf("read S3 credentials: %w", err)
 	}
 	keys, err := parseCredentials(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("read S3 credentials from %s: %w", c.CredentialsFile, err)
+		return nil, fmt.Errorf("read S3 credentials from %s: %w", cmp.Or(c.CredentialsFile, "backup-s3-credentials-file"), err)
 	}
-	return credentials.NewStaticV4(keys[keyID], keys[keySecret], keys[keyToken]), nil
+	return keys, nil
 }
 
 // connect returns a client, and a function that closes its connections.
@@ -101,8 +169,8 @@ func (c S3Config) connect(endpoint *url.URL) (*minio.Client, func(), error) {
 		return nil, nil, err
 	}
 	transport.Proxy = egress.Proxy
-	if c.CAFile != "" {
-		if transport.TLSClientConfig.RootCAs, err = readCAs(c.CAFile); err != nil {
+	if c.CAFile+c.CA != "" {
+		if _, transport.TLSClientConfig.RootCAs, err = c.authorities(); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -116,19 +184,23 @@ func (c S3Config) connect(endpoint *url.URL) (*minio.Client, func(), error) {
 	return client, transport.CloseIdleConnections, nil
 }
 
-func readCAs(path string) (*x509.CertPool, error) {
-	text, err := readFile(path)
+// authorities returns the text and the certificates of CA, or else of CAFile.
+func (c S3Config) authorities() ([]byte, *x509.CertPool, error) {
+	text, err := contentOrFile(c.CA, c.CAFile)
 	if err != nil {
-		return nil, fmt.Errorf("read S3 CA file: %w", err)
+		return nil, nil, fmt.Errorf("read S3 CA file: %w", err)
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("read S3 CA file: %s contains no PEM certificate", path)
+		return nil, nil, fmt.Errorf("read S3 CA file: %s contains no PEM certificate", cmp.Or(c.CAFile, "backup-s3-ca-file"))
 	}
-	return pool, nil
+	return text, pool, nil
 }
 
-func readFile(path string) ([]byte, error) {
+func contentOrFile(content, path string) ([]byte, error) {
+	if content != "" {
+		return userfile.Text([]byte(content)), nil
+	}
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err

@@ -18,40 +18,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 )
 
-// AddS3Flags adds the S3 flags, which servers and client commands share.
-func AddS3Flags(c *cobra.Command, config *storage.S3Config) {
-	f := c.Flags()
-	f.StringVar(&config.Endpoint, "backup-s3-endpoint", "", "`URL` of the S3 endpoint for backups, such as https://s3.eu-central-1.amazonaws.com")
-	f.StringVar(&config.Region, "backup-s3-region", "", "`REGION` of the S3 backup bucket (default: detected from the endpoint)")
-	f.StringVar(&config.CredentialsFile, "backup-s3-credentials-file", "", "S3 credentials `FILE` with the lines \"aws_access_key_id = …\" and \"aws_secret_access_key = …\"")
-	f.BoolVar(&config.CredentialChain, "backup-s3-credential-chain", false, "get S3 credentials as the AWS SDKs do: from the environment, a web identity, the shared files, the container endpoint or instance metadata")
-	f.StringVar(&config.Addressing, "backup-s3-addressing", "", "`STYLE` of S3 URLs: path, virtual-host, or auto, which uses virtual-host for AWS, Google and Alibaba endpoints (default: auto)")
-	f.StringVar(&config.CAFile, "backup-s3-ca-file", "", "PEM `FILE` with the CA certificate of the S3 endpoint (default: the system's CAs)")
-}
-
-// BucketFlags configure S3 for commands that read backups without a cluster.
-type BucketFlags struct{ s3 storage.S3Config }
-
-// Add adds the flags to c.
-func (f *BucketFlags) Add(c *cobra.Command) { AddS3Flags(c, &f.s3) }
-
-// CheckUnused rejects the flags. Call it when the location is not in S3.
-func (f *BucketFlags) CheckUnused() error {
-	if f.s3 != (storage.S3Config{}) {
-		return UsageError(errors.New("the --backup-s3-* flags require an s3:// argument"))
-	}
-	return nil
-}
-
-// List returns the backups in a directory or a bucket, newest first.
-func (f *BucketFlags) List(ctx context.Context, location string) ([]backupclient.Entry, error) {
-	place, err := storage.New(storage.Config{Location: location, S3: f.s3})
-	if err != nil {
-		return nil, UsageError(err)
-	}
-	return backupclient.List(ctx, place)
-}
-
 // BackupSourceFlags configure how a backup is fetched and decrypted.
 type BackupSourceFlags struct {
 	BucketFlags
@@ -69,6 +35,11 @@ func (f *BackupSourceFlags) Add(c *cobra.Command) {
 // Read calls use with a backup from a local file or from S3. For a restore, dataDir and wrapping describe the
 // target server, whose previous data may hold the recovery key.
 func (f *BackupSourceFlags) Read(c *cobra.Command, file, dataDir string, wrapping backup.KeyFiles, use func(backup.Source) error) error {
+	if storage.IsS3(file) || storage.IsS3(f.VolumesFrom) {
+		if err := f.complete(c); err != nil {
+			return err
+		}
+	}
 	source, err := f.source(c.Context(), file)
 	if err != nil {
 		return err

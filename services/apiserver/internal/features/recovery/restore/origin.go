@@ -33,8 +33,12 @@ type origin struct {
 
 // saveOrigin copies the credentials too, because the service may not be able to read the administrator's files.
 func saveOrigin(dataDir, location string, s3 storage.S3Config) error {
-	credentialsFile, credentialsErr := copyInto(dataDir, s3.CredentialsFile, "restored-from.credentials")
-	caFile, caErr := copyInto(dataDir, s3.CAFile, "restored-from.crt")
+	s3, err := s3.Inline()
+	if err != nil {
+		return err
+	}
+	credentialsFile, credentialsErr := writeInto(dataDir, "restored-from.credentials", s3.Credentials)
+	caFile, caErr := writeInto(dataDir, "restored-from.crt", s3.CA)
 	o := origin{
 		Location:        location,
 		Endpoint:        s3.Endpoint,
@@ -51,16 +55,12 @@ func saveOrigin(dataDir, location string, s3 storage.S3Config) error {
 	return durable.ReplaceFile(filepath.Join(dataDir, originFile), content, 0o600)
 }
 
-// copyInto copies a file to the data directory, and returns the name of the copy. It returns "" for an empty path.
-func copyInto(dataDir, path, name string) (string, error) {
-	if path == "" {
+// writeInto writes a file to the data directory, and returns its name. It returns "" if there is no content.
+func writeInto(dataDir, name, content string) (string, error) {
+	if content == "" {
 		return "", nil
 	}
-	content, err := os.ReadFile(path)
-	if err != nil {
-		return "", err
-	}
-	return name, durable.ReplaceFile(filepath.Join(dataDir, name), content, 0o600)
+	return name, durable.ReplaceFile(filepath.Join(dataDir, name), []byte(content), 0o600)
 }
 
 // loadOrigin returns nil if the server remembers no destination.
