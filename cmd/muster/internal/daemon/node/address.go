@@ -47,6 +47,8 @@ type machine struct {
 	// changes receives a value after addresses change. The pods of an unreachable node are replaced within
 	// seconds, so the node must return quickly with its new address.
 	changes <-chan struct{}
+	// configured is the address from --node-ip, if any. The node returns to it from a substitute.
+	configured netip.Addr
 }
 
 // followAddress returns a movedError when the node's address has been replaced by another. It ignores
@@ -68,6 +70,10 @@ func followAddress(ctx context.Context, logger *slog.Logger, ip netip.Addr, m ma
 		case <-tick.C:
 		case <-m.changes:
 			time.Sleep(settleDelay)
+		}
+		if m.hasRegained(ip) {
+			logger.Warn("the configured node address has returned; restarting the agent with that address", "address", m.configured, "old", ip)
+			return movedError{m.configured}
 		}
 		now, err := m.device(ip)
 		if err != nil {
@@ -101,10 +107,25 @@ func (m machine) replacement(device string) netip.Addr {
 	return netip.Addr{}
 }
 
-// fixed returns a machine whose node keeps the address from --node-ip.
-func (m machine) fixed() machine {
+// hasRegained reports whether the node runs with a substitute, although the machine has the configured address.
+func (m machine) hasRegained(ip netip.Addr) bool {
+	if !m.configured.IsValid() || m.configured == ip {
+		return false
+	}
+	device, _ := m.device(m.configured) // The next check tries again.
+	return device != ""
+}
+
+// fixed returns a machine whose node has an address from --node-ip, which only its substitute can replace.
+func (m machine) fixed(configured netip.Addr, substitute func() netip.Addr) machine {
+	m.configured = configured
 	m.addresses = func(string) ([]netip.Addr, error) { return nil, nil }
-	m.route = func() (netip.Addr, error) { return netip.Addr{}, errors.New("the address is fixed") }
+	m.route = func() (netip.Addr, error) {
+		if address := substitute(); address.IsValid() {
+			return address, nil
+		}
+		return netip.Addr{}, errors.New("the address is fixed")
+	}
 	return m
 }
 

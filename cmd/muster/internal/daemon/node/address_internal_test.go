@@ -33,8 +33,9 @@ func TestFollowAddress(t *testing.T) {
 		eth0     []netip.Addr // after the change
 		route    netip.Addr
 		floating map[netip.Addr]bool
-		fixed    bool // by --node-ip
-		want     netip.Addr
+		// fixed is the address from --node-ip.
+		fixed, substitute netip.Addr
+		want              netip.Addr
 	}{
 		"nothing changes":                  {eth0: []netip.Addr{first}, route: first},
 		"a VPN takes the default route":    {eth0: []netip.Addr{first}, route: other},
@@ -45,7 +46,9 @@ func TestFollowAddress(t *testing.T) {
 		"only a load balancer's is left":   {eth0: []netip.Addr{other}, route: other, floating: map[netip.Addr]bool{other: true}},
 		"another address beside that":      {eth0: []netip.Addr{other, second}, route: other, floating: map[netip.Addr]bool{other: true}, want: second},
 		"its own look like such":           {eth0: []netip.Addr{second}, route: second, floating: map[netip.Addr]bool{first: true, second: true}, want: second},
-		"--node-ip names the address":      {eth0: []netip.Addr{second}, route: second, fixed: true},
+		"--node-ip names the address":      {eth0: []netip.Addr{second}, route: second, fixed: first},
+		"--node-ip has a substitute":       {eth0: []netip.Addr{second}, fixed: first, substitute: second, want: second},
+		"--node-ip has returned":           {eth0: []netip.Addr{first, second}, fixed: second, want: second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			randtest.Bubble(t, func(t *testing.T) {
@@ -70,8 +73,8 @@ func TestFollowAddress(t *testing.T) {
 					},
 					changes: changes,
 				}
-				if test.fixed {
-					m = m.fixed()
+				if test.fixed.IsValid() {
+					m = m.fixed(test.fixed, func() netip.Addr { return test.substitute })
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()

@@ -251,7 +251,9 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 	machine := thisMachine(ctx, config.Logger, ip)
 	machine.route = func() (netip.Addr, error) { return provision.SourceAddress(provision.KnownServers(config.DataDir, "")) }
 	if config.NodeIP != "" {
-		machine = machine.fixed()
+		first, _, _ := addresses(config.NodeIP) // complete has checked the value.
+		configured, _ := netip.ParseAddr(first)
+		machine = machine.fixed(configured, func() netip.Addr { return provision.Substitute(ip, false) })
 	}
 	group.Go(func() error { return followAddress(ctx, config.Logger, ip, machine) })
 	return group.Wait()
@@ -317,6 +319,7 @@ func (c *Config) complete() (ip, second netip.Addr, err error) {
 	if err != nil {
 		return ip, second, err
 	}
+	given = provision.MemberAddress(c.memberDir(), given, true)
 	if ip, err = provision.HostAddress("node-ip", given, hints); err != nil {
 		return ip, second, err
 	}
@@ -324,6 +327,14 @@ func (c *Config) complete() (ip, second netip.Addr, err error) {
 		err = CheckAddress(second)
 	}
 	return ip, second, badflag.Mark("node-ip", errors.Join(CheckAddress(ip), err))
+}
+
+// memberDir returns the directory whose membership shows that the machine has joined. A server joins before its node.
+func (c *Config) memberDir() string {
+	if c.BesideServer {
+		return filepath.Join(filepath.Dir(c.DataDir), "server")
+	}
+	return c.DataDir
 }
 
 // addresses parses --node-ip, which may include a second address of the other IP family.
