@@ -13,7 +13,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
-	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/nodeclient"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	"github.com/musterhq/muster/sdk"
@@ -79,20 +79,11 @@ func revokeNode(c *cobra.Command, flags *accessFlags, request *credentialv1.Revo
 	}
 	ctx, cancel = context.WithTimeout(c.Context(), grpccall.Timeout) // The prompt may have outlasted the first timeout.
 	defer cancel()
-	err = access.CallUpgraded(client, func(client *sdk.Client) error {
-		_, err := credentialv1.NewCredentialServiceClient(client.Conn()).RevokeNode(ctx, request)
+	if err := nodeclient.Revoke(ctx, access, client, request, out); err != nil {
 		return err
-	})
-	if err != nil {
-		return grpccall.Wrap("revoke node", err)
 	}
-	_, _ = fmt.Fprintf(out, "node %s is revoked\n", name)
-	if err := retainHeld(ctx, client, name, out); err != nil {
-		return fmt.Errorf("the Node was not deleted, because that could destroy data; run the command again: %w", err)
-	}
-	// While the Node exists, servers call its agent and other nodes route to it.
-	if err := sdk.Delete[*corev1.Node](ctx, client, "", name, sdk.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("delete Node (retry with `kubectl delete node %s`): %w", name, err)
+	if err := nodeclient.Delete(ctx, client, name, out); err != nil {
+		return err
 	}
 	_, _ = fmt.Fprint(out, `
 If the machine was stolen or compromised:
@@ -127,25 +118,5 @@ func previewRevocation(ctx context.Context, client *sdk.Client, name, plan strin
 		_, _ = fmt.Fprintln(out, plan)
 	}
 	_, _ = fmt.Fprintln(out, "Nothing was changed (dry run).")
-	return nil
-}
-
-// retainHeld keeps the data that would be destroyed with the node's pods. A revocation must not wait for a rescue.
-func retainHeld(ctx context.Context, client *sdk.Client, node string, out io.Writer) error {
-	all, err := volumeclient.HeldOn(ctx, client, node)
-	if err != nil {
-		return err
-	}
-	retain := map[string]any{"spec": map[string]any{"persistentVolumeReclaimPolicy": corev1.PersistentVolumeReclaimRetain}}
-	for _, held := range all {
-		if held.Destroys() {
-			name := held.Claim.Spec.VolumeName
-			if held.Volume, err = sdk.MergePatch[*corev1.PersistentVolume](ctx, client, "", name, "", retain); err != nil {
-				return fmt.Errorf("retain PersistentVolume %s: %w", name, err)
-			}
-			_, _ = fmt.Fprintf(out, "PersistentVolume %s now has the reclaim policy Retain\n", name)
-		}
-		_, _ = fmt.Fprintf(out, "%s.\n", held)
-	}
 	return nil
 }

@@ -4,7 +4,6 @@ package leave
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -17,12 +16,12 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/nodeclient"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	"github.com/musterhq/muster/cmd/muster/internal/host/uninstall"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/membership/quorum"
-	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -134,7 +133,7 @@ func (d *Departure) prepareNode(ctx context.Context, m uninstall.Member) error {
 	if d.asNode, err = sdk.Dial(kubeconfig.Access{GRPC: saved.APIAddresses, KeyPair: pair}.Client()); err != nil {
 		return err
 	}
-	if d.pods, err = podsOn(ctx, d.asNode, d.node); err != nil {
+	if d.pods, err = nodeclient.PodsOn(ctx, d.asNode, d.node); err != nil {
 		return err
 	}
 	if d.claims, err = claimsOn(ctx, d.asNode, d.node); err != nil {
@@ -151,7 +150,7 @@ func (d *Departure) prepareNode(ctx context.Context, m uninstall.Member) error {
 		return fmt.Errorf("list nodes: %w", err)
 	}
 	for _, n := range nodes.Items {
-		if n.Name != d.node && isSchedulable(n) {
+		if n.Name != d.node && nodeclient.IsSchedulable(n) {
 			d.schedulable++
 		}
 	}
@@ -178,10 +177,6 @@ func claimsOn(ctx context.Context, client *sdk.Client, node string) ([]string, e
 	return claims, nil
 }
 
-func isSchedulable(n *corev1.Node) bool {
-	return !n.Spec.Unschedulable && nodestate.Ready(n)
-}
-
 func (d *Departure) cluster() clusterv1.ClusterServiceClient {
 	return clusterv1.NewClusterServiceClient(d.asAdmin.Conn())
 }
@@ -198,32 +193,14 @@ func (d *Departure) Close() {
 // Check returns an error if leaving would remove the last server, lose quorum, or destroy the data of a deleted PVC.
 func (d *Departure) Check() error {
 	if d.quorumErr == nil {
-		return checkHeld(d.held)
+		return nodeclient.CheckHeld(d.held)
 	}
 	return fmt.Errorf("%w. `muster uninstall` removes Muster from this machine anyway", d.quorumErr)
 }
 
 // Consequences describes the effect of leaving on pods and on quorum.
 func (d *Departure) Consequences() []string {
-	var out []string
-	moving, lost := []*corev1.Pod{}, []*corev1.Pod{}
-	for _, pod := range d.pods {
-		if unmanaged(pod) {
-			lost = append(lost, pod)
-		} else {
-			moving = append(moving, pod)
-		}
-	}
-	if len(moving) > 0 {
-		text := fmt.Sprintf("Pods that are evicted and recreated on other nodes: %s.", names(moving))
-		if d.schedulable == 0 {
-			text += "\nNo other node is schedulable now: they stay Pending until one is."
-		}
-		out = append(out, text)
-	}
-	if len(lost) > 0 {
-		out = append(out, fmt.Sprintf("Pods that are deleted permanently, because no controller manages them: %s.", names(lost)))
-	}
+	out := nodeclient.DescribeDrain(d.pods, d.schedulable > 0)
 	if len(d.claims) > 0 && d.movesVolumes {
 		out = append(out, fmt.Sprintf("The volumes of these PersistentVolumeClaims move to other nodes first: %s.\nIf a volume cannot move, the machine stays in the cluster.", strings.Join(d.claims, ", ")))
 	} else if len(d.claims) > 0 {
@@ -269,19 +246,7 @@ func (d *Departure) Then(out io.Writer) []uninstall.Step {
 }
 
 func (d *Departure) movePods(ctx context.Context, out io.Writer, limit time.Duration, force bool) error {
-	// A PVC may have been deleted since the confirmation.
-	held, err := volumeclient.HeldOn(ctx, d.asNode, d.node)
-	if err := errors.Join(err, checkHeld(held)); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	err = drain(ctx, d.asNode, d.node, out)
-	var stuck *stuckError
-	if force && errors.As(err, &stuck) {
-		return nil
-	}
-	return err
+	return nodeclient.Drain(ctx, d.asNode, d.node, out, limit, force)
 }
 
 // removeServer transfers leadership first if the server is the leader. The server exits soon after its removal.

@@ -1,4 +1,5 @@
-package leave
+// Package nodeclient drains and revokes nodes.
+package nodeclient
 
 import (
 	"context"
@@ -14,6 +15,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
@@ -25,18 +28,70 @@ const evictionRetryInterval = time.Second
 
 var daemonSet = appsv1.SchemeGroupVersion.WithKind("DaemonSet").GroupKind()
 
-// drain cordons a node and evicts its pods, as kubectl drain does, until none is left or ctx ends.
-func drain(ctx context.Context, client *sdk.Client, node string, out io.Writer) error {
+// Drain cordons a node and evicts its pods, as kubectl drain does. Pods have until limit to terminate. With force, it is
+// no error if pods remain.
+func Drain(ctx context.Context, client *sdk.Client, node string, out io.Writer, limit time.Duration, force bool) error {
+	// A PVC may have been deleted since the confirmation.
+	held, err := volumeclient.HeldOn(ctx, client, node)
+	if err := errors.Join(err, CheckHeld(held)); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err = drain(ctx, client, node, out)
+	if _, isStuck := errors.AsType[*stuckError](err); isStuck && force {
+		return nil
+	}
+	return err
+}
+
+// Cordon keeps new pods and volumes off a node.
+func Cordon(ctx context.Context, client *sdk.Client, node string) error {
 	_, err := sdk.MergePatch[*corev1.Node](ctx, client, "", node, "", map[string]any{"spec": map[string]any{"unschedulable": true}})
+	if err != nil {
+		return fmt.Errorf("cordon node %s: %w", node, err)
+	}
+	return nil
+}
+
+// IsSchedulable reports whether a node accepts pods.
+func IsSchedulable(n *corev1.Node) bool { return !n.Spec.Unschedulable && nodestate.Ready(n) }
+
+// DescribeDrain says what happens to a node's pods. hasOtherNode is true if another node accepts pods.
+func DescribeDrain(pods []*corev1.Pod, hasOtherNode bool) (out []string) {
+	var moving, lost []*corev1.Pod
+	for _, pod := range pods {
+		if unmanaged(pod) {
+			lost = append(lost, pod)
+		} else {
+			moving = append(moving, pod)
+		}
+	}
+	if len(moving) > 0 {
+		text := fmt.Sprintf("Pods that are evicted and recreated on other nodes: %s.", names(moving))
+		if !hasOtherNode {
+			text += "\nNo other node is schedulable now: they stay Pending until one is."
+		}
+		out = append(out, text)
+	}
+	if len(lost) > 0 {
+		out = append(out, fmt.Sprintf("Pods that are deleted permanently, because no controller manages them: %s.", names(lost)))
+	}
+	return out
+}
+
+// drain evicts pods until none is left or ctx ends.
+func drain(ctx context.Context, client *sdk.Client, node string, out io.Writer) error {
+	err := Cordon(ctx, client, node)
 	if apierrors.IsNotFound(err) {
 		return nil // An earlier run deleted the Node.
 	}
 	if err != nil {
-		return fmt.Errorf("cordon node %s: %w", node, err)
+		return err
 	}
 	seen := map[string]bool{}
 	for {
-		pods, err := podsOn(ctx, client, node)
+		pods, err := PodsOn(ctx, client, node)
 		if err != nil {
 			return err
 		}
@@ -61,8 +116,8 @@ func drain(ctx context.Context, client *sdk.Client, node string, out io.Writer) 
 	}
 }
 
-// checkHeld returns an error if removing the node's pods would destroy the data of a deleted PVC.
-func checkHeld(held []volumebinding.Held) error {
+// CheckHeld returns an error if removing the node's pods would destroy the data of a deleted PVC.
+func CheckHeld(held []volumebinding.Held) error {
 	var errs []error
 	for _, h := range held {
 		if h.Destroys() {
@@ -86,9 +141,9 @@ func evict(ctx context.Context, client *sdk.Client, pods []*corev1.Pod) (refused
 	return refused
 }
 
-// podsOn lists a node's pods, except mirror and DaemonSet pods. Those would be recreated immediately, and
+// PodsOn lists a node's pods, except mirror and DaemonSet pods. Those would be recreated immediately, and
 // terminate with the node.
-func podsOn(ctx context.Context, client *sdk.Client, node string) ([]*corev1.Pod, error) {
+func PodsOn(ctx context.Context, client *sdk.Client, node string) ([]*corev1.Pod, error) {
 	page, err := sdk.List[*corev1.Pod](ctx, client, sdk.ListOptions{FieldSelector: "spec.nodeName=" + node})
 	if err != nil {
 		return nil, fmt.Errorf("list the pods of node %s: %w", node, err)
