@@ -109,6 +109,7 @@ const (
 const (
 	OrphanedData          Code = "OrphanedData"
 	RecoveryKeyNotFetched Code = "RecoveryKeyNotFetched"
+	SettingIgnored        Code = "SettingIgnored"
 	TwoWriters            Code = "TwoWriters"
 )
 
@@ -134,6 +135,8 @@ const (
 	IngressProxyOutdated Code = "IngressProxyOutdated"
 	ManifestFailed       Code = "ManifestFailed"
 	ManifestsDiffer      Code = "ManifestsDiffer"
+	SettingFailed        Code = "SettingFailed"
+	SettingsDiffer       Code = "SettingsDiffer"
 	NodeNameCollision    Code = "NodeNameCollision"
 	NodeNotReady         Code = "NodeNotReady"
 	NodeOutdated         Code = "NodeOutdated"

@@ -1,9 +1,6 @@
 package settings
 
-import (
-	"maps"
-	"slices"
-)
+import "maps"
 
 // Own is what a server knows about itself.
 type Own struct {
@@ -19,13 +16,9 @@ type Own struct {
 // From then on, the copy follows the members that have the flag, whenever they agree. The copy ends when the last of them
 // drops the flag, but not when the last of them leaves the cluster.
 func (s Stored) Publish(own Own, members []string) Stored {
-	next := Stored{Set: s.Set, Copied: Values{}, Servers: map[string]Server{}}
+	next := s.Among(members)
+	next.Copied = Values{}
 	maps.Copy(next.Copied, s.Copied)
-	for name, record := range s.Servers {
-		if slices.Contains(members, name) {
-			next.Servers[name] = record
-		}
-	}
 	record := Server{Installation: own.Installation, Flags: own.Flags.Digested(), Failures: own.Failures}
 	next.Servers[own.Name] = record
 	before := s.Servers[own.Name]
@@ -34,11 +27,11 @@ func (s Stored) Publish(own Own, members []string) Stored {
 			continue
 		}
 		holders, agree := next.holders(key.Name, record.Flags)
-		dropped := before.Installation == own.Installation && before.Flags.has(key.Name) && holders == 0
-		follows := next.Copied.has(key.Name) || holders == len(members)
-		copies := own.Flags.has(key.Name) && agree && follows
+		dropped := before.Installation == own.Installation && before.Flags.Has(key.Name) && holders == 0
+		follows := next.Copied.Has(key.Name) || holders == len(members)
+		copies := own.Flags.Has(key.Name) && agree && follows
 		switch {
-		case dropped, s.Set.has(key.Name): // A copy would return when the administrator unsets the key.
+		case dropped, s.Set.Has(key.Name): // A copy would return when the administrator unsets the key.
 			next.Copied.replace(key.Name, nil)
 		case copies && !equal(key.Name, next.Copied.Digested(), record.Flags):
 			next.Copied.replace(key.Name, own.Flags)
@@ -51,7 +44,7 @@ func (s Stored) Publish(own Own, members []string) Stored {
 func (s Stored) holders(unit string, flags Values) (count int, agree bool) {
 	agree = true
 	for _, server := range s.Servers {
-		if server.Flags.has(unit) {
+		if server.Flags.Has(unit) {
 			count++
 			agree = agree && equal(unit, server.Flags, flags)
 		}

@@ -26,7 +26,8 @@ const (
 // unit returns the key that decides the source of a key.
 func (k Key) unit() string { return cmp.Or(k.With, k.Name) }
 
-func (v Values) has(name string) bool {
+// Has reports whether a key is set.
+func (v Values) Has(name string) bool {
 	_, ok := v[name]
 	return ok
 }
@@ -34,11 +35,11 @@ func (v Values) has(name string) bool {
 // Source returns where a key's value comes from, on a server with the given flags.
 func (s Stored) Source(key Key, flags Values) Source {
 	switch unit := key.unit(); {
-	case s.Set.has(unit):
+	case s.Set.Has(unit):
 		return Administrator
-	case flags.has(unit):
+	case flags.Has(unit):
 		return Flag
-	case s.Copied.has(unit):
+	case s.Copied.Has(unit):
 		return Copy
 	}
 	return Default
@@ -57,7 +58,7 @@ func (s Stored) Overrides(flags Values) (o Overrides, invalid map[string]error) 
 			from = s.Copied
 		case Flag, Default:
 		}
-		if !from.has(key.Name) {
+		if !from.Has(key.Name) {
 			continue
 		}
 		if err := key.parse(&o, from[key.Name]); err != nil {
@@ -71,7 +72,7 @@ func (s Stored) Overrides(flags Values) (o Overrides, invalid map[string]error) 
 func (v Values) Digested() Values {
 	digested := maps.Clone(v)
 	for _, key := range Keys() {
-		if key.File && v.has(key.Name) {
+		if key.File && v.Has(key.Name) {
 			sum := sha256.Sum256([]byte(v[key.Name]))
 			digested[key.Name] = "sha256:" + hex.EncodeToString(sum[:8])
 		}
@@ -95,7 +96,7 @@ func equal(unit string, a, b Values) bool {
 
 // parseIfSet reports false for an invalid value.
 func (k Key) parseIfSet(o *Overrides, values Values) bool {
-	return !values.has(k.Name) || k.parse(o, values[k.Name]) == nil
+	return !values.Has(k.Name) || k.parse(o, values[k.Name]) == nil
 }
 
 // replace gives a key, and the keys that go with it, the values of from.
@@ -105,7 +106,7 @@ func (v Values) replace(unit string, from Values) {
 			continue
 		}
 		delete(v, key.Name)
-		if from.has(key.Name) {
+		if from.Has(key.Name) {
 			v[key.Name] = from[key.Name]
 		}
 	}
@@ -115,7 +116,7 @@ func (v Values) replace(unit string, from Values) {
 func (v Values) changed(before Values) Values {
 	changed := Values{}
 	for _, key := range Keys() {
-		if v.has(key.Name) != before.has(key.Name) || v[key.Name] != before[key.Name] {
+		if v.Has(key.Name) != before.Has(key.Name) || v[key.Name] != before[key.Name] {
 			changed.replace(key.unit(), v)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/musterhq/muster/internal/model/level"
 )
 
 // The settings are in two ConfigMaps, each with a Secret of the same name for the secret keys.
@@ -24,6 +27,15 @@ const (
 
 // serverPrefix begins the key of a server's record in the ConfigMap FilesName.
 const serverPrefix = "server."
+
+// CheckLevel returns an error if a cluster at a feature level has no settings.
+func CheckLevel(current uint32) error {
+	if current >= level.Operations {
+		return nil
+	}
+	return fmt.Errorf("cluster settings need feature level %d, but the cluster is at level %d: upgrade all servers, and run `muster upgrade confirm`",
+		level.Operations, max(current, level.First))
+}
 
 // Stored is what the cluster stores about its settings.
 type Stored struct {

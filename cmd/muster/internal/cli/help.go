@@ -16,7 +16,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Deploy:", "compose git apply image rollout"},
 	{"Find problems:", "status logs explain top history alerts doctor"},
 	{"Get data back:", "restore undo backup volume"},
-	{"Operate:", "upgrade member node token kubeconfig"},
+	{"Operate:", "upgrade settings token kubeconfig"},
 }
 
 // unlisted commands are run by Muster's own services, or have a better alternative. They keep working.

@@ -74,7 +74,7 @@ To start, run "muster machine init USER@HOST", or try "muster dev up" here.`,
 		Version:       version.Version,
 	}
 	root.AddCommand(newApply(), newCompose(), newGit(), newRollout(), newUndo(), newRestore(), newImage(), newIngress(), newTestCluster())
-	root.AddCommand(newDashboard(), newAlerts(), newMachine(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
+	root.AddCommand(newDashboard(), newAlerts(), newMachine(), newSettings(), newMember(), newNode(), newUpgrade(), newBackup(), newVolume())
 	root.AddCommand(newKubeconfig(), newToken(), newCertificate(), newRotate(), newEncryption())
 	root.AddCommand(newStatus(), newLogs(), newEvents(), newHistory(), newTop(), newQuery(), newExplain(), newVersion())
 	for name, commands := range hostCommands() {

@@ -2,7 +2,6 @@ package clustersettings
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 
 	corev1 "k8s.io/api/core/v1"
@@ -10,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
@@ -65,9 +63,8 @@ func isImmutable(obj registry.Object) bool {
 }
 
 func (s *Service) check(obj registry.Object, values, before settings.Values) error {
-	if current := s.config.Replica.Store().View().Level(); current < level.Operations {
-		return fmt.Errorf("cluster settings need feature level %d, but the cluster is at level %d: upgrade all servers, and run `muster upgrade confirm`",
-			level.Operations, current)
+	if err := settings.CheckLevel(s.config.Replica.Store().View().Level()); err != nil {
+		return err
 	}
 	if isImmutable(obj) {
 		return errors.New("the settings cannot be immutable")

@@ -35,6 +35,7 @@ func findNotices(s *scan, controlPlane *viewv1.GetControlPlaneResponse) (out []*
 	if s.namespace == "" {
 		rules.recoveryKey(controlPlane.GetBackups())
 		rules.orphans()
+		rules.ignoredFlags(controlPlane.GetRaft())
 	}
 	rules.twoWriters()
 	if len(rules.notices) == 0 {

@@ -25,6 +25,7 @@ func (s *serverRules) run(c *viewv1.GetControlPlaneResponse) {
 	}
 	s.servers(c.GetServer(), c.GetRaft().GetMembers())
 	s.manifests(c.GetRaft().GetMembers())
+	s.settings(c.GetRaft())
 	for _, place := range c.GetBackups().GetPlaces() {
 		if place.GetProblem() != "" {
 			p := s.report(&problem{id: identify(finding.BackupFailing, place.GetName()), cause: finding.BackupFailing, title: "Backups to " + place.GetName() + " are failing",

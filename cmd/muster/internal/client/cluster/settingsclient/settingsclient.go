@@ -5,12 +5,16 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/internal/model/settings"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/userfile"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -19,6 +23,8 @@ const (
 	maxFile = 256 << 10
 	// maxAttempts limits the retries after concurrent changes.
 	maxAttempts = 5
+	// applyTime is how long a server usually needs to apply a change.
+	applyTime = time.Second
 )
 
 // ReadFile returns the value of a setting that names a file. An empty path has an empty value.
@@ -39,10 +45,35 @@ func ReadFile(path string) (string, error) {
 	return string(content), err
 }
 
-// Read returns the stored settings.
+// Read returns the stored settings. It fails below level.Operations.
 func Read(ctx context.Context, client *sdk.Client) (settings.Stored, error) {
+	list, err := clusterv1.NewClusterServiceClient(client.Conn()).ListMembers(ctx, &clusterv1.ListMembersRequest{})
+	if err != nil {
+		return settings.Stored{}, grpccall.Wrap("list members", err)
+	}
+	if err := settings.CheckLevel(list.GetLevel()); err != nil {
+		return settings.Stored{}, err
+	}
+	var members []string
+	for _, member := range list.GetMembers() {
+		members = append(members, member.GetId())
+	}
 	set, files, err := read(ctx, client)
-	return settings.Read(set, files), err
+	return settings.Read(set, files).Among(members), err
+}
+
+// Change is Update for a command. It returns the settings after the servers have had time to report a failure.
+func Change(ctx context.Context, client *sdk.Client, set settings.Values, unset []string) (settings.Stored, error) {
+	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
+	defer cancel()
+	if _, err := Read(ctx, client); err != nil {
+		return settings.Stored{}, err
+	}
+	if err := Update(ctx, client, set, unset); err != nil {
+		return settings.Stored{}, fmt.Errorf("change the cluster's settings: %w", err)
+	}
+	wait.Sleep(ctx, applyTime)
+	return Read(ctx, client)
 }
 
 func read(ctx context.Context, client *sdk.Client) (set, files settings.Objects, err error) {
