@@ -105,6 +105,9 @@ const (
 	// MEMBER_STATE_DISK_FULL means that the member responds but has too little free disk space for
 	// writes.
 	MemberState_MEMBER_STATE_DISK_FULL MemberState = 5
+	// MEMBER_STATE_DISK_FAILED means that the member responds, but its disk is read-only, returns
+	// errors or hangs.
+	MemberState_MEMBER_STATE_DISK_FAILED MemberState = 6
 )
 
 // Enum value maps for MemberState.
@@ -116,6 +119,7 @@ var (
 		3: "MEMBER_STATE_LEADERLESS",
 		4: "MEMBER_STATE_UNREACHABLE",
 		5: "MEMBER_STATE_DISK_FULL",
+		6: "MEMBER_STATE_DISK_FAILED",
 	}
 	MemberState_value = map[string]int32{
 		"MEMBER_STATE_UNSPECIFIED": 0,
@@ -124,6 +128,7 @@ var (
 		"MEMBER_STATE_LEADERLESS":  3,
 		"MEMBER_STATE_UNREACHABLE": 4,
 		"MEMBER_STATE_DISK_FULL":   5,
+		"MEMBER_STATE_DISK_FAILED": 6,
 	}
 )
 
@@ -1642,6 +1647,8 @@ type Member struct {
 	Version string `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
 	// state is the member's health.
 	State MemberState `protobuf:"varint,8,opt,name=state,proto3,enum=muster.cluster.v1.MemberState" json:"state,omitempty"`
+	// disk_failure describes the disk of a member in MEMBER_STATE_DISK_FAILED.
+	DiskFailure string `protobuf:"bytes,20,opt,name=disk_failure,json=diskFailure,proto3" json:"disk_failure,omitempty"`
 	// last_contact is the time since the last contact between the member and the leader. It is unset
 	// for the leader and when unknown.
 	LastContact *durationpb.Duration `protobuf:"bytes,9,opt,name=last_contact,json=lastContact,proto3" json:"last_contact,omitempty"`
@@ -1744,6 +1751,13 @@ func (x *Member) GetState() MemberState {
 		return x.State
 	}
 	return MemberState_MEMBER_STATE_UNSPECIFIED
+}
+
+func (x *Member) GetDiskFailure() string {
+	if x != nil {
+		return x.DiskFailure
+	}
+	return ""
 }
 
 func (x *Member) GetLastContact() *durationpb.Duration {
@@ -2215,7 +2229,7 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x12no_seccomp_default\x18\b \x01(\bR\x10noSeccompDefault\x12&\n" +
 	"\x0ftrusted_ca_pins\x18\t \x03(\tR\rtrustedCaPins\x12$\n" +
 	"\x0esigning_ca_pin\x18\n" +
-	" \x01(\tR\fsigningCaPin\"\xc6\x03\n" +
+	" \x01(\tR\fsigningCaPin\"\xe9\x03\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fraft_address\x18\x02 \x01(\tR\vraftAddress\x12\x16\n" +
@@ -2225,7 +2239,8 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"apiAddress\x12!\n" +
 	"\frest_address\x18\x06 \x01(\tR\vrestAddress\x12\x18\n" +
 	"\aversion\x18\a \x01(\tR\aversion\x124\n" +
-	"\x05state\x18\b \x01(\x0e2\x1e.muster.cluster.v1.MemberStateR\x05state\x12<\n" +
+	"\x05state\x18\b \x01(\x0e2\x1e.muster.cluster.v1.MemberStateR\x05state\x12!\n" +
+	"\fdisk_failure\x18\x14 \x01(\tR\vdiskFailure\x12<\n" +
 	"\flast_contact\x18\t \x01(\v2\x19.google.protobuf.DurationR\vlastContact\x12\x15\n" +
 	"\x03lag\x18\n" +
 	" \x01(\x04H\x00R\x03lag\x88\x01\x01\x12\x14\n" +
@@ -2255,14 +2270,15 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x15CERTIFICATE_ROLE_NODE\x10\x01\x12\x1b\n" +
 	"\x17CERTIFICATE_ROLE_SERVER\x10\x02\x12\x1e\n" +
 	"\x1aCERTIFICATE_ROLE_SCHEDULER\x10\x03\x12'\n" +
-	"#CERTIFICATE_ROLE_CONTROLLER_MANAGER\x10\x04*\xba\x01\n" +
+	"#CERTIFICATE_ROLE_CONTROLLER_MANAGER\x10\x04*\xd8\x01\n" +
 	"\vMemberState\x12\x1c\n" +
 	"\x18MEMBER_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14MEMBER_STATE_HEALTHY\x10\x01\x12\x1c\n" +
 	"\x18MEMBER_STATE_CATCHING_UP\x10\x02\x12\x1b\n" +
 	"\x17MEMBER_STATE_LEADERLESS\x10\x03\x12\x1c\n" +
 	"\x18MEMBER_STATE_UNREACHABLE\x10\x04\x12\x1a\n" +
-	"\x16MEMBER_STATE_DISK_FULL\x10\x05*}\n" +
+	"\x16MEMBER_STATE_DISK_FULL\x10\x05\x12\x1c\n" +
+	"\x18MEMBER_STATE_DISK_FAILED\x10\x06*}\n" +
 	"\rLivenessState\x12\x1e\n" +
 	"\x1aLIVENESS_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14LIVENESS_STATE_ALIVE\x10\x01\x12\x19\n" +

@@ -752,7 +752,10 @@ type StatusResponse struct {
 	Waits bool `protobuf:"varint,14,opt,name=waits,proto3" json:"waits,omitempty"`
 	// awaiting lists the IDs of members that have caught up and become voters when a third member has
 	// too. Only the leader sets it.
-	Awaiting      []string `protobuf:"bytes,15,rep,name=awaiting,proto3" json:"awaiting,omitempty"`
+	Awaiting []string `protobuf:"bytes,15,rep,name=awaiting,proto3" json:"awaiting,omitempty"`
+	// disk_failure says how the data directory's disk has failed. disk_full is then true too, so that
+	// older leaders do not transfer leadership to the member.
+	DiskFailure   string `protobuf:"bytes,16,opt,name=disk_failure,json=diskFailure,proto3" json:"disk_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -892,6 +895,13 @@ func (x *StatusResponse) GetAwaiting() []string {
 	return nil
 }
 
+func (x *StatusResponse) GetDiskFailure() string {
+	if x != nil {
+		return x.DiskFailure
+	}
+	return ""
+}
+
 var File_muster_cluster_v1_replica_proto protoreflect.FileDescriptor
 
 const file_muster_cluster_v1_replica_proto_rawDesc = "" +
@@ -932,7 +942,7 @@ const file_muster_cluster_v1_replica_proto_rawDesc = "" +
 	"\x05level\x18\x01 \x01(\rR\x05level\".\n" +
 	"\rStatusRequest\x12\x1d\n" +
 	"\n" +
-	"hash_index\x18\x01 \x01(\x04R\thashIndex\"\xea\x04\n" +
+	"hash_index\x18\x01 \x01(\x04R\thashIndex\"\x8d\x05\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x1d\n" +
 	"\n" +
@@ -952,7 +962,8 @@ const file_muster_cluster_v1_replica_proto_rawDesc = "" +
 	"\n" +
 	"hash_index\x18\r \x01(\x04R\thashIndex\x12\x14\n" +
 	"\x05waits\x18\x0e \x01(\bR\x05waits\x12\x1a\n" +
-	"\bawaiting\x18\x0f \x03(\tR\bawaiting\x1aT\n" +
+	"\bawaiting\x18\x0f \x03(\tR\bawaiting\x12!\n" +
+	"\fdisk_failure\x18\x10 \x01(\tR\vdiskFailure\x1aT\n" +
 	"\vSilentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
 	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01B\r\n" +
