@@ -53,7 +53,7 @@ type Config struct {
 
 // Run runs the server and the node until ctx ends; pods keep running. A node that fails is restarted, and so is
 // a server if the node has other servers. If the server is removed from its cluster, the node keeps running. Both
-// follow a change of the machine's address, unless an address was configured.
+// follow a change of the machine's address.
 func Run(ctx context.Context, c Config) error {
 	c.Server.DataDir, c.Node.DataDir = filepath.Join(c.DataDir, "server"), filepath.Join(c.DataDir, "agent")
 	c.Server.Logger, c.Node.Logger = c.Logger, c.Logger
@@ -70,7 +70,7 @@ func Run(ctx context.Context, c Config) error {
 			return err
 		}
 	}
-	if ip, err := netip.ParseAddr(c.Server.AdvertiseAddress); err == nil {
+	if ip, err := netip.ParseAddr(provision.MemberAddress(c.Server.DataDir, c.Server.AdvertiseAddress, true)); err == nil {
 		if err := node.CheckAddress(ip); err != nil {
 			return badflag.Mark("advertise-address", err)
 		}
@@ -174,6 +174,7 @@ func (c *Config) checkNameAvailable(ctx context.Context) error {
 // serve runs the server. If the server is removed from its cluster, the node and its pods keep running.
 func (c *Config) serve(ctx context.Context, ready func()) error {
 	config := c.Server
+	config.AdvertiseAddress = provision.MemberAddress(config.DataDir, config.AdvertiseAddress, true)
 	config.Ready = func() {
 		ready()
 		if c.Server.Ready != nil {

@@ -59,7 +59,8 @@ func (i *Identity) complete(token string) error {
 	}
 	// One of the known server addresses may be this server's.
 	servers := provision.KnownServers(i.DataDir, token)
-	address, err := provision.HostAddress("advertise-address", i.AdvertiseAddress, provision.AddressHints{Before: servers, Servers: servers, IPv6: i.Networking.IsIPv6()})
+	given := provision.MemberAddress(i.DataDir, i.AdvertiseAddress, false)
+	address, err := provision.HostAddress("advertise-address", given, provision.AddressHints{Before: servers, Servers: servers, IPv6: i.Networking.IsIPv6()})
 	if err != nil {
 		return err
 	}
