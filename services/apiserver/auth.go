@@ -38,6 +38,7 @@ func (s *Server) wireAccess() (err error) {
 		}
 		s.accounts, err = serviceaccount.New(serviceaccount.Config{
 			Replica: s.replica, Keys: keys, BuiltIn: s.config.Networking.Issuer(), Options: s.config.ServiceAccounts, Now: s.config.Now,
+			Settings: s.config.Settings,
 		})
 		if err != nil {
 			return err

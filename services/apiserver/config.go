@@ -154,7 +154,7 @@ type Config struct {
 	Settings *settings.Live
 	// Flags returns this server's own values of the cluster's settings. With an error, a file's content is missing.
 	Flags func() (settings.Values, error)
-	// CheckSettings, if not nil, validates changed settings against what only the process knows, such as the components.
+	// CheckSettings, if not nil, validates changed settings against what only the process knows, such as its networks.
 	CheckSettings func(changed settings.Overrides) error
 	// Backups configures automatic backups; the zero value disables them.
 	Backups BackupConfig

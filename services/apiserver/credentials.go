@@ -12,13 +12,12 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 )
 
-// wireOIDC adds the OIDC issuers of the authentication file, if one is configured.
+// wireOIDC adds the OIDC issuers of the authentication file or the settings.
 func (s *Server) wireOIDC(to *auth.AuthenticatorConfig) (err error) {
-	if s.config.AuthenticationFile == "" {
-		return nil
-	}
 	own := append([]string{s.config.Networking.Issuer()}, s.config.ServiceAccounts.Issuers...)
-	s.issuers, err = oidc.Open(oidc.Config{File: s.config.AuthenticationFile, SecretsFile: s.config.DashboardSecretsFile, Own: own, Logger: s.config.Logger})
+	s.issuers, err = oidc.Open(oidc.Config{
+		File: s.config.AuthenticationFile, SecretsFile: s.config.DashboardSecretsFile, Own: own, Settings: s.config.Settings, Logger: s.config.Logger,
+	})
 	if err != nil {
 		return err
 	}
@@ -28,9 +27,6 @@ func (s *Server) wireOIDC(to *auth.AuthenticatorConfig) (err error) {
 
 // followIssuers keeps the OIDC issuers current until ctx ends.
 func (s *Server) followIssuers(ctx context.Context) error {
-	if s.issuers == nil {
-		return nil
-	}
 	return s.issuers.Run(ctx)
 }
 

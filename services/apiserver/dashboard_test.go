@@ -249,7 +249,7 @@ func TestDashboardYieldsToWorkloads(t *testing.T) {
 	after := startServer(t, func(c *apiserver.Config) {
 		c.DataDir, c.InMemory, c.DashboardPort, c.Logger = dir, false, uint16(number), slog.New(slog.NewTextHandler(log, nil))
 	})
-	if content, err := os.ReadFile(log.Name()); !strings.Contains(string(content), `object="PodTemplate default/web"`) {
+	if content, err := os.ReadFile(log.Name()); !strings.Contains(string(content), "PodTemplate default/web uses port") {
 		t.Errorf("the log does not name the workload: %s %v", content, err)
 	}
 	if _, err := after.client(t, pki.AdminIdentity()).CoreV1().Pods("default").Create(t.Context(), pod, metav1.CreateOptions{}); err != nil {

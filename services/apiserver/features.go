@@ -26,7 +26,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
 	"github.com/musterhq/muster/services/apiserver/internal/features/clustersettings"
-	"github.com/musterhq/muster/services/apiserver/internal/features/custommetrics"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry"
 	"github.com/musterhq/muster/services/apiserver/internal/features/journal"
 	"github.com/musterhq/muster/services/apiserver/internal/features/logsearch"
@@ -67,7 +66,7 @@ type features struct {
 	dashboard dashboardState
 
 	prometheus     *promapi.Handler
-	customMetrics  *custommetrics.Service  // nil if disabled
+	customMetrics  *customMetrics
 	metricsHistory *metricshistory.History // nil if disabled
 }
 
@@ -86,9 +85,7 @@ func (s *Server) wireFeatures(builtIn *registry.Table) error {
 	s.features.dashboard.opened = make(chan struct{})
 	agents := nodeAgents{s.objects, s.agents}
 	s.features.meter = resourcemetrics.New(s.objects, agents)
-	if s.config.CustomMetrics {
-		s.features.customMetrics = custommetrics.New(s.objects, agents)
-	}
+	s.wireCustomMetrics(agents)
 	if err := s.wireSettings(); err != nil {
 		return err
 	}
@@ -112,9 +109,7 @@ func (f *features) extendREST(config *rest.Config) {
 	config.Authenticator = imageregistry.WithLogin(config.Authenticator)
 	config.Extra = map[string]http.Handler{"/v2/": f.images}
 	config.Limited = map[string]http.Handler{"/prometheus/": f.prometheus}
-	if f.customMetrics != nil {
-		config.Extension = f.customMetrics
-	}
+	config.Extension = f.customMetrics
 }
 
 // registerFeatures registers the features' gRPC services.
@@ -156,10 +151,7 @@ func (s *Server) featureLoops() []loop {
 	loops := []loop{s.serveDashboard, f.images.Run, f.images.CatchUp, f.backups.Run, f.restores.Run, f.metricsHistory.Run, f.meter.Run}
 	loops = append(loops, s.agents.Run, f.recovery.Run, f.projects.Run, f.kept.Run, f.settings.Run)
 	loops = append(loops, s.config.Hold.after(f.views.Run), s.config.Hold.after(f.alerts.Run))
-	if f.customMetrics != nil {
-		loops = append(loops, f.customMetrics.Run)
-	}
-	return loops
+	return append(loops, f.customMetrics.Run)
 }
 
 func (s *Server) wireImageRegistry() (err error) {

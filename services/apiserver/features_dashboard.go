@@ -2,9 +2,6 @@ package apiserver
 
 import (
 	"context"
-	"crypto/tls"
-	"fmt"
-	"iter"
 	"net"
 	"net/http"
 	"strings"
@@ -17,19 +14,15 @@ import (
 	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/panics"
 	"github.com/musterhq/muster/internal/security/access"
-	"github.com/musterhq/muster/internal/transport/serve"
 	editv1 "github.com/musterhq/muster/proto/muster/edit/v1"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/admission"
-	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard"
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/login"
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/streams"
 	"github.com/musterhq/muster/services/apiserver/internal/features/edit"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/undo"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
-	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
 // rpcServer registers services for both gRPC and JSON.
@@ -93,78 +86,6 @@ func (c Config) checkDashboard() error {
 		return badflag.Errorf("dashboard-host", "--dashboard-host needs an ACME issuer in --dashboard-issuer")
 	}
 	return nil
-}
-
-// dashboardState records whether this server serves the dashboard.
-type dashboardState struct {
-	opened  chan struct{} // closed once address is final
-	address string        // empty without a dashboard
-}
-
-// listenDashboard returns the dashboard's listener, or nil. A workload or another program may have used the
-// port since before an upgrade, and keeps the port.
-func (s *Server) listenDashboard(ctx context.Context) net.Listener {
-	port := s.config.DashboardPort
-	if s.config.DashboardListener != nil || port == 0 {
-		return s.config.DashboardListener
-	}
-	if s.replica.WaitReady(ctx) != nil {
-		return nil
-	}
-	view := s.replica.Store().View()
-	holder := admission.DashboardPort(port).Holder(s.objects.Kinds(), func(resource string) iter.Seq[admission.Found] {
-		return func(yield func(admission.Found) bool) {
-			var value []byte // Holder does not retain it.
-			view.List(resource, "")(func(e *state.Entry) bool {
-				value = e.AppendValue(value[:0])
-				return yield(admission.Found{Value: value})
-			})
-		}
-	})
-	if holder != "" {
-		s.logger.Error("dashboard is not served, because a workload uses its port; set --dashboard-port or move the workload, then restart the server",
-			"port", port, "object", holder)
-		return nil
-	}
-	lis, err := net.Listen("tcp", fmt.Sprintf(":%d", port))
-	if err != nil {
-		s.logger.Error("dashboard could not listen on its port; free the port or set --dashboard-port, then restart the server", "port", port, "error", err)
-	}
-	return lis
-}
-
-// serveDashboard serves the dashboard, if it is enabled and its port is free, until ctx ends.
-func (s *Server) serveDashboard(ctx context.Context) error {
-	lis := s.listenDashboard(ctx)
-	if lis != nil {
-		s.features.dashboard.address = s.config.advertised(lis)
-	}
-	close(s.features.dashboard.opened)
-	if lis == nil {
-		return nil
-	}
-	server := newHTTPServer(dashboard.New(dashboard.Assets(), s.api), s.logger)
-	server.TLSConfig = s.config.KeyPair.ServerTLS(tls.NoClientCert, "h2", "http/1.1")
-	enableDraining(server)
-	if err := serve.HTTP(ctx, s.logger, lis, server); err != nil {
-		s.logger.Error("dashboard stopped serving; restart the server", "address", lis.Addr().String(), "error", err)
-	}
-	return nil
-}
-
-// dashboardURLs returns the addresses of the dashboard, best first.
-func (s *Server) dashboardURLs() (urls []string) {
-	if host := s.config.DashboardHost; host != "" {
-		urls = append(urls, "https://"+host)
-	}
-	select {
-	case <-s.features.dashboard.opened:
-		if s.features.dashboard.address != "" {
-			urls = append(urls, "https://"+s.features.dashboard.address)
-		}
-	default:
-	}
-	return urls
 }
 
 // registerDashboard registers the services that were built for the dashboard.

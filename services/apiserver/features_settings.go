@@ -1,6 +1,7 @@
 package apiserver
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"io/fs"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/model/settings"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/features/clustersettings"
 )
@@ -51,10 +53,33 @@ func (s *Server) installation() (string, error) {
 
 // checkSettings validates the settings that an administrator has changed.
 func (s *Server) checkSettings(changed settings.Overrides) error {
-	if s.config.CheckSettings == nil {
+	accounts := ServiceAccountOptions{}.With(changed)
+	dashboard := s.config.withDashboard(s.config.Settings.Get()).withDashboard(changed)
+	failures := []error{accounts.ValidateDiscoverable(), dashboard.checkDashboard(), s.issuers.Check(changed)}
+	if s.config.CheckSettings != nil {
+		failures = append(failures, s.config.CheckSettings(changed))
+	}
+	return errors.Join(failures...)
+}
+
+// waitCurrent waits until the server has applied what was committed before it started, including the settings.
+func (s *Server) waitCurrent(ctx context.Context) error {
+	if err := s.replica.WaitReady(ctx); err != nil {
+		return err
+	}
+	if !wait.For(ctx, s.features.settings.Loaded(), wait.Forever) {
+		return context.Cause(ctx)
+	}
+	s.issuers.Reload()
+	return nil
+}
+
+// maintainDefaults runs the bootstrap controller. With the settings of an old snapshot, it could delete the dashboard's certificate.
+func (s *Server) maintainDefaults(ctx context.Context) error {
+	if !wait.For(ctx, s.features.settings.Loaded(), wait.Forever) {
 		return nil
 	}
-	return s.config.CheckSettings(changed)
+	return s.bootstrap.Run(ctx)
 }
 
 // settingsCheck returns the admission of the settings. Their service is created later, because it depends on the object service.

@@ -21,6 +21,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
@@ -107,7 +108,7 @@ type Config struct {
 	// API calls the API servers' REST port as the controller manager, to reach pods through the API proxy
 	// and to read metrics.
 	API http.RoundTripper
-	// Disable lists the disabled components; see Components.
+	// Disable lists the disabled components; see settings.Components.
 	Disable []string
 	// Controllers selects controllers by name, for test clusters: "all" selects every controller, and "-NAME" excludes one.
 	// If it is nil, all controllers run. Otherwise nodes are not monitored, and keep the conditions that tests give them.
@@ -150,18 +151,25 @@ type Manager struct {
 	deletedOwners *garbagecollector.DeletedOwners
 }
 
-// New creates the controllers; Run runs them.
-func New(cfg Config) (*Manager, error) {
-	if cfg.Client == nil || cfg.Identity == "" {
-		return nil, errors.New("controller manager: client and identity are required")
+func (c *Config) check() error {
+	if c.Client == nil || c.Identity == "" {
+		return errors.New("controller manager: client and identity are required")
 	}
-	if err := CheckComponents(cfg.Disable); err != nil {
-		return nil, fmt.Errorf("controller manager: %w", err)
+	if err := settings.CheckComponents(c.Disable); err != nil {
+		return fmt.Errorf("controller manager: %w", err)
+	}
+	return nil
+}
+
+// New creates the controllers; Run runs them. They ignore the cluster settings, which a Supervisor applies.
+func New(cfg Config) (*Manager, error) {
+	if err := cfg.check(); err != nil {
+		return nil, err
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	if slices.Contains(cfg.Disable, LoadBalancer) && !cfg.LoadBalancerPool.IsEmpty() {
+	if slices.Contains(cfg.Disable, settings.LoadBalancer) && !cfg.LoadBalancerPool.IsEmpty() {
 		cfg.Logger.Warn("the load balancer pool is unused because the load balancer is disabled: remove one of the two settings",
-			lbpool.PoolFlag, cfg.LoadBalancerPool.String(), "disable", LoadBalancer)
+			lbpool.PoolFlag, cfg.LoadBalancerPool.String(), "disable", settings.LoadBalancer)
 	}
 	m := &Manager{cfg: cfg, crdsChanged: make(chan struct{}, 1), deletedOwners: garbagecollector.NewDeletedOwners()}
 	m.caches = controller.NewCaches(controller.CachesConfig{Client: cfg.Client, Logger: cfg.Logger, TrackMutations: cfg.TrackMutations})
@@ -193,7 +201,7 @@ func (m *Manager) controllers() []controller.Controller {
 		WithLiveness(m.liveness).WithStalls(&m.stalls).WithUnreachableSeconds(m.cfg.UnreachableSeconds)
 	m.ingress = ingress.New(ingress.Config{
 		Client: client, Caches: caches, API: m.cfg.API, Metrics: m.cfg.Metrics, Logger: m.cfg.Logger,
-		Disabled: slices.Contains(m.cfg.Disable, Ingress), NodePorts: slices.Contains(m.cfg.Disable, LoadBalancer),
+		Disabled: slices.Contains(m.cfg.Disable, settings.Ingress), NodePorts: slices.Contains(m.cfg.Disable, settings.LoadBalancer),
 	})
 	m.measurer = verdict.NewMeasurer(verdict.ClusterOf(caches, m.cfg.API))
 	dialAgent := localvolume.NewDial(m.cfg.ProbeTLS, m.cfg.agentDialer().Dial)
@@ -203,7 +211,7 @@ func (m *Manager) controllers() []controller.Controller {
 	})
 	m.snapshots = volumesnapshot.New(volumesnapshot.Config{
 		Client: m.client(snapshotAccount), Caches: caches, Events: m.recorder(snapshotAccount), Logger: m.cfg.Logger,
-		Dial: dialAgent, NoClass: slices.Contains(m.cfg.Disable, LocalStorage),
+		Dial: dialAgent, NoClass: slices.Contains(m.cfg.Disable, settings.LocalStorage),
 	})
 	return append(m.ingress.All(),
 		deployment.New(m.as("deployment-controller")).WithMeasurer(m.measurer),
@@ -237,7 +245,7 @@ func (m *Manager) controllers() []controller.Controller {
 		devicetainteviction.New(m.as("device-taint-eviction-controller")),
 		horizontalpodautoscaler.New(m.as("horizontal-pod-autoscaler")).WithAPI(m.cfg.API),
 		loadbalancer.New(m.client(serviceAccount), caches, m.recorder(serviceAccount), loadbalancer.Config{
-			Disabled: slices.Contains(m.cfg.Disable, LoadBalancer), Pool: m.cfg.LoadBalancerPool, Outages: m.monitor.Outages(),
+			Disabled: slices.Contains(m.cfg.Disable, settings.LoadBalancer), Pool: m.cfg.LoadBalancerPool, Outages: m.monitor.Outages(),
 		}),
 	)
 }

@@ -24,7 +24,7 @@ func deleteClaimInUse[T sdk.Object](w *world, workload T, template *corev1.PodTe
 	w.within(time.Minute, "bound", w.bound("shared"))
 	template.Spec.Volumes = make([]corev1.Volume, 1)
 	template.Spec.Volumes[0].PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "shared"}
-	create(w, settings("one"))
+	create(w, appSettings("one"))
 	create(w, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "password"}})
 	create(w, workload)
 	time.Sleep(20 * time.Second)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager"
 )
@@ -61,7 +62,7 @@ func TestDisabledIngressTakesBackWhatItMade(t *testing.T) {
 		}
 		w.within(10*time.Second, "a piece, and our class beside the user's", there(1, 2))
 		stop()
-		w.manageWith("b", func(c *controllermanager.Config) { c.Disable = []string{controllermanager.Ingress} })
+		w.manageWith("b", func(c *controllermanager.Config) { c.Disable = []string{settings.Ingress} })
 		w.within(time.Minute, "the user's class alone", there(0, 1))
 		if left := list[*networkingv1.IngressClass](w)[0].Name; left != "inner" {
 			t.Errorf("%s is left", left)

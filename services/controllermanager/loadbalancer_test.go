@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager"
 )
@@ -65,7 +66,7 @@ func TestLoadBalancerOutlivesLeaders(t *testing.T) {
 		create(w, balanced("other", 80))
 		w.within(5*time.Second, "the port is free once another balancer took its service", w.answersAt("other", "1", "2", "3"))
 		stopSecond()
-		third, stop := w.manageWith("c", func(c *controllermanager.Config) { c.Disable = []string{controllermanager.LoadBalancer} })
+		third, stop := w.manageWith("c", func(c *controllermanager.Config) { c.Disable = []string{settings.LoadBalancer} })
 		defer stop()
 		w.within(time.Minute, "the third leads", third.Leading)
 		w.within(5*time.Second, "turned off, it takes its addresses back", w.answersAt("other"))

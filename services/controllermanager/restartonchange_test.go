@@ -116,7 +116,7 @@ func TestRestartOnChangeIgnoresIrrelevantChanges(t *testing.T) {
 					w.t.Fatal(err)
 				}
 				w.awaitEvent("RestartStalled", "key mode of configmap/settings is missing")
-				create(w, settings("two"))
+				create(w, appSettings("two"))
 			},
 			annotate("false"), setPassword, annotate("true"),
 		} {

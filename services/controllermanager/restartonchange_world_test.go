@@ -47,7 +47,7 @@ func restarts(meta *metav1.ObjectMeta, template *corev1.PodTemplateSpec) {
 	c.EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "password"}}}}
 }
 
-func settings(mode string) *corev1.ConfigMap {
+func appSettings(mode string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "settings"}, Data: map[string]string{"mode": mode}}
 }
 
@@ -57,7 +57,7 @@ func configured[T sdk.Object](w *world, workload T, pods int) {
 	for n := range 3 {
 		w.node(n + 1)
 	}
-	create(w, settings("one"))
+	create(w, appSettings("one"))
 	create(w, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "password"}, Data: map[string][]byte{"p": []byte("1")}})
 	create(w, workload)
 	w.runs("one", pods)

@@ -13,19 +13,23 @@ import (
 
 // Register adds the ControllerService to a server.
 func (m *Manager) Register(r grpc.ServiceRegistrar) {
-	controllerv1.RegisterControllerServiceServer(r, &service{manager: m})
+	controllerv1.RegisterControllerServiceServer(r, &service{manager: func() *Manager { return m }})
 }
 
 // service reports the status of the controllers.
 type service struct {
 	controllerv1.UnimplementedControllerServiceServer
-	manager *Manager
+	manager func() *Manager // returns nil while there is none
 }
 
 // ListControllers implements ControllerService.
 func (s *service) ListControllers(context.Context, *controllerv1.ListControllersRequest) (*controllerv1.ListControllersResponse, error) {
-	resp := &controllerv1.ListControllersResponse{Leading: s.manager.Leading()}
-	for _, st := range s.manager.stats() {
+	m := s.manager()
+	if m == nil {
+		return &controllerv1.ListControllersResponse{}, nil
+	}
+	resp := &controllerv1.ListControllersResponse{Leading: m.Leading()}
+	for _, st := range m.stats() {
 		c := &controllerv1.Controller{
 			Name: st.Name, Inputs: st.Inputs, Outputs: st.Outputs, Queued: int64(st.Queued),
 			Reconciled: st.Reconciled, Failed: st.Failed, LastError: st.LastError,

@@ -23,6 +23,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
@@ -134,7 +135,7 @@ func (w *world) manage() {
 		w.stop()
 	}
 	m, err := controllermanager.New(controllermanager.Config{
-		Client: w.client, Identity: "test", API: w, Disable: []string{controllermanager.LoadBalancer},
+		Client: w.client, Identity: "test", API: w, Disable: []string{settings.LoadBalancer},
 		LeaseDuration: time.Hour, RenewDeadline: 30 * time.Minute, // a busy machine changes no leader
 		Logger: slog.New(slog.NewTextHandler(w.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	})

@@ -62,7 +62,7 @@ func backupKeys() []Key {
 func clusterKeys() []Key {
 	return []Key{
 		{Name: "load-balancer-pool", parse: into(parsePool, func(o *Overrides) **pool { return &o.LoadBalancerPool })},
-		{Name: "disable", parse: into(parseSet, func(o *Overrides) **[]string { return &o.Disable })},
+		{Name: "disable", parse: into(parseComponents, func(o *Overrides) **[]string { return &o.Disable })},
 		{Name: "terminated-pod-gc-threshold", parse: into(parseCount, func(o *Overrides) **int { return &o.TerminatedPodThreshold })},
 		{Name: "default-unreachable-toleration-seconds", parse: into(parseSeconds, func(o *Overrides) **int64 { return &o.UnreachableSeconds })},
 		{Name: "default-not-ready-toleration-seconds", parse: into(parseSeconds, func(o *Overrides) **int64 { return &o.NotReadySeconds })},
@@ -71,7 +71,7 @@ func clusterKeys() []Key {
 		{Name: "service-account-jwks-uri", parse: into(parseText, func(o *Overrides) **string { return &o.ServiceAccountKeysURI })},
 		{Name: "api-audiences", parse: into(parseList, func(o *Overrides) **[]string { return &o.APIAudiences })},
 		{Name: "dashboard-host", parse: into(parseText, func(o *Overrides) **string { return &o.DashboardHost })},
-		{Name: "dashboard-issuer", parse: into(parseText, func(o *Overrides) **string { return &o.DashboardIssuer })},
+		{Name: "dashboard-issuer", parse: into(parseName, func(o *Overrides) **string { return &o.DashboardIssuer })},
 		{Name: "dashboard-port", parse: into(parsePort, func(o *Overrides) **uint16 { return &o.DashboardPort })},
 		{Name: "dashboard-oidc-secrets", File: true, Secret: true, parse: into(parseText, func(o *Overrides) **string { return &o.DashboardSecrets })},
 		{Name: "authentication-config", File: true, parse: into(parseText, func(o *Overrides) **string { return &o.AuthenticationConfig })},

@@ -44,6 +44,13 @@ func parseCredentialChain(o *Overrides, text string) (err error) {
 
 func parseText(text string) (string, error) { return text, nil }
 
+func parseName(text string) (string, error) {
+	if text == "" {
+		return "", errors.New("must not be empty")
+	}
+	return text, nil
+}
+
 func parseBool(text string) (bool, error) {
 	value, err := strconv.ParseBool(text)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/kubeconfig"
@@ -216,7 +217,7 @@ func TestGatewaysSurviveFailoverAndStopWhenDisabled(t *testing.T) {
 	}
 	stop()
 
-	manage(t, client, controllermanager.Ingress)
+	manage(t, client, settings.Ingress)
 	untilClassIs(t, client, metav1.ConditionFalse)
 	if left := pieceIDs(t, client); len(left) > 0 {
 		t.Errorf("the shards %v are left", left)

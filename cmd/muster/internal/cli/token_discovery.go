@@ -41,7 +41,7 @@ Export the files again whenever the issuer or the signing key changes.`,
 				return err
 			}
 			if documents.IsInternal() {
-				_, _ = fmt.Fprintf(c.ErrOrStderr(), "Warning: only pods can resolve the issuer %s: set --service-account-issuer on the servers, which requires feature level 5\n", documents.Issuer)
+				_, _ = fmt.Fprintf(c.ErrOrStderr(), "Warning: only pods can resolve the issuer %s: run `muster settings set service-account-issuer=URL`\n", documents.Issuer)
 			}
 			return documents.Write(args[0], c.OutOrStdout())
 		},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -169,7 +170,7 @@ func (c *cluster) startControllers(ctx context.Context) error {
 	manager, err := controllermanager.New(controllermanager.Config{
 		Client: client, Identity: name, Peers: c, Controllers: c.selection(), RootCA: c.server.KeyPair.CAPEM(), ProbeDial: dialNode, Logger: c.Logger,
 		PodCIDR: network.PodCIDR, NodeMaskSize: network.NodeMaskSize, SecondPart: network.SecondPart,
-		Disable: []string{controllermanager.Ingress, controllermanager.LoadBalancer},
+		Disable: []string{settings.Ingress, settings.LoadBalancer},
 	})
 	if err == nil {
 		c.run(ctx, manager.Run)

@@ -15,6 +15,7 @@ import (
 	k8s "k8s.io/apiserver/pkg/admission"
 
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -131,6 +132,10 @@ type Options struct {
 	DefaultTolerations DefaultTolerations
 	// DashboardPort is the port that workloads must leave to the dashboard.
 	DashboardPort DashboardPort
+	// ServedPort returns the port that the dashboard listens on, which is reserved too. It may be nil.
+	ServedPort func() DashboardPort
+	// Settings override DefaultTolerations and DashboardPort.
+	Settings *settings.Live
 	// Authorizer decides which policy parameters a user may read; nil allows all. The plugin for owner references requires it.
 	Authorizer *auth.Authorizer
 	// Checks run after the plugins' checks.

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -19,11 +20,23 @@ import (
 // without the dashboard and the port is not reserved, so that controllers can still replace their pods.
 type DashboardPort uint16
 
+// checkDashboardPorts reserves the configured port, and the former port until the dashboard has left it.
+func (o Options) checkDashboardPorts(r *Request) error {
+	configured := DashboardPort(settings.Or(o.Settings.Get().DashboardPort, uint16(o.DashboardPort)))
+	if err := configured.check(r); err != nil || o.ServedPort == nil {
+		return err
+	}
+	if served := o.ServedPort(); served != configured {
+		return served.check(r)
+	}
+	return nil
+}
+
 func (p DashboardPort) check(r *Request) error {
 	if !p.usedBy(r.Kind, r.Object) || r.Old != nil && p.usedBy(r.Kind, r.Old) || p.Holder(r.Kinds, r.View.Stored) != "" {
 		return nil
 	}
-	return r.deny(fmt.Sprintf("port %d/TCP is reserved for the dashboard: use another port, or set dashboard-port on the servers", p))
+	return r.deny(fmt.Sprintf("port %d/TCP is reserved for the dashboard: use another port, or move the dashboard with `muster settings set dashboard-port=PORT`", p))
 }
 
 // Holder describes a stored object that uses the port, or returns "".

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,8 +15,9 @@ const defaultTolerationSeconds = 300
 // their own tolerations. Nil means 300.
 type DefaultTolerations struct{ NotReady, Unreachable *int64 }
 
-// admit adds the tolerations that a pod lacks.
-func (s DefaultTolerations) admit(r *Request) error {
+// admitTolerations adds the tolerations that a pod lacks.
+func (o Options) admitTolerations(r *Request) error {
+	set := o.Settings.Get()
 	pod := r.Object.(*corev1.Pod)
 	for _, key := range []string{corev1.TaintNodeNotReady, corev1.TaintNodeUnreachable} {
 		covers := func(t corev1.Toleration) bool {
@@ -31,9 +33,9 @@ func (s DefaultTolerations) admit(r *Request) error {
 				continue
 			}
 		}
-		seconds := ptr.Deref(s.NotReady, defaultTolerationSeconds)
+		seconds := ptr.Deref(cmp.Or(set.NotReadySeconds, o.DefaultTolerations.NotReady), defaultTolerationSeconds)
 		if key == corev1.TaintNodeUnreachable {
-			seconds = ptr.Deref(s.Unreachable, defaultTolerationSeconds)
+			seconds = ptr.Deref(cmp.Or(set.UnreachableSeconds, o.DefaultTolerations.Unreachable), defaultTolerationSeconds)
 		}
 		pod.Spec.Tolerations = append(pod.Spec.Tolerations, corev1.Toleration{
 			Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: &seconds,

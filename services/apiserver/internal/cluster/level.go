@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/model/settings"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -49,10 +50,11 @@ func (s *Service) RaiseFeatureLevel(ctx context.Context, r *clusterv1.RaiseFeatu
 func (s *Service) raiseLevel(ctx context.Context) {
 	view := s.config.Replica.Store().View()
 	level, since := raisable(view, s.config.Members())
-	if s.config.RaiseLevelAfter <= 0 || level <= view.Level() || s.clock.Left(since, s.config.RaiseLevelAfter) > 0 {
+	after := settings.Or(s.config.Settings.Get().RaiseLevelAfter, s.config.RaiseLevelAfter)
+	if after <= 0 || level <= view.Level() || s.clock.Left(since, after) > 0 {
 		return
 	}
-	if unfinished, finished := upgradeOf(view); unfinished != "" || !finished.IsZero() && s.clock.Left(finished, s.config.RaiseLevelAfter) > 0 {
+	if unfinished, finished := upgradeOf(view); unfinished != "" || !finished.IsZero() && s.clock.Left(finished, after) > 0 {
 		return
 	}
 	if _, err := s.config.Replica.RaiseLevel(ctx, level); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/tick"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 )
@@ -32,7 +33,8 @@ func (s *Service) maintain(ctx context.Context) error {
 }
 
 func (s *Service) removeReplaced(ctx context.Context) {
-	dead, ok := replaced(s.config.Members(), s.config.Replica.Silent(), s.config.RemoveDeadAfter)
+	after := settings.Or(s.config.Settings.Get().RemoveDeadAfter, s.config.RemoveDeadAfter)
+	dead, ok := replaced(s.config.Members(), s.config.Replica.Silent(), after)
 	if !ok {
 		return
 	}
@@ -41,7 +43,7 @@ func (s *Service) removeReplaced(ctx context.Context) {
 		return
 	}
 	s.logger.Warn("a dead server was removed because another server has replaced it; if it returns, it must rejoin",
-		"server", dead, "timeout", s.config.RemoveDeadAfter)
+		"server", dead, "timeout", after)
 }
 
 // replaced returns a dead voter to remove: the one that has been silent longest, if for long enough, while

@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
@@ -112,7 +113,9 @@ type Config struct {
 	RaiseLevelAfter time.Duration
 	// NoSeccompDefault is passed on to the nodes.
 	NoSeccompDefault bool
-	Logger           *slog.Logger
+	// Settings override RemoveDeadAfter, RaiseLevelAfter and NoSeccompDefault.
+	Settings *settings.Live
+	Logger   *slog.Logger
 }
 
 // Bearers issues bearer tokens, which package auth verifies.

@@ -173,7 +173,7 @@ func (l *allocator) find(s *corev1.Service, requested netip.Addr, family corev1.
 	none := netip.Addr{}
 	switch {
 	case l.pool.IsEmpty():
-		return none, &Problem{"NoPool", "no address pool is configured: set " + lbpool.PoolFlag + " in the muster.yaml of all servers"}
+		return none, &Problem{"NoPool", "no address pool is configured: run `muster settings set " + lbpool.PoolFlag + "=ADDRESSES`"}
 	case requested.IsValid() && !l.pool.Contains(requested):
 		return none, &Problem{"AddressNotInPool", fmt.Sprintf("the Service requests %s, which is not in the pool %s", requested, l.pool)}
 	case requested.IsValid() && l.conflict(s, requested) != "":

@@ -69,7 +69,7 @@ func TestPool(t *testing.T) {
 		{"no pool", func(c *cluster, _ *corev1.Service) { c.Pool = lbpool.Pool{} }, "the nodes'"},
 		{"no pool, and the class of it", func(c *cluster, web *corev1.Service) {
 			c.Pool, web.Spec.LoadBalancerClass = lbpool.Pool{}, ptr.To(loadbalancer.PoolClass)
-		}, "but NoPool no address pool is configured: set load-balancer-pool in the muster.yaml of all servers"},
+		}, "but NoPool no address pool is configured: run `muster settings set load-balancer-pool=ADDRESSES`"},
 		{"the class of the nodes' addresses", func(_ *cluster, web *corev1.Service) { web.Spec.LoadBalancerClass = ptr.To(loadbalancer.Class) }, "the nodes'"},
 		{"one that has the nodes' addresses", func(c *cluster, _ *corev1.Service) {
 			p := c.Pool

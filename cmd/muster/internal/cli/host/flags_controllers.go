@@ -7,13 +7,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/services/controllermanager"
 )
 
 // addDisable adds --disable, which turns off built-in components.
 func addDisable(c *cobra.Command, parts *[]string) {
 	help := "built-in `COMPONENTS` to disable, with the same value on all servers:"
-	for _, p := range controllermanager.Components() {
+	for _, p := range settings.Components() {
 		help += fmt.Sprintf(" %s (%s),", p.Name, p.Description)
 	}
 	f := c.Flags()
@@ -33,7 +34,7 @@ type componentList struct{ pflag.Value }
 
 // Set implements pflag.Value.
 func (k componentList) Set(value string) error {
-	if err := controllermanager.CheckComponents(strings.Split(value, ",")); err != nil {
+	if err := settings.CheckComponents(strings.Split(value, ",")); err != nil {
 		return err
 	}
 	return k.Value.Set(value)

@@ -4,7 +4,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
-	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/services/apiserver"
 )
 
@@ -21,11 +20,8 @@ func addServiceAccountFlags(c *cobra.Command, options *apiserver.ServiceAccountO
 
 // checkServiceAccounts runs before a server creates or joins a cluster.
 func checkServiceAccounts(options apiserver.ServiceAccountOptions) error {
-	if err := options.Validate(); err != nil {
+	if err := options.ValidateDiscoverable(); err != nil {
 		return cmdline.UsageError(err)
-	}
-	if !options.Discoverable() {
-		return cmdline.UsageError(badflag.Errorf("service-account-issuer", "--service-account-issuer %q: use an HTTPS URL without a query or fragment, such as https://id.example.com", options.Issuers[0]))
 	}
 	return nil
 }

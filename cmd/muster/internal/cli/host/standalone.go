@@ -77,6 +77,9 @@ func newStandalone(r component.Role, c *cobra.Command, complete ...func(*compone
 		if config.Join, err = token.read(c, config.Logger, config.DataDir); err != nil {
 			return err
 		}
+		if config.Flags, err = sharedFlags(c.Flags()); err != nil {
+			return err
+		}
 		for _, f := range complete {
 			f(&config)
 		}

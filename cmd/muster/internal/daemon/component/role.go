@@ -23,6 +23,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/enroll"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/process/support"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -74,12 +75,15 @@ func ControllerManager() Role {
 		Kind: kind("controller-manager", clusterv1.CertificateRole_CERTIFICATE_ROLE_CONTROLLER_MANAGER, pki.UserControllerManager),
 		Port: memberaddr.ControllerManagerPort,
 		make: func(i Instance, client *sdk.Client) (service, error) {
-			return controllermanager.New(controllermanager.Config{
+			source := controllermanager.Source{
+				Live: i.Settings, Flags: i.Flags, CheckPool: func(pool lbpool.Pool) error { return CheckPool(pool, i.Networking) },
+			}
+			return controllermanager.NewSupervisor(controllermanager.Config{
 				Client: client, Identity: i.Identity, PodCIDR: i.Networking.PodCIDR, NodeMaskSize: i.Networking.NodeMaskSize, SecondPart: i.Networking.SecondPart, WatchRootCA: i.Own.WatchCA,
 				ProbeTLS: i.Own.PeerTLS(pki.IsAnyNode, "h2"), ServerTLS: i.Own.PeerTLS(pki.IsServer), Disable: i.Disable, API: &apiTransport{own: i.Own},
 				LoadBalancerPool: i.LoadBalancerPool, TerminatedPodThreshold: i.TerminatedPodThreshold, Metrics: i.metrics, Logger: i.Logger,
 				UnreachableSeconds: i.UnreachableSeconds, Peers: i.Peers,
-			})
+			}, source)
 		},
 	}
 }
@@ -114,6 +118,10 @@ type Instance struct {
 	TerminatedPodThreshold int
 	// UnreachableSeconds is the value of --default-unreachable-toleration-seconds, or nil.
 	UnreachableSeconds *int64
+	// Settings are the enclosing server's cluster settings, which override the four fields above. A standalone instance
+	// watches the settings itself, and has in Flags the settings that its own flags set.
+	Settings *settings.Live
+	Flags    settings.Values
 	// Client, if not nil, is called once the API client exists. An error from it stops the instance.
 	Client func(context.Context, *sdk.Client) error
 	// Peers is passed to the leader election. It is nil in a standalone instance.

@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/transport/egress"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -41,7 +42,9 @@ type Config struct {
 	TerminatedPodThreshold int
 	// UnreachableSeconds is the value of --default-unreachable-toleration-seconds, or nil.
 	UnreachableSeconds *int64
-	Logger             *slog.Logger
+	// Flags are the cluster settings that the flags set.
+	Flags  settings.Values
+	Logger *slog.Logger
 }
 
 // RunApart runs a role as a standalone process until ctx ends. The process joins with a token for its role,
@@ -89,6 +92,7 @@ func (r Role) runAs(ctx context.Context, c Config, self *enroll.Member, address 
 			Identity: leaseholder.Identity(self.Name, address),
 			Own:      self.KeyPair, Serving: self.KeyPair, Servers: self.APIAddresses, Networking: self.Networking, Disable: c.Disable,
 			LoadBalancerPool: c.LoadBalancerPool, TerminatedPodThreshold: c.TerminatedPodThreshold, UnreachableSeconds: c.UnreachableSeconds, Logger: c.Logger,
+			Flags: c.Flags,
 			Client: func(ctx context.Context, client *sdk.Client) error {
 				group.Go(func() error {
 					holder := join.Holder{DataDir: self.DataDir, Membership: self.Membership, KeyPair: self.KeyPair, Renewer: servers}

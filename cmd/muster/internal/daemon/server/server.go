@@ -33,7 +33,6 @@ import (
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver"
-	"github.com/musterhq/muster/services/controllermanager"
 )
 
 // validityInterval is how often a running server compares its certificates with the clock.
@@ -81,7 +80,7 @@ type Config struct {
 	Flags func() (settings.Values, error)
 	// Roles run in this process alongside the apiserver.
 	Roles []component.Role
-	// Disable lists the disabled components, from controllermanager.Components.
+	// Disable lists the disabled components, from settings.Components.
 	Disable []string
 	// LoadBalancerPool contains the addresses that the controller manager assigns to Services.
 	LoadBalancerPool lbpool.Pool
@@ -123,7 +122,7 @@ func (s *controlPlane) runRoles(ctx context.Context) error {
 					Identity: s.membership.Name, Own: s.pairs[r.Pair], Serving: s.own, Servers: s.apiAddresses(),
 					Networking: s.membership.Networking, Disable: s.config.Disable,
 					LoadBalancerPool: s.config.LoadBalancerPool, TerminatedPodThreshold: s.config.TerminatedPodThreshold, Shared: shared, Gatherers: &s.gatherers, Logger: s.config.Logger,
-					UnreachableSeconds: s.config.DefaultTolerations.Unreachable, Peers: s,
+					UnreachableSeconds: s.config.DefaultTolerations.Unreachable, Settings: s.settings, Peers: s,
 				})
 			})
 		})
@@ -210,12 +209,13 @@ func (s *controlPlane) load() error {
 		ProjectWorker:      projectworker.Run,
 		Settings:           s.settings,
 		Flags:              s.config.Flags,
+		CheckSettings:      s.checkSettings,
 		Backups:            s.config.backups(),
 		History:            s.config.History,
 		Hold:               s.apiHold(),
 		ActedOn:            actedOn(),
-		NoLocalStorage:     slices.Contains(s.config.Disable, controllermanager.LocalStorage),
-		CustomMetrics:      !slices.Contains(s.config.Disable, controllermanager.CustomMetrics),
+		NoLocalStorage:     slices.Contains(s.config.Disable, settings.LocalStorage),
+		CustomMetrics:      !slices.Contains(s.config.Disable, settings.CustomMetrics),
 		GossipKeyring:      ring, KeepKeys: keys.apply, GossipSeeds: s.others(s.membership.GossipAddresses),
 		GossipListen: memberaddr.Join(wildcardAddress(s.config.AdvertiseAddress), memberaddr.GossipPort),
 		Logger:       s.config.Logger,
@@ -298,6 +298,7 @@ func (s *controlPlane) run(ctx context.Context) error {
 	}
 	group.Go(func() error { return certificates.Maintain(ctx, s.config.Logger, s.config.DataDir, s.pairs) })
 	group.Go(func() error { return s.reissueInvalid(ctx) })
+	group.Go(func() error { return s.followTLSNames(ctx) })
 	err := group.Wait()
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil

@@ -86,21 +86,21 @@ func (i *issuer) fetch(ctx context.Context, method, address string, form url.Val
 // clientID is the first audience, because an ID token's audience is the client that requested it.
 func (i *issuer) clientID() string { return i.config.Issuer.Audiences[0] }
 
-// clientSecrets reads the secrets for each login, so that they can be rotated without a restart.
-func (s *Issuers) clientSecrets() (secrets map[string]string, err error) {
-	if s.config.SecretsFile == "" {
-		return nil, nil
-	}
-	content, err := userfile.Read(s.config.SecretsFile)
-	if err == nil && userfile.Unmarshal(content, s.config.SecretsFile, &secrets) != nil {
+// readSecrets reads the client secrets. Each login calls it, so that they can be rotated without a restart.
+func readSecrets(setting *string, path string) (secrets map[string]string, err error) {
+	content, name, err := read(secretsKey, setting, path)
+	if err == nil && content != nil && userfile.Unmarshal(content, name, &secrets) != nil {
 		// Other errors may quote a secret.
-		_, syntax := userfile.Documents(content, s.config.SecretsFile)
+		_, syntax := userfile.Documents(content, name)
 		err = errors.Join(errors.New("each line must have the form ISSUER_URL: SECRET, with each issuer once"), syntax)
 	}
-	if err != nil {
-		return nil, badflag.Errorf("dashboard-oidc-secrets", "--dashboard-oidc-secrets %s: %w", s.config.SecretsFile, err)
+	switch {
+	case err == nil:
+		return secrets, nil
+	case setting != nil:
+		return nil, fmt.Errorf("%s: %w", secretsKey, err)
 	}
-	return secrets, nil
+	return nil, badflag.Errorf(secretsKey, "--%s %s: %w", secretsKey, path, err)
 }
 
 // Providers returns the discovered issuers at which a browser can log in, ordered by URL. It does not block.
@@ -143,7 +143,7 @@ func (s *Issuers) Exchange(ctx context.Context, r *sessionv1.LoginRequest) (*ses
 	if i == nil {
 		return nil, status.Errorf(codes.InvalidArgument, "the issuer %.200q is not in the authentication configuration", r.GetIssuer())
 	}
-	secrets, err := s.clientSecrets()
+	secrets, err := readSecrets(s.config.Settings.Get().DashboardSecrets, s.config.SecretsFile)
 	if err != nil {
 		s.config.Logger.Error("reading the OIDC client secrets failed; "+
 			"OIDC logins fail until you correct the file in dashboard-oidc-secrets", "file", s.config.SecretsFile, "error", err)

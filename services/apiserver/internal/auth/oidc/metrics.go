@@ -15,6 +15,9 @@ func (*Issuers) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (s *Issuers) Collect(out chan<- prometheus.Metric) {
+	if !s.Configured() && !s.rejected.Load() {
+		return
+	}
 	number := map[bool]float64{true: 1}
 	out <- prometheus.MustNewConstMetric(configLoaded, prometheus.GaugeValue, number[!s.rejected.Load()])
 	for url, i := range s.current.Load().issuers {

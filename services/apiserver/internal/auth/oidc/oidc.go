@@ -16,6 +16,7 @@ import (
 	api "k8s.io/apiserver/pkg/apis/apiserver"
 	"k8s.io/apiserver/pkg/authentication/cel"
 
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
@@ -28,26 +29,31 @@ const reloadInterval = 2 * time.Second
 
 // Config is what Open needs.
 type Config struct {
-	// File holds an AuthenticationConfiguration.
+	// File, if not empty, holds an AuthenticationConfiguration.
 	File string
 	// SecretsFile, if not empty, maps issuer URLs to the client secrets for logins, in YAML.
 	SecretsFile string
 	// Own are the issuers of service account tokens, which the file must not name.
-	Own    []string
-	Logger *slog.Logger
+	Own []string
+	// Settings override the contents of both files.
+	Settings *settings.Live
+	Logger   *slog.Logger
 }
 
 // Issuers are the configured OIDC issuers. Their methods may be called from any goroutine.
 type Issuers struct {
 	config   Config
-	compiler cel.Compiler
+	compiler func() cel.Compiler // Most clusters never need it.
 	current  atomic.Pointer[rules]
 	rejected atomic.Bool // The file's current content is invalid and not in use.
+
+	reloading sync.Mutex
+	logged    string // the last error of Reload
 }
 
 // rules is one immutable version of the configuration.
 type rules struct {
-	content   []byte
+	content   []byte // nil without a configuration
 	anonymous *api.AnonymousAuthConfig
 	issuers   map[string]*issuer // by URL
 }
@@ -55,28 +61,61 @@ type rules struct {
 // Open loads the file, and fails if it is invalid. It contacts no issuer, so Run must follow.
 func Open(config Config) (*Issuers, error) {
 	config.Logger = config.Logger.With("component", "login")
-	s := &Issuers{config: config, compiler: cel.NewDefaultCompiler()}
-	first, err := s.load(&rules{})
+	s := &Issuers{config: config, compiler: sync.OnceValue(cel.NewDefaultCompiler)}
+	first, err := s.load(&rules{}, nil)
 	if err != nil {
 		return nil, badflag.Errorf("authentication-config", "--authentication-config %s: %w", config.File, err)
 	}
-	if _, err := s.clientSecrets(); err != nil {
+	if _, err := readSecrets(nil, config.SecretsFile); err != nil && config.File != "" { // Without issuers, the secrets are unused.
 		return nil, err
 	}
 	s.current.Store(first)
 	return s, nil
 }
 
-// load returns the file's rules, or old if the file is unchanged. Unchanged issuers keep their fetched keys.
-func (s *Issuers) load(old *rules) (*rules, error) {
-	content, err := userfile.Read(s.config.File)
-	if err != nil {
+// The keys of the files in the settings.
+const (
+	configKey  = "authentication-config"
+	secretsKey = "dashboard-oidc-secrets"
+)
+
+// read returns a file's content from the settings, or else from this server's disk, and a name for errors. The content is nil
+// if neither has the file, or if the setting is empty.
+func read(key string, setting *string, path string) (content []byte, name string, err error) {
+	switch {
+	case setting != nil && *setting != "":
+		return []byte(*setting), key, nil
+	case setting != nil, path == "":
+		return nil, key, nil
+	}
+	content, err = userfile.Read(path)
+	return append([]byte{}, content...), path, err
+}
+
+// Check validates the contents of the files in an administrator's settings.
+func (s *Issuers) Check(set settings.Overrides) error {
+	if _, err := s.load(&rules{}, new(settings.Or(set.AuthenticationConfig, ""))); err != nil {
+		return fmt.Errorf("%s: %w", configKey, err)
+	}
+	_, err := readSecrets(set.DashboardSecrets, "")
+	return err
+}
+
+// Configured reports whether an AuthenticationConfiguration is in use.
+func (s *Issuers) Configured() bool { return s.current.Load().content != nil }
+
+// load returns the rules of the setting or the file, or old if they are unchanged. Unchanged issuers keep their fetched keys.
+func (s *Issuers) load(old *rules, setting *string) (*rules, error) {
+	content, name, err := read(configKey, setting, s.config.File)
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if old.content != nil && bytes.Equal(content, old.content) {
+	case (content == nil) == (old.content == nil) && bytes.Equal(content, old.content):
 		return old, nil
+	case content == nil:
+		return &rules{}, nil
 	}
-	config, err := parse(content, s.config.File, s.compiler, s.config.Own)
+	config, err := parse(content, name, s.compiler(), s.config.Own)
 	if err != nil {
 		return nil, err
 	}
@@ -93,12 +132,18 @@ func (s *Issuers) load(old *rules) (*rules, error) {
 	return next, nil
 }
 
-// Run runs issuer discovery and reloads the file until ctx ends.
+// Run runs issuer discovery and follows the file and the settings until ctx ends.
 func (s *Issuers) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
 	running := map[*issuer]context.CancelFunc{}
-	for lastError := ""; ; lastError = s.reload(lastError) {
+	interval := reloadInterval
+	if s.config.File == "" {
+		interval = wait.Forever
+	}
+	for {
+		changed := s.config.Settings.Changed()
+		s.Reload()
 		now := s.current.Load()
 		for i, stop := range running {
 			if now.issuers[i.config.Issuer.URL] != i {
@@ -110,32 +155,39 @@ func (s *Issuers) Run(ctx context.Context) error {
 			if running[i] == nil {
 				life, stop := context.WithCancel(ctx)
 				running[i] = stop
-				group.Go(func() { i.run(life, s.compiler, s.config.Logger) })
+				group.Go(func() { i.run(life, s.compiler(), s.config.Logger) })
 			}
 		}
-		if !wait.Sleep(ctx, reloadInterval) {
+		if !wait.For(ctx, changed, interval) {
 			return nil
 		}
 	}
 }
 
-// reload activates a changed file. As in Kubernetes, an invalid file leaves the current rules in place, so
-// that it locks no one out. It returns the error text, and logs it unless it equals lastError.
-func (s *Issuers) reload(lastError string) string {
+// Reload activates a changed file or setting. As in Kubernetes, an invalid file leaves the current rules in place, so
+// that it locks no one out.
+func (s *Issuers) Reload() {
+	s.reloading.Lock()
+	defer s.reloading.Unlock()
 	old := s.current.Load()
-	next, err := s.load(old)
+	set := s.config.Settings.Get()
+	_, err := readSecrets(set.DashboardSecrets, "")
+	s.config.Settings.Fail(secretsKey, err)
+	next, err := s.load(old, set.AuthenticationConfig)
 	s.rejected.Store(err != nil)
+	s.config.Settings.Fail(configKey, err)
 	if err != nil {
-		if err.Error() != lastError {
+		if err.Error() != s.logged {
 			s.config.Logger.Error("authentication configuration reload failed; keeping the previous configuration", "file", s.config.File, "error", err)
 		}
-		return err.Error()
+		s.logged = err.Error()
+		return
 	}
-	if next != old || lastError != "" {
+	if next != old || s.logged != "" {
 		s.current.Store(next)
 		s.config.Logger.Info("authentication configuration reloaded", "file", s.config.File, "issuers", len(next.issuers))
 	}
-	return ""
+	s.logged = ""
 }
 
 // Anonymous reports whether a path allows anonymous requests.
@@ -143,11 +195,11 @@ func (s *Issuers) Anonymous(path string) bool {
 	return allowsAnonymous(s.current.Load().anonymous, path)
 }
 
-// Verify returns the token's user. ours is false if the token is not a JWT. It waits only for the token's own
+// Verify returns the token's user. ours is false if the token is not a JWT, or without a configuration. It waits only for the token's own
 // issuer, and for a few seconds at most.
 func (s *Issuers) Verify(ctx context.Context, token string) (user access.User, ours bool, err error) {
 	unverified, ok := peek(token)
-	if !ok {
+	if !ok || !s.Configured() {
 		return access.User{}, false, nil
 	}
 	i := s.current.Load().issuers[unverified.issuer()]

@@ -25,12 +25,9 @@ type configuration struct {
 
 // Documents returns the handlers by path. address is the API's host:port. The caller must authorize access.
 func (t *Tokens) Documents(address string) map[string]http.Handler {
-	if !t.config.Discoverable() {
-		return map[string]http.Handler{}
-	}
 	return map[string]http.Handler{
-		ConfigurationPath: document("application/json", func() any { return t.configuration(address) }),
-		KeysPath:          document("application/jwk-set+json", func() any { return t.Keys().public }),
+		ConfigurationPath: t.document("application/json", func() any { return t.configuration(address) }),
+		KeysPath:          t.document("application/jwk-set+json", func() any { return t.Keys().public }),
 	}
 }
 
@@ -41,14 +38,18 @@ func (t *Tokens) configuration(address string) configuration {
 	}
 	issuer, _ := t.defaults(t.config.Replica.Store().View())
 	return configuration{
-		Issuer: issuer, KeysURI: cmp.Or(t.config.KeysURI, "https://"+address+KeysPath),
+		Issuer: issuer, KeysURI: cmp.Or(t.options().KeysURI, "https://"+address+KeysPath),
 		ResponseTypes: []string{"id_token"}, SubjectTypes: []string{"public"}, Algorithms: slices.Sorted(maps.Keys(used)),
 	}
 }
 
 // document encodes its content for each request, because the keys may have been rotated.
-func document(media string, content func() any) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+func (t *Tokens) document(media string, content func() any) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !t.options().Discoverable() {
+			http.NotFound(w, r)
+			return
+		}
 		body, err := json.Marshal(content())
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)

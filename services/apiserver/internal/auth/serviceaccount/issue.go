@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -37,6 +38,8 @@ type Config struct {
 	// BuiltIn is the default issuer, and always an audience of the API. It defaults to that of clusternetwork.Default.
 	BuiltIn string
 	Options
+	// Settings override the issuers, the audiences and the keys' URI.
+	Settings *settings.Live
 	// Now is the clock for expiry; nil means time.Now.
 	Now func() time.Time
 }
@@ -47,6 +50,8 @@ type Tokens struct {
 	config Config
 	keys   atomic.Pointer[Keys]
 	known  *cache
+	// resolved caches the options until the settings change.
+	resolved atomic.Pointer[resolved]
 }
 
 // New returns Tokens.
@@ -60,17 +65,12 @@ func New(config Config) (*Tokens, error) {
 	if config.BuiltIn == "" {
 		config.BuiltIn = clusternetwork.Default().Issuer()
 	}
-	if len(config.Issuers) == 0 {
-		config.Issuers = []string{config.BuiltIn}
-	}
-	if len(config.Audiences) == 0 {
-		config.Audiences = config.Issuers
-	}
 	if config.Now == nil {
 		config.Now = time.Now
 	}
 	t := &Tokens{config: config, known: newCache()}
 	t.SetKeys(config.Keys)
+	t.resolved.Store(&resolved{Options: config.withDefaults(config.BuiltIn)})
 	return t, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -49,6 +50,14 @@ func (o Options) Validate() error {
 	return nil
 }
 
+// ValidateDiscoverable is Validate for a real cluster, whose issuer must also be discoverable.
+func (o Options) ValidateDiscoverable() error {
+	if err := o.Validate(); err != nil || o.Discoverable() {
+		return err
+	}
+	return badflag.Errorf("service-account-issuer", "--service-account-issuer %q: use an HTTPS URL without a query or fragment, such as https://id.example.com", o.Issuers[0])
+}
+
 // Discoverable reports whether OpenID Connect Discovery allows the issuer: an HTTPS URL without a query or fragment.
 func (o Options) Discoverable() bool {
 	return len(o.Issuers) == 0 || (isHTTPS(o.Issuers[0]) && !strings.ContainsAny(o.Issuers[0], "?#"))
@@ -59,12 +68,61 @@ func isHTTPS(address string) bool {
 	return err == nil && parsed.Scheme == "https" && parsed.Host != ""
 }
 
+// With returns the options that apply with the cluster's settings.
+func (o Options) With(set settings.Overrides) Options {
+	o.Issuers = settings.Or(set.ServiceAccountIssuers, o.Issuers)
+	o.Audiences = settings.Or(set.APIAudiences, o.Audiences)
+	o.KeysURI = settings.Or(set.ServiceAccountKeysURI, o.KeysURI)
+	return o
+}
+
+func (o Options) withDefaults(builtIn string) Options {
+	if len(o.Issuers) == 0 {
+		o.Issuers = []string{builtIn}
+	}
+	if len(o.Audiences) == 0 {
+		o.Audiences = o.Issuers
+	}
+	return o
+}
+
+// resolved are the options for one version of the settings.
+type resolved struct {
+	Options
+	// until identifies the version, and is closed when the next one applies.
+	until <-chan struct{}
+}
+
+// options returns the last valid options. It reads the settings itself, so that no token gets a former issuer after a change.
+func (t *Tokens) options() Options {
+	last := t.resolved.Load()
+	until := t.config.Settings.Changed()
+	if until == last.until {
+		return last.Options
+	}
+	next := t.config.With(t.config.Settings.Get()).withDefaults(t.config.BuiltIn)
+	err := next.Validate()
+	for _, key := range []string{"service-account-issuer", "api-audiences", "service-account-jwks-uri"} {
+		if badflag.Is(err, key) {
+			t.config.Settings.Fail(key, err)
+		} else {
+			t.config.Settings.Fail(key, nil)
+		}
+	}
+	if err != nil {
+		next = last.Options
+	}
+	t.resolved.Store(&resolved{next, until})
+	return next
+}
+
 // defaults returns the issuer and the default audiences of new tokens.
 func (t *Tokens) defaults(view state.View) (issuer string, audiences []string) {
 	if view.Level() < level.TokenIssuers {
 		return t.config.BuiltIn, []string{t.config.BuiltIn}
 	}
-	return t.config.Issuers[0], t.config.Audiences
+	options := t.options()
+	return options.Issuers[0], options.Audiences
 }
 
 // Audiences returns the API's audiences.

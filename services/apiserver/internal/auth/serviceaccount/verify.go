@@ -23,7 +23,7 @@ const leeway = time.Minute
 var errInvalidated = errors.New("service account token has been invalidated")
 
 // Recognizes reports whether a bearer token may be a service account token: a JWT that names a key or an issuer of
-// this cluster. The key identifies the tokens of a former issuer.
+// this cluster. The key identifies the tokens of a former issuer, and of an issuer from the settings.
 func (t *Tokens) Recognizes(token string) bool {
 	if t.known.tokens.Contains(token) {
 		return true

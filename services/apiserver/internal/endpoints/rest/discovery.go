@@ -19,18 +19,14 @@ import (
 
 // discovery describes the served APIs, in the discovery and OpenAPI documents.
 type discovery struct {
-	kinds             func() *registry.Table
-	aggregation       *aggregation.Aggregator
-	extension         Extension
-	extensionVersions []schema.GroupVersion
-	schemas           atomic.Pointer[schemas]
+	kinds       func() *registry.Table
+	aggregation *aggregation.Aggregator
+	extension   Extension
+	schemas     atomic.Pointer[schemas]
 }
 
 func newDiscovery(cfg Config, gitVersion string) *discovery {
 	d := &discovery{kinds: cfg.Objects.Kinds, aggregation: cfg.Aggregation, extension: cfg.Extension}
-	if d.extension != nil {
-		d.extensionVersions = d.extension.Versions()
-	}
 	kinds := d.kinds()
 	d.schemas.Store(&schemas{kinds, nil, openapi.NewCache(kinds.Kinds(), gitVersion)})
 	return d
@@ -92,7 +88,7 @@ func (d *discovery) groupVersions() []schema.GroupVersion {
 		gv := k.GVK.GroupVersion()
 		defined[gv] = k.DefinedBy != ""
 	}
-	for _, gv := range d.extensionVersions {
+	for _, gv := range d.extensionVersions() {
 		if d.isExtension(gv) {
 			defined[gv] = false
 		}

@@ -15,7 +15,7 @@ import (
 // Extension serves read-only API groups in this process, in place of an aggregated API server. It is called from
 // many goroutines.
 type Extension interface {
-	// Versions returns the group versions that the extension serves.
+	// Versions returns the group versions that the extension serves now. Every request calls it.
 	Versions() []schema.GroupVersion
 	// Resources returns the discovery entries of a group.
 	Resources(group string) []metav1.APIResource
@@ -33,10 +33,17 @@ type ExtensionRequest struct {
 	Header                                 http.Header
 }
 
+func (d *discovery) extensionVersions() []schema.GroupVersion {
+	if d.extension == nil {
+		return nil
+	}
+	return d.extension.Versions()
+}
+
 // isExtension reports whether the extension serves a group version. An APIService for any version replaces the whole
 // group. Otherwise clients would prefer the extension's v1beta2 to an adapter's v1beta1.
 func (d *discovery) isExtension(gv schema.GroupVersion) bool {
-	return slices.Contains(d.extensionVersions, gv) &&
+	return slices.Contains(d.extensionVersions(), gv) &&
 		!slices.ContainsFunc(d.aggregation.APIs(), func(api *aggregation.API) bool { return api.Version().Group == gv.Group })
 }
 

@@ -15,7 +15,7 @@ import (
 
 // portInUseAdvice is the remedy for a port that is already taken on the node addresses.
 const portInUseAdvice = "Without a pool, all Gateways, Ingresses and load balancers share the node addresses: " +
-	"use another port for the listener, move the listeners into one Gateway, or set load-balancer-pool on the servers"
+	"use another port for the listener, move the listeners into one Gateway, or run `muster settings set load-balancer-pool=ADDRESSES`"
 
 // stageShards puts the changed shards into the shard set.
 func (c *Controller) stageShards(s *snapshot) {

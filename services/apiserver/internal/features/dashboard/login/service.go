@@ -27,8 +27,7 @@ var errRate = status.Error(codes.ResourceExhausted, "too many login attempts: tr
 type Config struct {
 	Authenticator *auth.Authenticator
 	Tokens        *auth.Tokens
-	// Issuers is nil if OpenID Connect is not configured.
-	Issuers *oidc.Issuers
+	Issuers       *oidc.Issuers
 	// URLs returns the dashboard's addresses, or none if the dashboard is disabled.
 	URLs func() []string
 	// Started is closed once URLs is final.
@@ -73,15 +72,12 @@ func (s *Service) CreateLoginCode(ctx context.Context, _ *sessionv1.CreateLoginC
 	return &sessionv1.CreateLoginCodeResponse{Code: code, Urls: urls, SessionExpires: timestamppb.New(until)}, nil
 }
 
-var errDisabled = status.Error(codes.FailedPrecondition, "the dashboard is disabled on this server, or its port is in use: check its --dashboard-port and its log")
+var errDisabled = status.Error(codes.FailedPrecondition, "the dashboard is disabled on this server, or its port is in use: check dashboard-port in `muster settings`, and the server's log")
 
 // GetLoginOptions implements SessionService. It reads only memory.
 func (s *Service) GetLoginOptions(context.Context, *sessionv1.GetLoginOptionsRequest) (*sessionv1.GetLoginOptionsResponse, error) {
 	if len(s.config.URLs()) == 0 {
 		return nil, errDisabled
-	}
-	if s.config.Issuers == nil {
-		return &sessionv1.GetLoginOptionsResponse{}, nil
 	}
 	return &sessionv1.GetLoginOptionsResponse{Providers: s.config.Issuers.Providers()}, nil
 }
@@ -104,7 +100,7 @@ func (s *Service) Login(ctx context.Context, r *sessionv1.LoginRequest) (*sessio
 		return s.redeem(ctx, code)
 	case len(s.config.URLs()) == 0:
 		return nil, errDisabled
-	case s.config.Issuers == nil:
+	case !s.config.Issuers.Configured():
 		return nil, status.Error(codes.FailedPrecondition, "OpenID Connect is not configured on this server")
 	}
 	return s.config.Issuers.Exchange(ctx, r)

@@ -1,4 +1,4 @@
-package controllermanager
+package settings
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strings"
 )
 
+// The components that the setting disable can name.
 const (
 	// LoadBalancer assigns IP addresses to Services of type LoadBalancer.
 	LoadBalancer = "load-balancer"
@@ -42,4 +43,20 @@ func CheckComponents(names []string) error {
 		}
 	}
 	return nil
+}
+
+func parseComponents(text string) ([]string, error) {
+	names, err := parseSet(text)
+	if err != nil {
+		return nil, err
+	}
+	return names, CheckComponents(names)
+}
+
+// Disables reports whether a component is disabled. flag says whether the process's own flag disables it.
+func (o Overrides) Disables(component string, flag bool) bool {
+	if o.Disable == nil {
+		return flag
+	}
+	return slices.Contains(*o.Disable, component)
 }
