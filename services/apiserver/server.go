@@ -74,9 +74,9 @@ type Server struct {
 	startup    *startupGate
 	authorizer *auth.Authorizer
 	accounts   *serviceaccount.Tokens // nil without a key
-	issuers    *oidc.Issuers          // nil without a file
-	rotation   *rotation.Service      // nil if keys cannot be persisted
-	audit      *audit.Log             // nil without a policy
+	issuers    *oidc.Issuers
+	rotation   *rotation.Service // nil if keys cannot be persisted
+	audit      *audit.Log        // nil without a policy
 
 	features features
 }
@@ -163,7 +163,7 @@ func (s *Server) coreLoops() []loop {
 	return []loop{
 		s.cluster.Run, s.startup.catchUp, s.reportHealth,
 		s.rotate, s.disconnectOldCA, s.disconnectRevoked, s.updateEnrollments, s.fillSecrets, s.followIssuers, s.warnOfPendingIssuer,
-		s.bootstrap.Run, s.roles.Run, s.types.Run, s.flows.Run, s.signer.Run, s.aggregator.Run,
+		s.maintainDefaults, s.roles.Run, s.types.Run, s.flows.Run, s.signer.Run, s.aggregator.Run,
 		s.sweeper.Run, compact,
 	}
 }

@@ -1,12 +1,12 @@
 package apiserver
 
 import (
-	"cmp"
 	"net"
 	"net/netip"
 	"path/filepath"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/version"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
@@ -64,7 +64,7 @@ func (s *Server) wire() error {
 
 func (s *Server) wireCore(kinds *registry.Table) error {
 	s.gate.Follow(s.replica.Store())
-	s.startup = &startupGate{waitReady: s.replica.WaitReady, catchingUp: make(chan struct{})}
+	s.startup = &startupGate{waitReady: s.waitCurrent, catchingUp: make(chan struct{})}
 	s.wireAgents()
 	if err := s.wireAccess(); err != nil {
 		return err
@@ -100,6 +100,7 @@ func (s *Server) wireObjects(kinds *registry.Table) error {
 		Admission: admission.Options{
 			TokenVolume: s.accounts != nil, DefaultTolerations: s.config.DefaultTolerations, Hooks: hooks,
 			DashboardPort: admission.DashboardPort(s.config.DashboardPort), Selection: s.config.TestCluster.Plugins,
+			ServedPort: s.features.dashboard.port, Settings: s.config.Settings,
 		},
 	}
 	s.features.extendObjects(&config, s.config.History)
@@ -129,10 +130,10 @@ func (s *Server) wireControllers() (err error) {
 	}
 	s.bootstrap, err = bootstrap.New(bootstrap.Config{
 		Objects: s.objects, Name: s.config.Name, ServiceCIDRs: s.config.Networking.ServiceCIDRs(), Addresses: s.addresses, Leading: s.replica.IsLeader,
-		Roles: s.roles.Ensure, Flows: s.flows.TryReconcile, Level: s.storageLevel(), Authority: s.config.Authority, Logger: s.config.Logger,
+		Roles: s.roles.Ensure, Flows: s.flows.TryReconcile, Level: s.storageLevel, Authority: s.config.Authority, Logger: s.config.Logger,
 		ExternalIPs: func() nodelink.ExternalIPs { return s.cluster.ExternalIPs() },
 		NoDNS:       s.config.TestCluster.NoDNS,
-		Dashboard:   bootstrap.Dashboard{Host: s.config.DashboardHost, Issuer: s.config.DashboardIssuer, Port: cmp.Or(s.config.DashboardPort, PortDashboard)},
+		Dashboard:   s.publishedDashboard,
 	})
 	if err != nil {
 		return err
@@ -153,12 +154,12 @@ func (s *Server) wireControllers() (err error) {
 	return err
 }
 
-// storageLevel returns the feature level source that gates the default StorageClass; nil disables the class.
-func (s *Server) storageLevel() func() uint32 {
-	if s.config.NoLocalStorage {
-		return nil
+// storageLevel returns the feature level that gates the default StorageClass, or 0 while the class is disabled.
+func (s *Server) storageLevel() uint32 {
+	if s.config.Settings.Get().Disables(settings.LocalStorage, s.config.NoLocalStorage) {
+		return 0
 	}
-	return func() uint32 { return s.replica.Store().View().Level() }
+	return s.replica.Store().View().Level()
 }
 
 func (s *Server) wireCluster() (err error) {
@@ -178,7 +179,7 @@ func (s *Server) wireCluster() (err error) {
 		Agents:    nodeAgents{s.objects, s.agents},
 		GossipKey: s.config.GossipKey, GossipListen: s.config.GossipListen, GossipAdvertise: advertise,
 		GossipSeeds: s.config.GossipSeeds, GossipTransport: s.config.GossipTransport,
-		RemoveDeadAfter: s.config.RemoveDeadAfter, RaiseLevelAfter: s.config.RaiseLevelAfter, Logger: s.config.Logger,
+		RemoveDeadAfter: s.config.RemoveDeadAfter, RaiseLevelAfter: s.config.RaiseLevelAfter, Settings: s.config.Settings, Logger: s.config.Logger,
 	})
 	return err
 }

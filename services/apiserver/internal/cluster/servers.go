@@ -16,6 +16,7 @@ import (
 
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/membership/quorum"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -109,7 +110,7 @@ func (s *Service) ListMembers(ctx context.Context, r *clusterv1.ListMembersReque
 	out := &clusterv1.ListMembersResponse{
 		ClusterId: s.config.ClusterID, Epoch: s.config.Replica.Epoch(), Level: s.config.Replica.Store().View().Level(),
 		Networking:       s.plan().Message(),
-		NoSeccompDefault: s.config.NoSeccompDefault,
+		NoSeccompDefault: !settings.Or(s.config.Settings.Get().SeccompDefault, !s.config.NoSeccompDefault),
 		RefreshSeconds:   join.RefreshSeconds(s.config.Replica.Store().View().Count("nodes", ""), false),
 		SigningCaPin:     s.config.Authority.PinFor(pki.AdminIdentity()),
 	}

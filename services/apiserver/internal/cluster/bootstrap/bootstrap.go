@@ -51,8 +51,8 @@ type Config struct {
 	Level func() uint32
 	// Authority is the cluster CA, published for aggregated API servers; nil publishes nothing.
 	Authority *pki.CA
-	// Dashboard publishes the dashboard through the ingress, and needs Authority.
-	Dashboard Dashboard
+	// Dashboard says how to publish the dashboard through the ingress, which needs Authority. It does not block, and may be nil.
+	Dashboard func() Dashboard
 	// Roles ensures the default RBAC roles; may be nil.
 	Roles func(ctx context.Context) error
 	// Flows tries to ensure the default FlowSchemas; may be nil. Readiness does not depend on them.

@@ -43,20 +43,24 @@ func dashboardMeta(name string) metav1.ObjectMeta {
 
 // syncDashboard publishes or unpublishes the dashboard. Readiness does not depend on it.
 func (c *Controller) syncDashboard(ctx context.Context) {
-	sync := c.publishDashboard
-	if c.config.Dashboard.Host == "" {
-		sync = c.unpublishDashboard
+	var dashboard Dashboard
+	if c.config.Dashboard != nil {
+		dashboard = c.config.Dashboard()
 	}
-	err := sync(ctx)
+	var err error
+	if dashboard.Host == "" {
+		err = c.unpublishDashboard(ctx)
+	} else {
+		err = c.publishDashboard(ctx, dashboard)
+	}
 	if err != nil && !c.dashboardFailed && ctx.Err() == nil {
-		c.logger.Warn("dashboard Ingress could not be updated; will retry", "host", c.config.Dashboard.Host, "error", err)
+		c.logger.Warn("dashboard Ingress could not be updated; will retry", "host", dashboard.Host, "error", err)
 	}
 	c.dashboardFailed = err != nil
 }
 
 // publishDashboard creates the Service first, because unpublishDashboard looks only for the Service.
-func (c *Controller) publishDashboard(ctx context.Context) error {
-	port := c.config.Dashboard.Port
+func (c *Controller) publishDashboard(ctx context.Context, dashboard Dashboard) error {
 	service := &corev1.Service{ObjectMeta: dashboardMeta(dashboardName), Spec: corev1.ServiceSpec{
 		ClusterIP: corev1.ClusterIPNone, Ports: []corev1.ServicePort{{Name: portName, Port: 443}},
 	}}
@@ -66,12 +70,12 @@ func (c *Controller) publishDashboard(ctx context.Context) error {
 	if err := c.put(ctx, &corev1.Secret{ObjectMeta: dashboardMeta(dashboardCA), Data: map[string][]byte{"ca.crt": c.config.Authority.CertificatePEM()}}); err != nil {
 		return err
 	}
-	if err := c.putDashboardIngress(ctx); err != nil {
+	if err := c.putDashboardIngress(ctx, dashboard.ingress()); err != nil {
 		return err
 	}
 	var addresses []netip.AddrPort
 	for _, a := range c.config.Addresses() {
-		addresses = append(addresses, netip.AddrPortFrom(a.Addr(), port))
+		addresses = append(addresses, netip.AddrPortFrom(a.Addr(), dashboard.Port))
 	}
 	if len(addresses) == 0 {
 		return nil
@@ -84,8 +88,7 @@ func (c *Controller) publishDashboard(ctx context.Context) error {
 }
 
 // putDashboardIngress keeps the annotations that an administrator added, such as an allow list.
-func (c *Controller) putDashboardIngress(ctx context.Context) error {
-	want := c.config.Dashboard.ingress()
+func (c *Controller) putDashboardIngress(ctx context.Context, want *networkingv1.Ingress) error {
 	has, ok := c.find(ctx, want).(*networkingv1.Ingress)
 	if !ok {
 		return c.put(ctx, want)

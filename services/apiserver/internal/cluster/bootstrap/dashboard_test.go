@@ -34,7 +34,7 @@ func TestDashboardIsPublishedAndRemoved(t *testing.T) {
 			c, err := bootstrap.New(bootstrap.Config{
 				Objects: s, Name: "s1", ServiceCIDRs: []netip.Prefix{netip.MustParsePrefix("10.96.0.0/12")}, Logger: slog.New(slog.DiscardHandler),
 				Addresses: func() []netip.AddrPort { return []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:6443")} },
-				Authority: ca, Dashboard: bootstrap.Dashboard{Host: host, Issuer: "company", Port: 7441},
+				Authority: ca, Dashboard: func() bootstrap.Dashboard { return bootstrap.Dashboard{Host: host, Issuer: "company", Port: 7441} },
 			})
 			check(err)
 			ctx, cancel := context.WithTimeout(t.Context(), 9*time.Second)
