@@ -33,6 +33,8 @@ type Source struct {
 	Histories [][]Key
 	// Encrypted rejects an unencrypted file, which anyone with write access to the destination could forge.
 	Encrypted bool
+	// Rehearsal makes Restore omit the backup destination and the receivers of alerts, which belong to the original.
+	Rehearsal bool
 }
 
 // File returns a source for a local file.

@@ -95,6 +95,9 @@ func (s Source) restore(file io.Reader, f Founder) (*Restored, error) {
 	before := store.View()
 	tx := dropServerState(before, saved.Cluster, f.KeepIdentity)
 	tx.Operations = append(tx.Operations, laterRotations(before, s.Histories)...)
+	if s.Rehearsal {
+		tx.Operations = append(tx.Operations, detach(before)...)
+	}
 	store.Apply(before.Index()+1, &storev1.Command{Transactions: []*storev1.Transaction{tx}})
 	if f.Prepare != nil {
 		if err := f.Prepare(before, store, saved); err != nil {

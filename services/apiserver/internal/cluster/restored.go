@@ -15,6 +15,9 @@ import (
 // unchanged.
 const restoredTable = "_restored"
 
+// RestoresTable holds the requests to restore volumes, in JSON.
+const RestoresTable = "_restores"
+
 // ancestor is an entry of restoredTable.
 type ancestor struct {
 	// CA holds the cluster's CA certificates in PEM. Its nodes prove their names with certificates
@@ -24,15 +27,32 @@ type ancestor struct {
 
 // RestoredFrom returns the operation that records the cluster that a backup came from.
 func RestoredFrom(view state.View, clusterID string) *storev1.Operation {
-	var published corev1.ConfigMap
-	if entry, ok := view.Get(state.Key{Resource: "configmaps", Namespace: metav1.NamespaceSystem, Name: "kube-root-ca.crt"}); ok {
-		_ = published.Unmarshal(entry.Value()) // Without it, nodes prove their names by their recorded keys.
-	}
-	value, err := json.Marshal(ancestor{CA: published.Data["ca.crt"]})
+	value, err := json.Marshal(ancestor{CA: PublishedCA(view)}) // Without a CA, nodes prove their names by their recorded keys.
 	if err != nil {
 		panic("cluster: an ancestor cannot be encoded: " + err.Error())
 	}
 	return &storev1.Operation{Key: &storev1.Key{Resource: restoredTable, Name: clusterID}, Action: storev1.Action_ACTION_PUT, Value: value}
+}
+
+// PublishedCA returns the CA certificates of a state's cluster in PEM, or "".
+func PublishedCA(view state.View) string {
+	var published corev1.ConfigMap
+	if entry, ok := view.Get(state.Key{Resource: "configmaps", Namespace: metav1.NamespaceSystem, Name: "kube-root-ca.crt"}); ok {
+		_ = published.Unmarshal(entry.Value()) // A damaged object has no data.
+	}
+	return published.Data["ca.crt"]
+}
+
+// AnnouncedServers returns the readable records of the servers in a backup, by name.
+func AnnouncedServers(view state.View) map[string]Addresses {
+	all := map[string]Addresses{}
+	for entry := range view.List(serversTable, "") {
+		var a Addresses
+		if json.Unmarshal(entry.Value(), &a) == nil {
+			all[entry.Key.Name] = a
+		}
+	}
+	return all
 }
 
 // formerCAs returns the CAs of the clusters that this one was restored from after a revision.

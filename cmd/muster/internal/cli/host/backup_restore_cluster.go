@@ -14,7 +14,8 @@ import (
 )
 
 const aboutRestoreCluster = `Create the data directory of a new cluster's first server from a backup. The data
-directory must be empty or not exist.
+directory must be empty or not exist. To restore onto new machines from your laptop, use
+` + "`muster machine init --restore`" + `, which runs this command for you.
 
 ` + cmdline.AboutBackupSource + `
 
@@ -57,7 +58,7 @@ for a test copy, or after a security breach.`
 func newBackupRestoreCluster() *cobra.Command {
 	var identity server.Identity
 	var from cmdline.BackupSourceFlags
-	var keep, newMachines bool
+	var keep, newMachines, rehearsal bool
 	c := &cobra.Command{
 		Use:   "restore-cluster FILE",
 		Short: "Restore a whole cluster from a backup, as a new first server",
@@ -67,6 +68,7 @@ func newBackupRestoreCluster() *cobra.Command {
 		Args: cmdline.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return from.Read(c, args[0], identity.DataDir, identity.KeyFiles, func(source backup.Source) error {
+				source.Rehearsal = rehearsal
 				data := apiserver.ClusterRestore{From: from.Volumes(args[0]), NewMachines: newMachines, Out: c.OutOrStdout()}
 				return restoreCluster(c.Context(), &identity, source, keep, data)
 			})
@@ -78,7 +80,9 @@ func newBackupRestoreCluster() *cobra.Command {
 	c.Flags().BoolVar(&keep, "keep-identity", false, "keep the old cluster's CA and keys, so that kubeconfigs, tokens and nodes continue to work")
 	c.Flags().BoolVar(&newMachines, "new-machines", false, "delete all Nodes in the backup, so that their pods and volumes are restored on the machines that join")
 	c.Flags().StringVar(&from.VolumesFrom, "volumes-from", "", "backup `DESTINATION` with the volume data: a directory, or s3://BUCKET/PREFIX (default: where FILE is)")
+	c.Flags().BoolVar(&rehearsal, "rehearsal", false, "restore a test copy, without the original cluster's backup destination and alert receivers")
 	c.MarkFlagsMutuallyExclusive("keep-identity", "cluster-name")
+	c.MarkFlagsMutuallyExclusive("keep-identity", "rehearsal")
 	inheritFromService(c, serviceConfig, "name", "advertise-address", "encryption-key-file")
 	return c
 }

@@ -17,8 +17,7 @@ import (
 )
 
 const (
-	// table holds the requests, in JSON.
-	table = "_restores"
+	table = cluster.RestoresTable
 
 	// manager is the field manager of a restore's writes.
 	manager = "muster-restore"

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -84,7 +83,7 @@ func (c Cluster) requestVolumes(ctx context.Context, w writer, server string, da
 		default:
 			c.report("%s: not in the backup; its data was on node %s", r.title(), host)
 			lacking = append(lacking, r.title())
-			if !excluded(view, r, pv) {
+			if !backup.Excluded(view, pv) {
 				c.reportLost(r.title())
 			}
 		}
@@ -99,19 +98,6 @@ func (c Cluster) requestVolumes(ctx context.Context, w writer, server string, da
 		}
 	}
 	return lacking, nil
-}
-
-// excluded reports whether a volume's owner wanted no backup: the volume says so, or it ends with its pod.
-func excluded(view state.View, r request, pv *corev1.PersistentVolume) bool {
-	if localvolume.PolicyOf(pv.Annotations).SkipBackup {
-		return true
-	}
-	claim := stored.Get[corev1.PersistentVolumeClaim](view, claims, r.Claim.Namespace, r.Claim.Name)
-	if claim == nil {
-		return false
-	}
-	owner := metav1.GetControllerOfNoCopy(claim)
-	return owner != nil && owner.Kind == "Pod"
 }
 
 // resume takes over the restores that were pending in the backup. Each may have finished since, and its volume may have
