@@ -28,6 +28,7 @@ func newMachine() *cobra.Command {
 
 func newMachineInit() *cobra.Command {
 	var flags machineFlags
+	var restore initRestoreFlags
 	var path string
 	c := &cobra.Command{
 		Use:   "init MACHINE...",
@@ -47,10 +48,11 @@ subnets. Otherwise, use --set overlay=wireguard if you will add nodes behind NAT
 			if err != nil {
 				return err
 			}
-			return machine.Init(c.Context(), config, cmp.Or(path, clientcmd.NewDefaultClientConfigLoadingRules().GetDefaultFilename()))
+			return restore.init(c, config, cmp.Or(path, clientcmd.NewDefaultClientConfigLoadingRules().GetDefaultFilename()))
 		},
 	}
 	flags.add(c, machine.Both)
+	restore.add(c)
 	c.Flags().StringVar(&path, "kubeconfig", "", "kubeconfig `FILE` to add the cluster to; other clusters in the file are kept (default: $KUBECONFIG, then ~/.kube/config)")
 	return c
 }
