@@ -88,6 +88,7 @@ func otherNames() []Key {
 		value("muster.io/certificate", "Gateway.gateway.networking.k8s.io", "A listener's TLS option, which acts like the annotation"),
 		value("muster.io/nodes", "Service", "The `loadBalancerClass` for the nodes' addresses"),
 		value("muster.io/pool", "Service", "The `loadBalancerClass` for the address pool"),
+		value("muster.io/restoring", "Node", "The taint that holds pods until `muster machine init --restore` has joined all machines"),
 		value("muster.io/acme", "Secret", "The `type` of ACME accounts and orders"),
 		value("muster.io/alert-receiver", "Secret", "The `type` of a receiver of alerts"),
 		value("muster.io/headers", "Secret", "The `type` of an Ingress's request headers"),
