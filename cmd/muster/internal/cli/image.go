@@ -14,7 +14,7 @@ import (
 
 func newImage() *cobra.Command {
 	c := &cobra.Command{Use: "image", Short: "Manage images in the cluster's built-in registry"}
-	c.AddCommand(newImageLoad(), newImageList(), newImageRemove(), newImagePack())
+	c.AddCommand(newImageLoad(), newImageList(), newImageRemove(), newImagePrune(), newImagePack())
 	return c
 }
 

@@ -19,7 +19,22 @@ import (
 
 func newImageList() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List the images in the built-in registry"}
-	return showCommand(c, listImages, printImages)
+	var usage string
+	list := func(ctx context.Context, access kubeconfig.Access, client *sdk.Client) ([]image.ListedImage, error) {
+		ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+		defer cancel()
+		if targets, err := image.UserTargets(ctx, clusterv1.NewClusterServiceClient(client.Conn()), access); err == nil {
+			usage = image.Servers(targets[:1]).Usage(ctx)
+		}
+		return listImages(ctx, access, client)
+	}
+	return showCommand(c, list, func(out io.Writer, images []image.ListedImage) error {
+		err := printImages(out, images)
+		if usage != "" {
+			c.PrintErrln(usage) // Scripts read the table.
+		}
+		return err
+	})
 }
 
 func listImages(ctx context.Context, access kubeconfig.Access, client *sdk.Client) ([]image.ListedImage, error) {
@@ -39,7 +54,8 @@ func newImageRemove() *cobra.Command {
 		Use:   "remove IMAGE...",
 		Short: "Remove images from the built-in registry",
 		Long: `Remove images from the cluster's built-in registry. Running pods are not affected, and
-nodes keep the images that they have pulled until they need the disk space. On a
+nodes keep the images that they have pulled until they need the disk space. The servers
+free an image's space within seconds, unless something still needs the image. On a
 terminal, the command asks for confirmation.`,
 		Example:    "  muster image remove app:v1",
 		SuggestFor: []string{"delete"},

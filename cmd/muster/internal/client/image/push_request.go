@@ -3,6 +3,7 @@ package image
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -27,6 +28,13 @@ type shortResponse struct {
 func (a *shortResponse) expect(status int) error {
 	if a.status == status {
 		return nil
+	}
+	var document struct {
+		Errors []struct{ Message string }
+	}
+	isFull := a.status == http.StatusInsufficientStorage
+	if isFull && json.Unmarshal([]byte(a.body), &document) == nil && len(document.Errors) == 1 {
+		return errors.New(document.Errors[0].Message)
 	}
 	return fmt.Errorf("%s: %d %s: %s", a.request, a.status, http.StatusText(a.status), strings.TrimSpace(a.body))
 }

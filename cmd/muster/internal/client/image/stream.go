@@ -35,7 +35,8 @@ func UserTargets(ctx context.Context, cluster clusterv1.ClusterServiceClient, ac
 	return []Target{{Name: access.Server, URL: strings.TrimSuffix(access.Server, "/"), Client: client}}, err
 }
 
-// Digest returns the digest of a tag in the built-in registry, or "" if the tag does not exist.
+// Digest returns the digest of a tag in the built-in registry, or "" if the tag does not exist. The servers then keep
+// a build as if it had just been uploaded.
 func Digest(ctx context.Context, targets []Target, image string) (string, error) {
 	tag, err := parseTag(image)
 	if err != nil {
@@ -44,7 +45,7 @@ func Digest(ctx context.Context, targets []Target, image string) (string, error)
 	for _, target := range targets {
 		var response *shortResponse
 		path := "/v2/" + repository(tag) + "/manifests/" + tag.TagStr()
-		if response, err = target.do(ctx, http.MethodGet, path, nil, 0, nil); err != nil {
+		if response, err = target.do(ctx, http.MethodGet, path, nil, 0, map[string]string{"Muster-Reuse": "1"}); err != nil {
 			continue
 		}
 		switch response.status {

@@ -39,6 +39,18 @@ func (l login) Authenticate(r *http.Request) (access.User, error) {
 	return user, err
 }
 
+// mayPush reports whether a request can be a step of a push. Nodes only pull, and servers only copy stored images.
+func mayPush(req *http.Request) bool {
+	user, _ := access.UserFrom(req.Context())
+	return user.Role() != accessv1.Role_ROLE_NODE && user.Role() != accessv1.Role_ROLE_SERVER
+}
+
+// replicates reports whether a request is from a server that has accepted a push.
+func replicates(req *http.Request) bool {
+	user, _ := access.UserFrom(req.Context())
+	return user.Role() == accessv1.Role_ROLE_SERVER && peersAllowed(req.Context())
+}
+
 // authorize lets nodes read, administrators and servers read and write, and other users do what RBAC allows.
 func (r *Registry) authorize(w http.ResponseWriter, req *http.Request) error {
 	user, _ := access.UserFrom(req.Context())

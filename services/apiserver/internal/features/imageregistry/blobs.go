@@ -42,8 +42,12 @@ func (r *Registry) serveBlob(w http.ResponseWriter, req *http.Request, to target
 	if err != nil {
 		return err
 	}
+	defer r.leases.pin(d)()
 	if err := r.blobs.ensure(req.Context(), to.name, d); err != nil {
 		return err
+	}
+	if req.Method == http.MethodHead && mayPush(req) { // The client will skip the upload.
+		r.leases.grant(to.name, time.Now(), d)
 	}
 	f, err := os.Open(r.store.path(blobsDir, d))
 	if err != nil {
@@ -61,8 +65,12 @@ func isStored(part ocispec.Descriptor) bool {
 }
 
 // checkLayers rejects an image with a layer that no server has, because it could not be pulled. An index may
-// list missing images.
-func (r *Registry) checkLayers(ctx context.Context, name string, image manifest) error {
+// list missing images. While the servers sweep, this server fetches each layer, because it can protect only its own files.
+func (r *Registry) checkLayers(ctx context.Context, name string, image manifest, sweeps bool) error {
+	check := r.blobs.known
+	if sweeps {
+		check = r.blobs.fetched
+	}
 	for _, part := range image.references().blobs() {
 		if !isStored(part) {
 			continue
@@ -70,7 +78,7 @@ func (r *Registry) checkLayers(ctx context.Context, name string, image manifest)
 		if err := part.Digest.Validate(); err != nil {
 			return newError(http.StatusBadRequest, "MANIFEST_INVALID", "digest %q: %v", part.Digest, err)
 		}
-		known, err := r.blobs.known(ctx, name, part.Digest)
+		known, err := check(ctx, name, part.Digest)
 		if err != nil {
 			return err
 		}
@@ -87,6 +95,15 @@ func (b *blobs) known(ctx context.Context, name string, d digest.Digest) (bool, 
 		return here, err
 	}
 	return b.peers.has(ctx, "/v2/"+name+"/blobs/"+d.String()), nil
+}
+
+// fetched reports whether this server has a blob, after it has asked the others.
+func (b *blobs) fetched(ctx context.Context, name string, d digest.Digest) (bool, error) {
+	err := b.ensure(ctx, name, d)
+	if errors.Is(err, errNotFound) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // serveContent serves GET and HEAD, including range and conditional requests.

@@ -33,6 +33,15 @@ func (r *Registry) CatchUp(ctx context.Context) error {
 	}
 }
 
+// repairRegularly fetches the images that this server has missed or had no space for, until ctx ends.
+func (r *Registry) repairRegularly(ctx context.Context) {
+	for wait.Sleep(ctx, maxCatchUpDelay) {
+		if collects(r.config.Replica.Store().View()) {
+			_ = r.FetchMissing(ctx) // The next round tries again.
+		}
+	}
+}
+
 // FetchMissing fetches the images that only other servers have. It continues after a failure, because the only
 // copy of one image may be lost.
 func (r *Registry) FetchMissing(ctx context.Context) error {
@@ -40,18 +49,9 @@ func (r *Registry) FetchMissing(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	images := map[target]bool{}
-	for entry := range view.List(tagsTable, "") {
-		name, _, _ := cutLast(entry.Key.Name, ":")
-		images[target{name: name, reference: string(entry.Value())}] = true
-	}
-	for entry := range view.List(manifestsTable, "") {
-		name, d, _ := cutLast(entry.Key.Name, "@")
-		images[target{name: name, reference: d}] = true
-	}
-	for image := range images {
-		if failure := r.fetchImage(ctx, image); failure != nil {
-			err = fmt.Errorf("fetch %s@%s: %w", image.name, image.reference, failure)
+	for _, image := range imagesIn(view) {
+		if failure := r.fetchImage(ctx, target{image.Name, image.Digest.String()}); failure != nil {
+			err = fmt.Errorf("fetch %s: %w", imageKey(image.Name, image.Digest), failure)
 		}
 	}
 	return err
@@ -62,6 +62,7 @@ func (r *Registry) fetchImage(ctx context.Context, image target) error {
 	if err != nil {
 		return err
 	}
+	defer r.leases.pin(found.files()...)()
 	for _, part := range found.references().blobs() {
 		if isStored(part) {
 			err = errors.Join(err, r.fetchBlob(ctx, image.name, part.Digest))
@@ -78,5 +79,5 @@ func (r *Registry) fetchBlob(ctx context.Context, name string, d digest.Digest) 
 	if here, err := r.store.has(blobsDir, d); here || err != nil {
 		return err
 	}
-	return r.blobs.peers.blob(ctx, name, d, r.store)
+	return r.blobs.peers.blob(ctx, name, d, r.blobs.store)
 }

@@ -37,7 +37,7 @@ func toRegistryError(err error) *registryError {
 		return newError(http.StatusNotFound, "BLOB_UNKNOWN", "%v", err)
 	case errors.Is(err, replica.ErrDiskFull), errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return newError(http.StatusInsufficientStorage, "UNAVAILABLE", "%v", err)
-	case errors.Is(err, errUnavailable):
+	case errors.Is(err, errUnavailable), errors.Is(err, errChanged):
 		return newError(http.StatusServiceUnavailable, "UNAVAILABLE", "%v", err)
 	case errors.Is(err, errSender):
 		return newError(http.StatusBadRequest, "BLOB_UPLOAD_INVALID", "%v", err)

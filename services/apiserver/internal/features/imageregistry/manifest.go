@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
@@ -26,8 +27,8 @@ type manifest struct {
 	content   []byte
 }
 
-// references holds the fields of a manifest that refer to other content or appear in a referrers list.
-type references struct {
+// links holds the fields of a manifest that refer to other content or appear in a referrers list.
+type links struct {
 	SchemaVersion int                  `json:"schemaVersion"`
 	MediaType     string               `json:"mediaType"`
 	ArtifactType  string               `json:"artifactType"`
@@ -39,11 +40,41 @@ type references struct {
 }
 
 // blobs are the configuration and the layers.
-func (r references) blobs() []ocispec.Descriptor {
+func (r links) blobs() []ocispec.Descriptor {
 	if r.Config == nil {
 		return r.Layers
 	}
 	return append(r.Layers, *r.Config)
+}
+
+// storedBlobs returns the valid digests of the blobs that are in the registry.
+func (r links) storedBlobs() (digests []digest.Digest) {
+	for _, part := range r.blobs() {
+		if isStored(part) && part.Digest.Validate() == nil {
+			digests = append(digests, part.Digest)
+		}
+	}
+	return digests
+}
+
+// parts returns the valid digests of the manifests that an index lists, without duplicates.
+func (r links) parts() (digests []digest.Digest) {
+	for _, part := range r.Manifests {
+		if part.Digest.Validate() == nil {
+			digests = append(digests, part.Digest)
+		}
+	}
+	slices.Sort(digests)
+	return slices.Compact(digests)
+}
+
+// files returns the digests of a manifest and of its blobs. A client may also upload a blob that is external or inline.
+func (m manifest) files() []digest.Digest {
+	digests := []digest.Digest{m.digest}
+	for _, part := range m.references().blobs() {
+		digests = append(digests, part.Digest)
+	}
+	return digests
 }
 
 // newManifest validates a manifest from a client or another server. want is its expected digest, or "".
@@ -51,7 +82,7 @@ func newManifest(content []byte, mediaType string, want digest.Digest) (manifest
 	if len(content) > maxManifest {
 		return manifest{}, newError(http.StatusRequestEntityTooLarge, "SIZE_INVALID", "the manifest exceeds the limit of %d bytes", maxManifest)
 	}
-	refs := references{}
+	refs := links{}
 	if err := bounded.UnmarshalJSON(content, &refs); err != nil || refs.SchemaVersion != 2 {
 		return manifest{}, newError(http.StatusBadRequest, "MANIFEST_INVALID", "not a manifest of schema version 2")
 	}
@@ -71,7 +102,7 @@ func newManifest(content []byte, mediaType string, want digest.Digest) (manifest
 }
 
 // references parses a validated manifest.
-func (m manifest) references() (refs references) {
+func (m manifest) references() (refs links) {
 	_ = bounded.UnmarshalJSON(m.content, &refs)
 	return refs
 }

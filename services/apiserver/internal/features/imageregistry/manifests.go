@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"mime"
 	"net/http"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 )
@@ -52,11 +53,17 @@ func (m *manifests) get(ctx context.Context, to target) (manifest, error) {
 
 func (r *Registry) serveManifest(w http.ResponseWriter, req *http.Request, to target) error {
 	found, err := r.manifests.get(req.Context(), to)
+	if err == nil && mayPush(req) {
+		err = r.names.renew(req, to, found.digest)
+	}
 	if errors.Is(err, errNotFound) {
 		return unknownManifest(to)
 	}
 	if err != nil {
 		return err
+	}
+	if replicates(req) {
+		r.leases.end(to.name, found.files()...)
 	}
 	w.Header().Set("Content-Type", found.mediaType)
 	serveContent(w, req, found.digest, bytes.NewReader(found.content))
@@ -84,24 +91,42 @@ func (r *Registry) serveManifestPut(w http.ResponseWriter, req *http.Request, to
 	if err != nil {
 		return err
 	}
-	if err := r.checkLayers(req.Context(), to.name, put); err != nil {
+	if err := r.push(req.Context(), to.name, tag, put); err != nil {
+		return err
+	}
+	if subject := put.references().Subject; subject != nil {
+		w.Header().Set("OCI-Subject", subject.Digest.String())
+	}
+	return created(w, to.name, manifestsDir, put.digest)
+}
+
+// push stores a manifest whose blobs were uploaded, with a tag unless that is "".
+func (r *Registry) push(ctx context.Context, name, tag string, put manifest) error {
+	view, err := r.names.read(ctx)
+	if err != nil {
+		return err
+	}
+	files := put.files()
+	defer r.leases.pin(files...)()
+	if err := r.checkLayers(ctx, name, put, collects(view)); err != nil {
 		return err
 	}
 	if err := r.manifests.write(put); err != nil {
 		return err
 	}
-	subject := digest.Digest("")
-	if s := put.references().Subject; s != nil {
-		subject = s.Digest
-		w.Header().Set("OCI-Subject", subject.String())
+	err = r.names.add(ctx, view, name, tag, put)
+	if errors.Is(err, errChanged) {
+		return newError(http.StatusNotFound, "MANIFEST_BLOB_UNKNOWN", "an image of the index was removed meanwhile: push again")
 	}
-	if err := r.names.add(req.Context(), to.name, tag, put.digest, subject); err != nil {
+	if err != nil { // The transaction may still be applied.
+		r.leases.grant(name, time.Now(), append(put.references().storedBlobs(), put.digest)...)
 		return err
 	}
-	if peersAllowed(req.Context()) {
-		r.enqueue(pushed{to.name, put})
+	r.leases.end(name, files...)
+	if peersAllowed(ctx) {
+		r.enqueue(pushed{name, put})
 	}
-	return created(w, to.name, manifestsDir, put.digest)
+	return nil
 }
 
 // serveManifestDelete deletes a tag, or a manifest and all its tags in the repository. The file is deleted

@@ -48,8 +48,12 @@ func (n names) read(ctx context.Context) (state.View, error) {
 func (n names) apply(ctx context.Context, operations ...*storev1.Operation) error {
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
-	if _, err := n.replica.Apply(ctx, &storev1.Transaction{Operations: operations}); err != nil {
+	result, err := n.replica.Apply(ctx, &storev1.Transaction{Operations: operations})
+	if err != nil {
 		return fmt.Errorf("write image names: %w: %w", errUnavailable, err)
+	}
+	if result.GetFailedOperation() >= 0 {
+		return errChanged
 	}
 	return nil
 }
@@ -72,10 +76,17 @@ func (n names) digest(ctx context.Context, name, tag string) (digest.Digest, err
 }
 
 // add records a manifest in a repository, with a tag unless that is "".
-func (n names) add(ctx context.Context, name, tag string, d, subject digest.Digest) error {
+func (n names) add(ctx context.Context, view state.View, name, tag string, put manifest) error {
+	d, subject := put.digest, digest.Digest("")
+	if s := put.references().Subject; s != nil {
+		subject = s.Digest
+	}
 	operations := []*storev1.Operation{operation(manifestsTable, name+"@"+d.String(), storev1.Action_ACTION_PUT, subject)}
 	if tag != "" {
 		operations = append(operations, operation(tagsTable, name+":"+tag, storev1.Action_ACTION_PUT, d))
+	}
+	if collects(view) {
+		operations = append(operations, recordPush(view, name, tag, put)...)
 	}
 	return n.apply(ctx, operations...)
 }
@@ -106,6 +117,9 @@ func (n names) removeManifest(ctx context.Context, name string, d digest.Digest)
 	}
 	if len(operations) == 0 {
 		return false, last, nil
+	}
+	if collects(view) {
+		operations = append(operations, operation(pushesTable, imageKey(name, d), storev1.Action_ACTION_DELETE, ""))
 	}
 	return true, last, n.apply(ctx, operations...)
 }

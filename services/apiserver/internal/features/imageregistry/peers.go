@@ -22,6 +22,9 @@ const localHeader = "Muster-Local"
 // take as long as data keeps arriving.
 const shortTimeout = 2 * time.Second
 
+// errUnreachable means that a server has not said whether it has some content.
+var errUnreachable = errors.New("query server")
+
 type localKey struct{}
 
 func withoutPeers(ctx context.Context) context.Context {
@@ -95,7 +98,7 @@ func (p *peers) each(ask func(address string) error) error {
 			return err // the local disk is full, so no other server helps
 		}
 		if !errors.Is(err, errNotFound) {
-			failures = append(failures, fmt.Errorf("query server %s: %v", address, err)) //nolint:errorlint // It is not the client's error.
+			failures = append(failures, fmt.Errorf("%w %s: %v", errUnreachable, address, err)) //nolint:errorlint // It is not the client's error.
 		}
 	}
 	// An unreachable server may have it, but an unknown image is the common case, and the client retries

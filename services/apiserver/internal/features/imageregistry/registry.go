@@ -1,6 +1,6 @@
 // Package imageregistry is the built-in OCI registry, from which nodes pull images that were loaded into the
 // cluster, even without internet access. Each server stores blobs and manifests on disk by digest, and
-// fetches missing ones from other servers. Tags are in the replicated state.
+// fetches missing ones from other servers. Tags are in the replicated state. See DESIGN.md for the collection of unused images.
 package imageregistry
 
 import (
@@ -10,9 +10,13 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"sync"
+	"sync/atomic"
 
+	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/security/access"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry/references"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -20,14 +24,18 @@ import (
 const DefaultMaxBlob = 32 << 30
 
 // Replica is the replicated store. Its methods are safe for concurrent use, and block until the cluster
-// responds or ctx ends. Read is linearizable.
+// responds or ctx ends. Read is linearizable. Store and IsLeader do not block.
 type Replica interface {
+	Store() *state.Store
+	IsLeader() bool
 	Apply(ctx context.Context, tx *storev1.Transaction) (*storev1.Result, error)
 	Read(ctx context.Context) (state.View, error)
 }
 
 // Config is what the registry needs.
 type Config struct {
+	// Name of this server.
+	Name string
 	// Dir keeps blobs and manifests.
 	Dir string
 	// Replica keeps the tags, and which manifests a repository has.
@@ -39,14 +47,20 @@ type Config struct {
 	// Allowed reports whether RBAC permits a user's non-resource request. nil permits only nodes, servers and
 	// administrators.
 	Allowed func(user access.User, req *http.Request) bool
+	// Journal has the objects that an undo can bring back. It may be nil.
+	Journal references.Journal
+	// Floor returns the free space that layers leave on a disk with a capacity, in bytes. nil leaves only the Raft log's reserve.
+	Floor func(capacity int64) int64
 	// MaxBlob is how many bytes a layer may have; 0 is DefaultMaxBlob.
 	MaxBlob int64
 	Logger  *slog.Logger
 }
 
 // Registry serves the OCI distribution API under /v2/. Requests must already be authenticated
-// (access.UserFrom). Run replicates pushed images to the other servers.
+// (access.UserFrom). Run replicates pushed images to the other servers, and removes unused images.
 type Registry struct {
+	config Config
+	// store is exempt from the budget, unlike the stores of blobs and uploads.
 	store     store
 	blobs     *blobs
 	uploads   *uploads
@@ -55,6 +69,17 @@ type Registry struct {
 	pushed    chan pushed
 	allowed   func(access.User, *http.Request) bool
 	logger    *slog.Logger
+
+	leases  *leases
+	objects references.Objects
+	history references.History
+	clock   *retention.Clock
+	// due starts a collection. rejected is true if the budget has rejected a write since the last collection.
+	due      chan struct{}
+	rejected atomic.Bool
+	// deciding and sweeping are held during the two steps of a collection. holds counts the running backups.
+	deciding, sweeping sync.Mutex
+	holds              atomic.Int32
 }
 
 // New prepares the directories.
@@ -68,13 +93,35 @@ func New(config Config) (*Registry, error) {
 	}
 	peers := newPeers(config.Peers, config.Client)
 	names := names{config.Replica}
-	return &Registry{
-		store: store, names: names, uploads: newUploads(store),
-		blobs:     &blobs{store: store, peers: peers},
+	r := &Registry{
+		config: config, store: store, names: names,
 		manifests: &manifests{store: store, names: names, peers: peers},
 		pushed:    make(chan pushed, maxPushed),
 		allowed:   config.Allowed, logger: config.Logger.With("component", "images"),
-	}, nil
+		leases:  newLeases(),
+		history: references.History{Journal: config.Journal},
+		clock:   retention.New(nil),
+		due:     make(chan struct{}, 1),
+	}
+	store.budget = r.admit
+	r.blobs = &blobs{store: store, peers: peers}
+	r.uploads = newUploads(store)
+	if err := r.resumeLeases(); err != nil {
+		r.logger.Warn("listing the images failed", "path", config.Dir, "error", err)
+	}
+	return r, nil
+}
+
+// Run replicates pushed images and removes unused images, until ctx ends.
+func (r *Registry) Run(ctx context.Context) error {
+	var loops sync.WaitGroup
+	loops.Go(func() { r.followTable(ctx, tagsTable) })
+	loops.Go(func() { r.followTable(ctx, manifestsTable) })
+	loops.Go(func() { r.collectRegularly(ctx) })
+	loops.Go(func() { r.repairRegularly(ctx) })
+	r.replicatePushed(ctx)
+	loops.Wait()
+	return nil // A normal shutdown is not an error.
 }
 
 // ServeHTTP implements http.Handler.

@@ -21,15 +21,15 @@ type pushed struct {
 	manifest
 }
 
-// Run replicates pushed images to the other servers until ctx ends, so that they survive the loss of this
+// replicatePushed replicates pushed images to the other servers until ctx ends, so that they survive the loss of this
 // server.
-func (r *Registry) Run(ctx context.Context) error {
+func (r *Registry) replicatePushed(ctx context.Context) {
 	for {
 		select {
 		case image := <-r.pushed:
 			r.replicate(ctx, image)
 		case <-ctx.Done():
-			return nil // a normal shutdown is not an error
+			return
 		}
 	}
 }

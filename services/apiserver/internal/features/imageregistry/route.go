@@ -58,6 +58,10 @@ func route(req *http.Request) (handler, target, error) {
 		return byMethod(req, map[string]handler{http.MethodGet: servePing, http.MethodHead: servePing}, target{})
 	case "/_catalog":
 		return byMethod(req, map[string]handler{http.MethodGet: (*Registry).serveCatalog, http.MethodHead: (*Registry).serveCatalog}, target{})
+	case "/_unused":
+		return byMethod(req, map[string]handler{http.MethodDelete: (*Registry).servePrune}, target{})
+	case "/_usage":
+		return byMethod(req, map[string]handler{http.MethodGet: (*Registry).serveUsage}, target{})
 	}
 	for _, f := range fixed {
 		if name, ok := strings.CutSuffix(path, f.end); ok {

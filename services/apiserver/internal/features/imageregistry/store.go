@@ -34,6 +34,18 @@ type store struct {
 	dir string
 	// limit of one blob, in bytes.
 	limit int64
+	// budget returns an error unless the disk has space for additional bytes. It may be nil.
+	budget func(bytes int64) error
+}
+
+// admit returns an error if additional bytes would exceed the budget, or use the Raft log's reserve.
+func (s store) admit(bytes int64) error {
+	if s.budget != nil {
+		if err := s.budget(bytes); err != nil {
+			return err
+		}
+	}
+	return replica.CheckDiskSpace(s.dir)
 }
 
 func openStore(dir string, limit int64) (store, error) {
@@ -52,7 +64,7 @@ func openStore(dir string, limit int64) (store, error) {
 
 // path of a blob or a manifest; the digest must be valid.
 func (s store) path(kind string, d digest.Digest) string {
-	return filepath.Join(s.dir, kind, d.Algorithm().String(), d.Encoded())
+	return filepath.Join(s.dir, relativePath(kind, d))
 }
 
 // has reports whether the content is on this server.
@@ -86,7 +98,7 @@ type draft struct {
 }
 
 func (s store) newDraft() (*draft, error) {
-	if err := replica.CheckDiskSpace(s.dir); err != nil {
+	if err := s.admit(0); err != nil {
 		return nil, err
 	}
 	f, err := os.CreateTemp(filepath.Join(s.dir, draftsDir), "upload-*")
@@ -105,7 +117,7 @@ func (d *draft) append(content io.Reader) error {
 	}
 	d.disk.File = f
 	from := &sender{Reader: io.LimitReader(content, d.store.limit-d.size+1)}
-	n, err := io.Copy(io.MultiWriter(&reserveWriter{to: &d.disk, dir: d.store.dir}, d.sum), from)
+	n, err := io.Copy(io.MultiWriter(&reserveWriter{to: &d.disk, store: d.store}, d.sum), from)
 	d.size += n
 	if closeErr := f.Close(); err == nil {
 		err = closeErr
@@ -214,17 +226,17 @@ func (s store) put(kind string, as digest.Digest, content []byte) error {
 // spaceCheckBytes is how many bytes are written between checks of the free space.
 const spaceCheckBytes = 1 << 20
 
-// reserveWriter writes only while the disk has more free space than the Raft log's reserve.
+// reserveWriter writes only while the store admits more bytes.
 type reserveWriter struct {
 	to      io.Writer
-	dir     string
+	store   store
 	allowed int
 }
 
 // Write implements io.Writer.
 func (s *reserveWriter) Write(p []byte) (int, error) {
 	if s.allowed < len(p) {
-		if err := replica.CheckDiskSpace(s.dir); err != nil {
+		if err := s.store.admit(int64(len(p))); err != nil {
 			return 0, err
 		}
 		s.allowed = max(spaceCheckBytes, len(p))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -17,9 +18,17 @@ type replicated struct {
 	index uint64
 	store *state.Store
 	lost  error // set when there is no leader
+	// before is called once, before the next transaction.
+	before atomic.Pointer[func()]
 }
 
 func (r *replicated) Apply(_ context.Context, tx *storev1.Transaction) (*storev1.Result, error) {
+	if f := r.before.Swap(nil); f != nil {
+		(*f)()
+	}
+	if err := state.Check(tx); err != nil {
+		return nil, err
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.lost != nil {
@@ -28,6 +37,9 @@ func (r *replicated) Apply(_ context.Context, tx *storev1.Transaction) (*storev1
 	r.index++
 	return r.store.Apply(r.index, &storev1.Command{Transactions: []*storev1.Transaction{tx}})[0], nil
 }
+
+func (r *replicated) Store() *state.Store { return r.store }
+func (r *replicated) IsLeader() bool      { return true }
 
 func (r *replicated) Read(context.Context) (state.View, error) {
 	r.mu.Lock()

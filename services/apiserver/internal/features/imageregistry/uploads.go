@@ -119,7 +119,10 @@ func (u *uploads) append(up *upload, req *http.Request) error {
 		u.end(up)
 		return tooLarge(u.store.limit)
 	}
-	err := up.draft.append(req.Body)
+	err := u.store.admit(req.ContentLength)
+	if err == nil {
+		err = up.draft.append(req.Body)
+	}
 	if err != nil && !errors.Is(err, errSender) {
 		u.end(up)
 	}
@@ -160,7 +163,7 @@ func (r *Registry) serveBegin(w http.ResponseWriter, req *http.Request, to targe
 	// If the mount fails for any reason, the client uploads the blob.
 	if d, err := digest.Parse(query.Get("mount")); err == nil {
 		// Blobs are shared by all repositories, so the source does not matter.
-		if err := r.blobs.ensure(req.Context(), to.name, d); err == nil {
+		if err := r.leases.obtain(to.name, d, func() error { return r.blobs.ensure(req.Context(), to.name, d) }); err == nil {
 			return created(w, to.name, blobsDir, d)
 		} else if !errors.Is(err, errNotFound) {
 			return err
@@ -186,7 +189,11 @@ func (r *Registry) serveWhole(w http.ResponseWriter, req *http.Request, to targe
 	if req.ContentLength > r.store.limit {
 		return tooLarge(r.store.limit)
 	}
-	if err := r.store.take(req.Body, want); err != nil {
+	store := r.storeFor(to.name)
+	if err := store.admit(req.ContentLength); err != nil {
+		return err
+	}
+	if err := r.leases.obtain(to.name, want, func() error { return store.take(req.Body, want) }); err != nil {
 		return err
 	}
 	return created(w, to.name, blobsDir, want)
@@ -232,7 +239,7 @@ func (r *Registry) serveFinish(w http.ResponseWriter, req *http.Request, to targ
 	if err := r.uploads.append(up, req); err != nil {
 		return err
 	}
-	if err := r.uploads.finish(up, want); err != nil {
+	if err := r.leases.obtain(to.name, want, func() error { return r.uploads.finish(up, want) }); err != nil {
 		return err
 	}
 	return created(w, to.name, blobsDir, want)

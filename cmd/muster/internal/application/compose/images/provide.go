@@ -19,11 +19,12 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
+	"github.com/musterhq/muster/internal/model/buildimage"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
-// BuildRegistry is the registry in the names of built images. The domain is private, so only the built-in registry has them.
-const BuildRegistry = "muster.internal"
+// BuildRegistry is the registry in the names of built images.
+const BuildRegistry = buildimage.Registry
 
 // Options are the flags of `up` that concern images.
 type Options struct {
