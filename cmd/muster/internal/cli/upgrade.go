@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
+	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/release"
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/upgradeclient"
 )
 
@@ -22,9 +26,10 @@ The muster-upgrade service on each machine does the work. This command submits t
 upgrade and shows its progress, so you can interrupt it at any time. The request is
 signed with your kubeconfig's certificate, which must be an administrator's.
 
-Use --from once per architecture to supply the binary or a release's .tar.gz. The
-machines download it from the built-in registry. Without --from, the version must
-already be on their disks.
+Give the release's directory or its URL, or one file for each architecture: the .tar.gz,
+the .deb or the binary. The command reads the version from the files without running
+them, and verifies them with the release's SHA256SUMS. The machines download the binary
+from the built-in registry. With only a VERSION, that version must be on their disks.
 
 You can undo the upgrade with ` + "`muster upgrade rollback`" + ` until the feature level is
 raised, either by ` + "`muster upgrade confirm`" + ` or after the servers' --raise-level-after.
@@ -36,42 +41,69 @@ the same order, and wait for ` + "`muster health`" + ` to pass on each machine.`
 func newUpgrade() *cobra.Command {
 	var flags upgradeFlags
 	var o order.Order
-	var sources, checksums []string
+	var from, checksums []string
 	c := &cobra.Command{
-		Use:   "upgrade VERSION",
+		Use:   "upgrade FILE|DIRECTORY|URL... | VERSION",
 		Short: "Perform a rolling upgrade of the cluster, with automatic rollback",
 		Long:  aboutUpgrade,
-		Example: `  muster upgrade 1.2.0 --from muster_1.2.0_linux_amd64.tar.gz
-  muster upgrade 1.2.0 --from https://files.example/muster_1.2.0_linux_amd64.tar.gz --sha256 SUM
+		Example: `  muster upgrade muster_1.2.0_linux_amd64.tar.gz
+  muster upgrade https://files.example/muster/1.2.0/
 
   # Upgrade a single machine
-  muster upgrade 1.2.0 --from ./muster --only second
+  muster upgrade ./muster --only second
 
   # Show the progress
   muster upgrade status`,
-		Args: cmdline.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) (err error) {
-			if o.Version, err = order.ParseVersion(args[0]); err != nil {
-				return cmdline.UsageError(fmt.Errorf("%w%s", err, cmdline.Suggestions(c, args[0], "")))
-			}
-			if len(checksums) > 0 && len(checksums) != len(sources) {
-				return cmdline.UsageError(errors.New("--sha256: specify one checksum for each --from, in the same order"))
+		Args: cobra.ArbitraryArgs,
+		RunE: func(c *cobra.Command, args []string) error {
+			version, sources, err := upgradeSources(c, args, from, checksums)
+			if err != nil {
+				return cmdline.UsageError(err)
 			}
 			if o.Timeout < time.Second || o.Timeout > time.Hour {
 				return cmdline.UsageError(errors.New("--timeout: must be between 1s and 1h"))
 			}
-			o.Skip = flags.skip
-			return flags.run(c, func(ctx context.Context, u *upgradeclient.Client) error { return u.Start(ctx, o, sources, checksums) })
+			o.Version, o.Skip = version, flags.skip
+			return flags.run(c, func(ctx context.Context, u *upgradeclient.Client) error { return u.Start(ctx, o, sources) })
 		},
 	}
 	flags.addAll(c)
 	f := c.Flags()
-	f.StringArrayVar(&sources, "from", nil, "`FILE` or URL of the new binary or release .tar.gz; repeat for each architecture")
-	f.StringArrayVar(&checksums, "sha256", nil, "SHA-256 `CHECKSUM` of each --from, in the same order; required for a URL")
+	f.StringArrayVar(&from, "from", nil, "`FILE`, directory or URL with the binary of VERSION; repeat for each architecture")
+	f.StringArrayVar(&checksums, "sha256", nil, "SHA-256 `CHECKSUM` of each file, in the same order; required for a URL without HTTPS (default: from SHA256SUMS in the file's directory)")
 	f.StringSliceVar(&o.Only, "only", nil, "`NAMES` of the machines to upgrade (default: all)")
 	f.DurationVar(&o.Timeout, "timeout", order.DefaultTimeout, "how long each machine has to become healthy before it rolls back")
 	c.AddCommand(newUpgradeStatus(), newUpgradeResume(), newUpgradeAbort(), newUpgradeRollback(), newUpgradeConfirm())
 	return c
+}
+
+// upgradeSources reads the command line. The version is empty if the files must provide it. An argument that is both a
+// version and a file's name is the version.
+func upgradeSources(c *cobra.Command, args, from, checksums []string) (version string, sources []release.Source, err error) {
+	if len(args)+len(from) == 0 {
+		return "", nil, errors.New("give the release's directory, its files or a version; `muster upgrade status` shows the current versions")
+	}
+	if len(args) == 1 {
+		version, _ = order.ParseVersion(args[0]) // Anything else is a location.
+	}
+	if version != "" {
+		args = nil
+	}
+	for _, arg := range args {
+		if _, err := os.Stat(arg); !release.IsURL(arg) && errors.Is(err, fs.ErrNotExist) {
+			return "", nil, fmt.Errorf("%q is neither a file, a URL nor a version such as 1.2.0%s", arg, cmdline.Suggestions(c, arg, ""))
+		}
+	}
+	for _, location := range slices.Concat(args, from) {
+		sources = append(sources, release.Source{Location: location})
+	}
+	if len(checksums) > 0 && len(checksums) != len(sources) {
+		return "", nil, errors.New("--sha256: specify one checksum for each file, in the same order")
+	}
+	for i, checksum := range checksums {
+		sources[i].Checksum = checksum
+	}
+	return version, sources, nil
 }
 
 // upgradeFlags are the flags of the commands that submit an upgrade order.

@@ -39,7 +39,7 @@ type Program struct {
 // Close frees the file's disk space.
 func (p *Program) Close() error { return p.file.Close() }
 
-// Open reads a binary or a release archive (.tar.gz) from a file or URL. checksum applies to the source
+// Open reads a binary, a release archive (.tar.gz) or a Debian package from a file or URL. checksum applies to the source
 // before unpacking, as in SHA256SUMS, and is optional for a file.
 func Open(ctx context.Context, source, checksum string) (*Program, error) {
 	in, err := openSource(ctx, source, checksum)
@@ -60,7 +60,7 @@ func Open(ctx context.Context, source, checksum string) (*Program, error) {
 }
 
 func openSource(ctx context.Context, source, checksum string) (io.ReadCloser, error) {
-	if !strings.HasPrefix(source, "https://") && !strings.HasPrefix(source, "http://") {
+	if !IsURL(source) {
 		return os.Open(source)
 	}
 	if checksum == "" {
@@ -104,12 +104,12 @@ func (p *Program) read(in io.Reader, checksum string) error {
 		return err
 	}
 	if found := hex.EncodeToString(whole.Sum(nil)); checksum != "" && !strings.EqualFold(found, checksum) {
-		return fmt.Errorf("the file's checksum is %s, but --sha256 is %s: download it again", found, checksum)
+		return fmt.Errorf("the file's checksum is %s, but should be %s: download it again", found, checksum)
 	}
 	p.SHA256 = hex.EncodeToString(own.Sum(nil))
 	header, err := elf.NewFile(p.file)
 	if err != nil {
-		return errors.New("the file is neither a Linux binary nor a release's .tar.gz; install a .deb or .rpm with the package manager")
+		return errors.New("the file is neither a Linux binary nor a release's .tar.gz or .deb; install an .rpm with the package manager")
 	}
 	if p.Arch = architectures[header.Machine]; p.Arch == "" {
 		return fmt.Errorf("the binary is for %s; Muster runs on amd64 and arm64", header.Machine)
@@ -119,13 +119,25 @@ func (p *Program) read(in io.Reader, checksum string) error {
 
 // unpack returns the binary in an archive, or else source unchanged.
 func unpack(source *bufio.Reader) (io.Reader, error) {
-	if magic, _ := source.Peek(2); !bytes.Equal(magic, []byte{0x1f, 0x8b}) {
-		return source, nil
+	magic, _ := source.Peek(len(debMagic)) // A shorter file is no archive.
+	switch {
+	case string(magic) == debMagic:
+		return unpackDeb(source)
+	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b}):
+		return unpackGzip(source)
 	}
+	return source, nil
+}
+
+func unpackGzip(source io.Reader) (io.Reader, error) {
 	plain, err := gzip.NewReader(source)
 	if err != nil {
 		return nil, err
 	}
+	return unpackTar(plain)
+}
+
+func unpackTar(plain io.Reader) (io.Reader, error) {
 	for archive := tar.NewReader(io.LimitReader(plain, 2*maxSize)); ; {
 		entry, err := archive.Next()
 		if errors.Is(err, io.EOF) {
@@ -134,7 +146,7 @@ func unpack(source *bufio.Reader) (io.Reader, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read archive: %w", err)
 		}
-		if entry.Typeflag == tar.TypeReg && path.Base(entry.Name) == "muster" {
+		if entry.Typeflag == tar.TypeReg && path.Base(entry.Name) == "muster" && !strings.Contains(entry.Name, "completion") {
 			return archive, nil
 		}
 	}

@@ -19,8 +19,8 @@ import (
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 )
 
-// Start uploads the binaries in sources and submits a new upgrade.
-func (u *Client) Start(ctx context.Context, o order.Order, sources, checksums []string) error {
+// Start uploads the binaries in sources and submits a new upgrade. An order without a version gets that of the binaries.
+func (u *Client) Start(ctx context.Context, o order.Order, sources []release.Source) error {
 	before, err := u.Status(ctx)
 	if err != nil {
 		return err
@@ -35,18 +35,10 @@ func (u *Client) Start(ctx context.Context, o order.Order, sources, checksums []
 		}
 	}
 	o.Binaries, o.Level = map[string]order.Binary{}, before.Level
-	var programs []*release.Program
-	for i, source := range sources {
-		u.printf("Reading %s", source)
-		p, err := release.Open(ctx, source, append(checksums, make([]string, len(sources))...)[i])
-		if err != nil {
-			return fmt.Errorf("--from %s: %w", source, err)
-		}
-		defer p.Close()
-		if _, twice := o.Binaries[p.Arch]; twice {
-			return fmt.Errorf("--from %s: more than one binary for %s", source, p.Arch)
-		}
-		o.Binaries[p.Arch], programs = p.Binary, append(programs, p)
+	programs, err := u.readPrograms(ctx, &o, sources, before.Machines)
+	defer programs.close()
+	if err != nil {
+		return err
 	}
 	if err := upgradestatus.Choose(&o, before.Machines); err != nil { // fail before the upload
 		return err

@@ -116,9 +116,9 @@ func (m Machine) obstacle(o order.Order, behind string) string {
 	case o.Back: // The version may be what makes it unhealthy.
 		return ""
 	case !m.Healthy && m.Report.State != Trying:
-		return "is not healthy: run `muster health` there"
+		return "is not healthy: run `muster machine doctor " + m.Name + "`"
 	case !sent && !slices.Contains(m.Report.Present, o.Version):
-		return fmt.Sprintf("does not have version %s: specify a binary for %s with --from", o.Version, m.Report.Arch)
+		return fmt.Sprintf("does not have version %s: specify a binary for %s, or the release's directory", o.Version, m.Report.Arch)
 	case !m.Server && behind != "":
 		return "would be upgraded before server " + behind + ": servers are upgraded first"
 	}
