@@ -101,7 +101,7 @@ of its lifetime, and the CA in its last year.
 
 Certificates are valid for one year. Servers and nodes renew theirs automatically when
 a third of that time is left. A server also renews the kubeconfig in its data
-directory, but you must renew copies of that file yourself.`,
+directory. Commands that use a copy of that file renew the copy after four months.`,
 		Example: `  sudo muster certificate list
   muster certificate list --kubeconfig admin.kubeconfig -o json`,
 		Args: cmdline.NoArgs,

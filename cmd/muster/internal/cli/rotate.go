@@ -12,10 +12,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/rotate"
-	"github.com/musterhq/muster/internal/security/pki"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -237,21 +237,17 @@ func newRotateKubeconfig() *cobra.Command {
 for one from the new CA, with the same user, groups and expiry. A token is unchanged.
 
 Run the command again after the rotation has finished to remove the old CA from the
-file.`,
+file. For an administrator's certificate, any command that uses the cluster does both.`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return flags.rotation(func(cluster rotationv1.RotationServiceClient, _ *sdk.Client) error {
-				key, request, err := pki.NewRequest()
-				if err != nil {
-					return err
-				}
 				ctx, cancel := context.WithTimeout(c.Context(), grpccall.Timeout)
 				defer cancel()
-				got, err := cluster.Exchange(ctx, &rotationv1.ExchangeRequest{CsrDer: request})
+				renewal, err := follow.Exchange(ctx, cluster)
 				if err != nil {
 					return grpccall.Wrap("update kubeconfig", rotate.Explain(err))
 				}
-				files, err := kubeconfig.Renewal{CA: got.GetCaPem(), Certificate: got.GetCertificatePem(), Key: key}.Apply(flags.Kubeconfig, flags.Context)
+				files, err := renewal.Apply(flags.Kubeconfig, flags.Context)
 				if err != nil {
 					return fmt.Errorf("update kubeconfig: %w", err)
 				}

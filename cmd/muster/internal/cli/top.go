@@ -138,6 +138,7 @@ func connectMetrics(ctx context.Context, flags *cmdline.AccessFlags) (top.Client
 	if err := access.CheckDates(); err != nil {
 		return top.Client{}, "", err
 	}
+	flags.Follow(access)
 	client, err := access.HTTPClient(ctx)
 	return top.Client{HTTP: client, Server: access.Server}, access.Namespace, err
 }

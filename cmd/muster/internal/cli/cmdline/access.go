@@ -103,6 +103,9 @@ func (f *AccessFlags) DialTo(access kubeconfig.Access) (*sdk.Client, error) {
 	}
 	config.UserAgent = clientinfo.NewCommand(config.UserAgent)
 	config.StatsHandler = callTracerFor(f.command)
+	if watch := f.Follow(access); watch != nil {
+		config.Answered = watch.Answered
+	}
 	return sdk.Dial(config)
 }
 
@@ -116,8 +119,11 @@ func (f *AccessFlags) ReportWaiting(access kubeconfig.Access, inUse func() strin
 	}()
 }
 
-// warnExpiring warns if the kubeconfig's certificate expires soon.
+// warnExpiring warns if the kubeconfig's certificate expires soon, and will not be renewed automatically.
 func (f *AccessFlags) warnExpiring(access kubeconfig.Access) {
+	if f.Follow(access).Renews() {
+		return
+	}
 	if now := time.Now(); access.KeyPair != nil && pki.NeedsExpiryWarning(access.KeyPair.Leaf(), now) {
 		_, _ = fmt.Fprintf(f.command.ErrOrStderr(), "Warning: the certificate in %s %s: run `muster certificate renew`\n", access.File, pki.DescribeExpiry(access.KeyPair.Leaf().NotAfter, now))
 	}

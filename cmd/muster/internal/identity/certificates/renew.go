@@ -2,20 +2,17 @@ package certificates
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"time"
 
-	"google.golang.org/grpc/status"
-
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/datadir"
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
-	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -130,10 +127,6 @@ func (r Renewer) renewedPair(ctx context.Context, access kubeconfig.Access) (*pk
 	if err := access.CheckDates(); err != nil {
 		return nil, err
 	}
-	key, request, err := pki.NewRequest()
-	if err != nil {
-		return nil, err
-	}
 	client, err := sdk.Dial(access.Client())
 	if err != nil {
 		return nil, err
@@ -141,13 +134,5 @@ func (r Renewer) renewedPair(ctx context.Context, access kubeconfig.Access) (*pk
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, signTimeout)
 	defer cancel()
-	var response *credentialv1.RenewCertificateResponse
-	err = access.CallUpgraded(client, func(client *sdk.Client) (err error) {
-		response, err = credentialv1.NewCredentialServiceClient(client.Conn()).RenewCertificate(ctx, &credentialv1.RenewCertificateRequest{CsrDer: request})
-		return err
-	})
-	if err != nil {
-		return nil, errors.New(status.Convert(err).Message())
-	}
-	return pki.NewKeyPair(response.GetCertificatePem(), key, response.GetCaPem())
+	return follow.Renew(ctx, access, client)
 }

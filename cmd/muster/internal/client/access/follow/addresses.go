@@ -40,7 +40,7 @@ func (p planner) ownerOf(address string) string {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.record.Members)) {
-		if slices.Contains(p.record.Members[name], address) || slices.Contains(p.record.Members[name], atPort(address, memberaddr.GRPCPort)) {
+		if known := p.record.Members[name]; slices.Contains(known, address) || slices.Contains(known, atPort(address, memberaddr.GRPCPort)) {
 			return name
 		}
 	}
@@ -166,24 +166,31 @@ func (p planner) next(kubectlResponds bool) kubeconfig.Record {
 	if kubectlResponds && slices.ContainsFunc(p.members, isOwner) {
 		return next
 	}
-	candidates := p.kubectlCandidates(next)
+	candidates := p.kubectlCandidates(next, owner != "")
 	responses := p.probe(candidates)
-	for _, address := range candidates {
-		if m := p.memberWith(responses[address]); m == nil || !isUsable(m) {
-			continue
-		}
-		if address != current {
-			access := endpoints.Through(kubeconfig.Access{}, "https://"+address, responses[address])
-			next.Server, next.ServerName = access.Server, access.ServerName
-		}
-		break
+	at := slices.IndexFunc(candidates, func(address string) bool {
+		m := p.memberWith(responses[address])
+		return m != nil && isUsable(m)
+	})
+	// An address that the record no longer lists must not stay, because it would then look like the user's choice.
+	if at < 0 && owner == "" && len(candidates) > 0 {
+		at = 0
+	}
+	if at < 0 || candidates[at] == current {
+		return next
+	}
+	next.Server, next.ServerName = "https://"+candidates[at], endpoints.AnyServer
+	if certificate := responses[candidates[at]]; certificate != nil {
+		next.ServerName = endpoints.Through(kubeconfig.Access{}, next.Server, certificate).ServerName
 	}
 	return next
 }
 
-// kubectlCandidates returns the addresses that kubectl could use, beginning with its current address.
-func (p planner) kubectlCandidates(next kubeconfig.Record) []string {
-	candidates := []string{kubectlAddress(p.record)}
+// kubectlCandidates returns the addresses that kubectl could use, in the order of preference.
+func (p planner) kubectlCandidates(next kubeconfig.Record, withCurrent bool) (candidates []string) {
+	if withCurrent {
+		candidates = append(candidates, kubectlAddress(p.record))
+	}
 	add := func(address string) {
 		if address != "" && !slices.Contains(candidates, address) {
 			candidates = append(candidates, address)

@@ -87,7 +87,7 @@ func listWithLeader(ctx context.Context, client *sdk.Client) (*clusterv1.ListMem
 		if err != nil && status.Code(err) != codes.Unavailable {
 			return nil, grpccall.Wrap("list members", err)
 		}
-		if slices.ContainsFunc(list.GetMembers(), (*clusterv1.Member).GetLeader) {
+		if hasLeader(list) {
 			return list, nil
 		}
 		if !wait.Sleep(ctx, 200*time.Millisecond) {

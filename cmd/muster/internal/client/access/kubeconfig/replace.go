@@ -49,8 +49,12 @@ func (r Renewal) Apply(path, name string) ([]string, error) {
 	}
 	if had, err := content(cluster.CertificateAuthorityData, cluster.CertificateAuthority); err != nil || !bytes.Equal(had, r.CA) {
 		changes[cluster.LocationOfOrigin] = append(changes[cluster.LocationOfOrigin], func(c *clientcmdapi.Config) {
-			if cluster := c.Clusters[context.Cluster]; cluster != nil {
-				cluster.CertificateAuthority, cluster.CertificateAuthorityData = "", r.CA
+			for name, other := range c.Clusters {
+				// Another address of the same cluster may share the user, whose new certificate needs the new CA.
+				_, isOurs := recordOf(other)
+				if name == context.Cluster || (isOurs && len(had) > 0 && bytes.Equal(other.CertificateAuthorityData, had)) {
+					other.CertificateAuthority, other.CertificateAuthorityData = "", r.CA
+				}
 			}
 		})
 	}

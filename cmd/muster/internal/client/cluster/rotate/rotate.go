@@ -32,7 +32,7 @@ var Keys = []Key{{
 certificates to them. This command locks out no client. Afterwards, each user updates
 their kubeconfig (muster rotate kubeconfig), and muster rotate finish drops the old CA.`,
 	next: `Both CAs are trusted until you finish the rotation. To continue:
-  1. muster rotate kubeconfig         for every kubeconfig, including yours
+  1. muster rotate kubeconfig         for every other kubeconfig; the next step updates yours
   2. muster rotate finish --dry-run   lists the pods that may need a restart
   3. muster rotate finish`,
 	after: "Create a new backup. `muster rotate kubeconfig` removes the old CA from a kubeconfig.",
