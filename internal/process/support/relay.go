@@ -55,7 +55,7 @@ func (c *Caller) Relay(ctx context.Context, member *supportv1.RelayRequest) (*su
 	defer cancel()
 	report, err := supportv1.NewSupportServiceClient(conn).Report(ctx, &supportv1.ReportRequest{}, grpc.MaxCallRecvMsgSize(MaxReportBytes))
 	if status.Code(err) == codes.Unimplemented { // passing it on would mean that this server cannot relay
-		return nil, status.Error(codes.FailedPrecondition, "the member runs a version that keeps no log for support dumps: run journalctl there")
+		return nil, status.Error(codes.FailedPrecondition, "the member runs a version that keeps no log for support dumps: run `muster machine logs MACHINE`")
 	}
 	if err != nil {
 		return nil, err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -58,7 +57,7 @@ func printMembers(out io.Writer, response *clusterv1.ListMembersResponse) error 
 		if m.GetVoter() {
 			voters++
 		}
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.GetId(), roleOf(m), stateOf(m), contactOf(m), lagOf(m),
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.GetId(), memberclient.Role(m), orDash(memberclient.State(m)), contactOf(m), lagOf(m),
 			orDash(m.GetVersion()), levelOf(m), hashOf(m), m.GetRaftAddress(), orDash(m.GetApiAddress()), orDash(m.GetRestAddress()))
 	}
 	if !led {
@@ -103,25 +102,6 @@ func stateHashesMatch(members []*clusterv1.Member) bool {
 		}
 	}
 	return true
-}
-
-func roleOf(m *clusterv1.Member) string {
-	switch {
-	case m.GetLeader():
-		return "leader"
-	case m.GetVoter():
-		return "voter"
-	case m.GetAwaitsThird():
-		return "waiting"
-	}
-	return "non-voter"
-}
-
-func stateOf(m *clusterv1.Member) string {
-	if m.GetState() == clusterv1.MemberState_MEMBER_STATE_UNSPECIFIED {
-		return "-"
-	}
-	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(m.GetState().String(), "MEMBER_STATE_")), "_", "-")
 }
 
 func contactOf(m *clusterv1.Member) string {

@@ -12,7 +12,8 @@ import (
 // nextSteps says, for each troubleshooting command, where to continue.
 var nextSteps = map[string]string{
 	"status": "Next: `muster explain` diagnoses one pod, Service or Ingress, and `muster health`\n" +
-		"checks the components on one machine.",
+		"checks the components on one machine. From your own computer, use\n" +
+		"`muster machine doctor` and `muster machine logs`.",
 	"health": "Next: `muster doctor` checks this machine's kernel, ports and network, and suggests\n" +
 		"fixes. For the whole cluster, start with `muster status`.",
 	"doctor": "Next: `muster explain` diagnoses one pod, Service or Ingress. For the whole cluster,\n" +

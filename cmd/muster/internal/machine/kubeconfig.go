@@ -35,7 +35,7 @@ func checkKubeconfig(path string) error {
 // parseCredentials takes only the cluster's name and the certificates from a machine's kubeconfig. Anything else
 // could run a program or read a file on this computer.
 func parseCredentials(content []byte) (kubeconfig.Access, error) {
-	invalid := errors.New("the server returned no valid kubeconfig: run `muster doctor` there")
+	invalid := errors.New("the server returned no valid kubeconfig: run `muster machine doctor` for it")
 	config, err := clientcmd.Load(content)
 	if err != nil || config.Contexts[config.CurrentContext] == nil {
 		return kubeconfig.Access{}, invalid

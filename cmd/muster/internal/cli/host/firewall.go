@@ -169,7 +169,7 @@ func reportFirewall(out io.Writer, plan firewall.Plan) error {
 	} else if len(plan.Changes) == 0 {
 		_, _ = fmt.Fprintln(out, "Nothing to change: no active firewall drops Muster's traffic by default.")
 	}
-	_, _ = fmt.Fprintln(out, "To test the traffic itself, run `muster doctor` on each machine.")
+	_, _ = fmt.Fprintln(out, "To test the traffic itself, run `muster doctor` on each machine, or `muster machine doctor`.")
 	return errors.Join(unsaved...)
 }
 

@@ -23,7 +23,7 @@ func NetworkFault(node string, seen *agentv1.InspectServiceResponse) string {
 			return blocked(node, p.GetError())
 		}
 		if p.GetError() != "" {
-			return fmt.Sprintf("the pod network between nodes %s and %s is broken (%s); `muster doctor` on %[1]s tests every node", node, p.GetNode(), p.GetError())
+			return fmt.Sprintf("the pod network between nodes %s and %s is broken (%s); `muster machine doctor %[1]s` tests every node", node, p.GetNode(), p.GetError())
 		}
 	}
 	return ""
@@ -115,7 +115,7 @@ func (f *Facts) anyEndpoint(match func(*agentv1.ServiceRoute, *agentv1.RouteEndp
 func (f *Facts) addressFails(*Explanation) string {
 	for _, r := range f.Seen.GetRoutes() {
 		if r.GetError() != "" {
-			return fmt.Sprintf("the pods accept connections, but node %s cannot connect to %s (%s): run `muster doctor` on that node, and check its firewall", f.Node, r.GetAddress(), r.GetError())
+			return fmt.Sprintf("the pods accept connections, but node %s cannot connect to %s (%s): run `muster machine doctor %[1]s`, and check the node's firewall", f.Node, r.GetAddress(), r.GetError())
 		}
 	}
 	return ""

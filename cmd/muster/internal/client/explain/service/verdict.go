@@ -157,7 +157,7 @@ func (f *Facts) notApplied(*Explanation) string {
 			if r != f.route(protocolOf(p), host, portOf(p, r.GetNodePort()), r.GetNodePort()) || sameEndpoints(want, r.GetEndpoints()) {
 				continue
 			}
-			return fmt.Sprintf("node %s does not forward %s to these endpoints, but to %s. If this persists for more than a few seconds, check the agent's log (`journalctl -u 'muster*'`)",
+			return fmt.Sprintf("node %s does not forward %s to these endpoints, but to %s. If this persists for more than a few seconds, check the agent's log (`muster machine logs %[1]s`)",
 				f.Node, r.GetAddress(), list(r.GetEndpoints()))
 		}
 	}

@@ -18,7 +18,7 @@ import (
 
 const dnsTimeout = 2 * time.Second
 
-const dnsRemedy = "Start the agent. If it is running, check its log: journalctl -u 'muster*'"
+const dnsRemedy = "Start the agent. If it is running, check its log: journalctl -u 'muster*', or muster machine logs MACHINE"
 
 // readDNS resolves the API's name with this node's DNS server. It takes the address from the node's own
 // interface, so that it never queries another host.

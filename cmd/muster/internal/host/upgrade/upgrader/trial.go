@@ -174,7 +174,7 @@ func (u *upgrader) checkServices(ctx context.Context, version string) (pids stri
 		case err != nil:
 			return "", false, err
 		case pid == 0:
-			return "", true, fmt.Errorf("%s keeps exiting; see `journalctl -u %[1]s`", service)
+			return "", true, fmt.Errorf("%s keeps exiting; see `muster machine logs MACHINE`", service)
 		case !runs:
 			return pids, false, fmt.Errorf("%s runs another binary; its unit must start %s", service, u.Layout.Link())
 		}
