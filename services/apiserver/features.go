@@ -162,6 +162,7 @@ func (s *Server) wireImageRegistry() (err error) {
 	s.features.images, err = imageregistry.New(imageregistry.Config{
 		Dir: filepath.Join(s.config.DataDir, "images"), Replica: s.replica, Peers: s.cluster.RESTAddresses,
 		Client: &http.Client{Transport: direct}, Logger: s.config.Logger,
+		Name: s.config.Name, Journal: s.features.journal, Floor: s.imagesFloor(),
 		Allowed: func(user access.User, r *http.Request) bool {
 			allowed, _ := s.authorizer.Decide(auth.Request{User: user, Verb: strings.ToLower(r.Method), Path: r.URL.Path})
 			return allowed
