@@ -90,6 +90,9 @@ func (c *Collector) collect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := c.removeOldBuilds(ctx, now); err != nil {
+		c.logger.Warn("removing old builds failed", "error", err)
+	}
 	disk, err := c.node.ImageDisk(ctx)
 	if err != nil {
 		return err
