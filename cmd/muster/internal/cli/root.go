@@ -40,7 +40,9 @@ func Main(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	cmdline.RejectUnknownShells(root)
-	command, err := root.ExecuteContextC(ctx)
+	commandCtx, follower := cmdline.WithFollower(ctx)
+	command, err := root.ExecuteContextC(commandCtx)
+	defer follower.Finish(command)
 	if !cmdline.IsUsage(err) && ctx.Err() == nil {
 		defer printNextStep(command, stderr)
 	}
