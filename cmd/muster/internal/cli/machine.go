@@ -21,7 +21,8 @@ The command inspects all machines before it changes any, and ends when all are R
 After an error or an interruption, run the same command again to continue.`
 
 func newMachine() *cobra.Command {
-	c := &cobra.Command{Use: "machine", SuggestFor: []string{"ssh"}, Short: "Create a cluster or add machines over SSH"}
+	c := withDefault(newMachineList, &cobra.Command{Use: "machine", SuggestFor: []string{"ssh"}, Short: "Create a cluster, and manage its machines over SSH"})
+	c.AddCommand(newMachineDoctor(), newMachineLogs())
 	c.AddCommand(newMachineInit(), newMachineAdd())
 	return c
 }
