@@ -30,7 +30,7 @@ func TestLifeCycle(t *testing.T) {
 	l.checkTraffic(t, "first", "node")
 
 	l.laptop.Wait(t, "muster upgrade status >status; ! grep 'no upgrader' status")
-	if err := l.run(t, "muster upgrade $(newer/muster version | awk '{print $2}') --from newer/muster"); err != nil {
+	if err := l.run(t, "muster upgrade http://127.0.0.1:8000"); err != nil {
 		t.Fatal(err)
 	}
 	l.fails(t, "add second", "the cluster runs Muster \"v9.")
