@@ -11,11 +11,15 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/internal/security/pki"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
+	"github.com/musterhq/muster/services/apiserver/internal/features/clustersettings"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/autobackup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/instant"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/restore"
@@ -30,6 +34,10 @@ func (s *Server) wireBackups() (err error) {
 		Settings: s.config.Backups, Name: s.config.Name, ClusterID: s.config.ClusterID, DataDir: s.config.DataDir, Replica: s.replica,
 		KeyFiles: s.config.KeyFiles,
 		Members:  s.memberNames,
+		Cluster: autobackup.Cluster{
+			Live: s.config.Settings, Loaded: s.features.settings.Loaded(), Read: clustersettings.Read, Update: s.features.settings.Update,
+			Peers: s.backupPeers,
+		},
 		Data: autobackup.Volumes{
 			Backup:      volumeAgents{s.agents}.backUp,
 			Capture:     instant.Coordinator{Agents: s.agents, Logger: s.config.Logger.With("component", "backup")}.Capture,
@@ -43,6 +51,24 @@ func (s *Server) wireBackups() (err error) {
 		return err
 	}
 	return s.config.Metrics.Register(s.features.backups)
+}
+
+// backupPeers returns the other servers, for the test of a destination.
+func (s *Server) backupPeers(ctx context.Context) (peers []autobackup.Peer, err error) {
+	listed, err := s.cluster.ListMembers(ctx, &clusterv1.ListMembersRequest{WithState: true})
+	for _, m := range listed.GetMembers() {
+		if m.GetId() == s.config.Name {
+			continue
+		}
+		peer := autobackup.Peer{Name: m.GetId()}
+		if m.GetState() != clusterv1.MemberState_MEMBER_STATE_UNREACHABLE {
+			peer.Connect = func() (*grpc.ClientConn, error) {
+				return join.Connect(m.GetApiAddress(), s.config.KeyPair.PeerTLS(pki.IsServer, "h2"), s.config.Dial)
+			}
+		}
+		peers = append(peers, peer)
+	}
+	return peers, err
 }
 
 // recordBackupEvent records a warning event about this server. Like node events, it is in the default
@@ -70,8 +96,8 @@ type ClusterRestore = restore.Cluster
 func (s *Server) wireRestores() {
 	s.features.restores = restore.New(restore.Config{
 		Name: s.config.Name, DataDir: s.config.DataDir, ClusterID: s.config.ClusterID, Replica: s.replica, Objects: s.objects,
-		Nodes:       volumeAgents{s.agents},
-		Destination: s.features.backups.Destination(), Keys: autobackup.RecoveryKeys,
+		Nodes:        volumeAgents{s.agents},
+		Destinations: s.features.backups, Keys: autobackup.RecoveryKeys,
 		Inherits: func(server string) bool {
 			return s.replica.IsLeader() && !slices.Contains(s.memberNames(), server)
 		},

@@ -75,15 +75,7 @@ on standard input. The URL is stored in a Secret in kube-system, and is never sh
 				return err
 			}
 			return flags.call(c, "add receiver", deliveryTimeout, func(ctx context.Context, service alertsv1.AlertServiceClient) error {
-				added, err := service.AddReceiver(ctx, request)
-				if err == nil {
-					printAdded(c, added, request.GetSkipTest())
-					if request.GetIncludeLog() && !added.GetReceiver().GetIncludeLog() {
-						_, _ = fmt.Fprintln(c.ErrOrStderr(), "Warning: the server has an older version, and has ignored --include-log.")
-					}
-					warnOfMissingNamespaces(ctx, c.ErrOrStderr(), service, request.GetNamespaces())
-				}
-				return err
+				return addReceiver(ctx, c, service, request)
 			})
 		},
 	}
@@ -98,6 +90,20 @@ on standard input. The URL is stored in a Secret in kube-system, and is never sh
 		"add the last log line of a failing container to this receiver's messages; a log may contain secrets")
 	c.Flags().BoolVar(&request.SkipTest, "skip-test", false, "add the receiver without sending a test message")
 	return c
+}
+
+// addReceiver tests and adds a receiver, and prints the result.
+func addReceiver(ctx context.Context, c *cobra.Command, service alertsv1.AlertServiceClient, request *alertsv1.AddReceiverRequest) error {
+	added, err := service.AddReceiver(ctx, request)
+	if err != nil {
+		return err
+	}
+	printAdded(c, added, request.GetSkipTest())
+	if request.GetIncludeLog() && !added.GetReceiver().GetIncludeLog() {
+		_, _ = fmt.Fprintln(c.ErrOrStderr(), "Warning: the server has an older version, and has ignored --include-log.")
+	}
+	warnOfMissingNamespaces(ctx, c.ErrOrStderr(), service, request.GetNamespaces())
+	return nil
 }
 
 func completeReceiver(c *cobra.Command, request *alertsv1.AddReceiverRequest, args []string, caFile string) error {

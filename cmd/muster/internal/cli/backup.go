@@ -24,23 +24,22 @@ func newBackup() *cobra.Command {
 	c := withDefault(newBackupStatus, &cobra.Command{
 		Use:        "backup",
 		SuggestFor: []string{"restore", "etcd-snapshot"},
-		Short:      "Take, list and restore backups, and fetch their recovery key",
+		Short:      "Set up, take, list and restore backups",
 		Long: `By default, the servers back up the cluster twice a day and keep backups for a month. Each
-server writes to the backups directory in its data directory, or to the directory or
-S3 bucket in its --backup-to flag. Every backup is verified by a test restore before
-an older backup is deleted.
+server writes to its own disk until you choose a destination with muster backup setup.
+Every backup is verified by a test restore before an older backup is deleted.
 
-A backup contains all objects, the CA and the cluster's other keys. If
---backup-to is set, it also contains the data of local volumes and the images of the
+A backup contains all objects, the CA and the cluster's other keys. With a
+destination, it also contains the data of local volumes and the images of the
 built-in registry.
 
 Backups are encrypted with the cluster's recovery key. Fetch the key once, and store
 it somewhere that survives the loss of all servers.`,
-		Example: `  # Check that backups are current and restorable
-  muster backup status
+		Example: `  # Back up to S3, and save the recovery key
+  muster backup setup s3://backups/prod --backup-s3-region eu-central-1
 
-  # Fetch the recovery key
-  muster backup key recovery.key
+  # Check that backups are current and restorable
+  muster backup status
 
   # Take a backup before a risky change
   muster backup now
@@ -49,7 +48,7 @@ it somewhere that survives the loss of all servers.`,
   muster restore shop --at "2 hours ago"
   muster backup restore-cluster FILE`,
 	})
-	c.AddCommand(newBackupList(), newBackupNow(), newBackupSave(), newBackupInspect(), newBackupKey(), newBackupRestore(), newBackupHostPath())
+	c.AddCommand(newBackupSetup(), newBackupList(), newBackupNow(), newBackupSave(), newBackupInspect(), newBackupKey(), newBackupRestore(), newBackupHostPath())
 	return c
 }
 
@@ -82,8 +81,8 @@ restore, and the time of the next backup. List every volume and host path that t
 backups do not cover, and why, including the PVCs that wait for a restore. With -o json,
 the output includes all volumes and host paths.
 
-The command exits with status 1 if a backup of the cluster or of a volume failed, or if
-a backup failed its test restore or is overdue.`,
+The command exits with status 1 if a backup of the cluster failed, if a volume has the
+status failed, or if a backup failed its test restore or is overdue.`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			s, err := flags.backupStatus(c.Context(), true)
@@ -94,7 +93,8 @@ a backup failed its test restore or is overdue.`,
 				return err
 			}
 			warnIfKeyNotFetched(c, s)
-			return backupProblems(s)
+			warnOfFallbacks(c, s)
+			return cmp.Or(backupProblems(s), failedVolumes(s))
 		},
 	}
 	flags.Add(c)
@@ -114,6 +114,9 @@ func printBackups(out io.Writer, s *backupv1.GetStatusResponse) error {
 		state, next, every := "waiting", backupTime(p.GetNext()), "on request"
 		if len(p.GetFiles()) > 0 {
 			last, state = p.GetFiles()[0], "ok"
+		}
+		if p.GetFallback() != "" {
+			state = "fallback"
 		}
 		if p.GetProblem() != "" {
 			state = "failing"
@@ -152,6 +155,14 @@ func warnIfKeyNotFetched(c *cobra.Command, s *backupv1.GetStatusResponse) {
 	}
 }
 
+func warnOfFallbacks(c *cobra.Command, s *backupv1.GetStatusResponse) {
+	for _, p := range s.GetPlaces() {
+		if p.GetFallback() != "" && p.GetFallback() != p.GetProblem() {
+			c.PrintErrf("warning: %s: %s\n", p.GetName(), p.GetFallback())
+		}
+	}
+}
+
 func backupProblems(s *backupv1.GetStatusResponse) (err error) {
 	for _, p := range s.GetPlaces() {
 		if p.GetProblem() != "" {
@@ -173,6 +184,8 @@ func newBackupList() *cobra.Command {
 Without an argument, the command lists the files that the servers found after their
 last backup. With a directory or an S3 bucket, it lists the backups of any cluster in
 that location, and does not need a running cluster.
+
+` + cmdline.AboutBucket + `
 
 You can pass any listed FILE to ` + "`muster backup inspect`" + ` or
 ` + "`muster backup restore-cluster`" + `.`,

@@ -54,15 +54,10 @@ func keyCommand(replace *bool, c *cobra.Command) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := writeKeys(c.OutOrStdout(), args[0], got); err != nil {
-				return fmt.Errorf("write recovery key: %w", err)
-			}
-			id := got.GetKeyId()
-			_, err = backupclient.Call(c.Context(), "confirm recovery key", client.ConfirmKey, &backupv1.ConfirmKeyRequest{KeyId: id})
-			if err != nil {
+			if err := saveKeys(c, client, args[0], got); err != nil {
 				return err
 			}
-			c.PrintErrf("Backups are encrypted with the recovery key %s. Store it somewhere that survives the loss of all servers.\n", id)
+			c.PrintErrf("Backups are encrypted with the recovery key %s. Store it somewhere that survives the loss of all servers.\n", got.GetKeyId())
 			if *replace {
 				c.PrintErrln("The old key still decrypts existing backups. Run `muster backup now` to take a backup with the new key.")
 			}
@@ -73,11 +68,24 @@ func keyCommand(replace *bool, c *cobra.Command) *cobra.Command {
 	return c
 }
 
-func writeKeys(stdout io.Writer, path string, got *backupv1.GetKeyResponse) error {
-	var keys []backup.Key
+// saveKeys writes the keys, and then tells the cluster that they are saved.
+func saveKeys(c *cobra.Command, client backupv1.BackupServiceClient, path string, got *backupv1.GetKeyResponse) error {
+	if err := writeKeys(c.OutOrStdout(), path, got); err != nil {
+		return fmt.Errorf("write recovery key: %w", err)
+	}
+	_, err := backupclient.Call(c.Context(), "confirm recovery key", client.ConfirmKey, &backupv1.ConfirmKeyRequest{KeyId: got.GetKeyId()})
+	return err
+}
+
+func keysOf(got *backupv1.GetKeyResponse) (keys []backup.Key) {
 	for _, key := range got.GetKeys() {
 		keys = append(keys, backup.Key(key))
 	}
+	return keys
+}
+
+func writeKeys(stdout io.Writer, path string, got *backupv1.GetKeyResponse) error {
+	keys := keysOf(got)
 	text := backup.FormatKeys(got.GetClusterId(), keys)
 	if path == "-" {
 		_, err := stdout.Write(text)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/spf13/cobra"
@@ -28,20 +29,23 @@ this command.
 To save a file on this machine instead, use ` + "`muster backup save`" + `.`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return flags.backups(func(client backupv1.BackupServiceClient) error {
-				s, err := backupclient.Now(c.Context(), client, c.OutOrStdout(), cmdline.Progress(c))
-				if s == nil {
-					return err
-				}
-				s, unread := backupclient.Call(c.Context(), "get backup status", client.GetStatus, &backupv1.GetStatusRequest{Volumes: true, HostPaths: true})
-				if unread != nil {
-					return errors.Join(err, unread)
-				}
-				defer warnIfKeyNotFetched(c, s)
-				return errors.Join(err, printVolumeBackups(c.OutOrStdout(), s))
-			})
+			return flags.backups(func(client backupv1.BackupServiceClient) error { return takeBackup(c, client) })
 		},
 	}
 	flags.Add(c)
 	return c
+}
+
+// takeBackup backs up to every destination, and prints the results.
+func takeBackup(c *cobra.Command, client backupv1.BackupServiceClient) error {
+	s, err := backupclient.Now(c.Context(), client, c.OutOrStdout(), cmdline.Progress(c))
+	if s == nil {
+		return err
+	}
+	s, unread := backupclient.Call(c.Context(), "get backup status", client.GetStatus, &backupv1.GetStatusRequest{Volumes: true, HostPaths: true})
+	if unread != nil {
+		return errors.Join(err, unread)
+	}
+	defer warnIfKeyNotFetched(c, s)
+	return errors.Join(cmp.Or(err, failedVolumes(s)), printVolumeBackups(c.OutOrStdout(), s))
 }

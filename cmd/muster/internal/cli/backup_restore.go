@@ -34,7 +34,8 @@ func newBackupRestore() *cobra.Command {
 		Long: `To get lost data back, use muster restore. This command is for the other cases: a copy in
 another namespace (--into), another cluster's backup (--key-file), and objects that are
 missing from a namespace whose data must stay (--keep-existing). It restores a namespace,
-or one PersistentVolumeClaim (PVC), from a backup in the server's destination.
+or one PersistentVolumeClaim (PVC), from a backup in the cluster's destination. To use
+a former destination, give the backup's full URL or path in --from.
 
 Each volume gets the data of the newest backup that has it, and its pods wait for that
 data. A volume is restored once a pod that uses it is scheduled, even if you interrupt

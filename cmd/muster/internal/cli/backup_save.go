@@ -39,7 +39,7 @@ unencrypted and contains no cluster keys, so store it where only you can read it
 		RunE: func(c *cobra.Command, args []string) error {
 			s.Path, s.Explicit = args[0], c.Flags().Changed("encrypt")
 			if storage.IsS3(s.Path) {
-				return cmdline.UsageError(errors.New("FILE must be a local path: to back up to S3, start the servers with --backup-to and run `muster backup now`"))
+				return cmdline.UsageError(errors.New("FILE must be a local path: to back up to S3, run `muster backup setup s3://BUCKET/PREFIX`"))
 			}
 			if err := backup.CheckReplace(s.Path); err != nil {
 				return fmt.Errorf("save snapshot: %w", err)

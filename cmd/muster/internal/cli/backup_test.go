@@ -103,7 +103,7 @@ func TestSaveEncryptsOnceTheKeyIsFetched(t *testing.T) {
 			t.Errorf("%v: the recovery key is in a file that is not encrypted", flags)
 		}
 	}
-	says(t, 2, "start the servers with --backup-to", "snapshot", "save", "s3://backups/a.snap")
+	says(t, 2, "muster backup setup", "snapshot", "save", "s3://backups/a.snap")
 	save(false, "is not encrypted")
 	save(true, "has not been fetched", "--encrypt")
 	says(t, 0, "Store it", "backup", "key", key)

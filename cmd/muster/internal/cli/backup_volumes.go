@@ -36,19 +36,38 @@ func printVolumeBackups(out io.Writer, s *backupv1.GetStatusResponse) error {
 		_, _ = fmt.Fprintln(w, "\nVOLUME\tSTATUS\tLAST BACKUP\tREASON")
 	}
 	for _, v := range uncovered {
-		name, reason := "pv/"+v.GetName(), v.GetReason()
-		if v.GetClaim() != "" {
-			name = v.GetNamespace() + "/" + v.GetClaim()
-		}
-		if v.GetHostPath() != "" {
-			name = printable.Escape(v.GetName())
-		}
+		reason := v.GetReason()
 		if reason != "" && reason == s.GetVolumesInactive() { // The summary has the reason.
 			reason = "volume backups are inactive"
 		}
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", name, volumeState(v), backupTime(v.GetTaken()), cmp.Or(reason, "-"))
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", backedUpName(v), volumeState(v), backupTime(v.GetTaken()), cmp.Or(reason, "-"))
 	}
 	return w.Flush()
+}
+
+// failedVolumes returns an error if a volume has failed. Its destination need not have a problem, as when the volume
+// has lost its data since the last backup.
+func failedVolumes(s *backupv1.GetStatusResponse) error {
+	var names []string
+	for _, v := range s.GetVolumes() {
+		if v.GetState() == backupv1.VolumeState_VOLUME_STATE_FAILED {
+			names = append(names, backedUpName(v))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the backups lack the current data of %s", strings.Join(names, ", "))
+}
+
+func backedUpName(v *backupv1.Volume) string {
+	switch {
+	case v.GetHostPath() != "":
+		return printable.Escape(v.GetName())
+	case v.GetClaim() != "":
+		return v.GetNamespace() + "/" + v.GetClaim()
+	}
+	return "pv/" + v.GetName()
 }
 
 func volumeState(v *backupv1.Volume) string {

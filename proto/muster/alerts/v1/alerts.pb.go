@@ -700,7 +700,10 @@ type AddReceiverRequest struct {
 	// skip_test stores the receiver without a test message.
 	SkipTest bool `protobuf:"varint,7,opt,name=skip_test,json=skipTest,proto3" json:"skip_test,omitempty"`
 	// include_log is as in Receiver. It needs feature level 5.
-	IncludeLog    bool `protobuf:"varint,8,opt,name=include_log,json=includeLog,proto3" json:"include_log,omitempty"`
+	IncludeLog bool `protobuf:"varint,8,opt,name=include_log,json=includeLog,proto3" json:"include_log,omitempty"`
+	// replace makes the call repeatable. It overwrites a receiver with the same name. If another receiver sends
+	// all alerts to the same URL, the call only tests and returns that receiver.
+	Replace       bool `protobuf:"varint,9,opt,name=replace,proto3" json:"replace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -787,6 +790,13 @@ func (x *AddReceiverRequest) GetSkipTest() bool {
 func (x *AddReceiverRequest) GetIncludeLog() bool {
 	if x != nil {
 		return x.IncludeLog
+	}
+	return false
+}
+
+func (x *AddReceiverRequest) GetReplace() bool {
+	if x != nil {
+		return x.Replace
 	}
 	return false
 }
@@ -1787,7 +1797,7 @@ const file_muster_alerts_v1_alerts_proto_rawDesc = "" +
 	"\x06author\x18\a \x01(\tR\x06author\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd8\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf2\x01\n" +
 	"\x12AddReceiverRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x12\n" +
@@ -1799,7 +1809,8 @@ const file_muster_alerts_v1_alerts_proto_rawDesc = "" +
 	"\x02ca\x18\x06 \x01(\tR\x02ca\x12\x1b\n" +
 	"\tskip_test\x18\a \x01(\bR\bskipTest\x12\x1f\n" +
 	"\vinclude_log\x18\b \x01(\bR\n" +
-	"includeLog\"~\n" +
+	"includeLog\x12\x18\n" +
+	"\areplace\x18\t \x01(\bR\areplace\"~\n" +
 	"\x13AddReceiverResponse\x126\n" +
 	"\breceiver\x18\x01 \x01(\v2\x1a.muster.alerts.v1.ReceiverR\breceiver\x12/\n" +
 	"\x13recommend_heartbeat\x18\x02 \x01(\bR\x12recommendHeartbeat\"+\n" +

@@ -681,7 +681,10 @@ type Place struct {
 	// progress describes the running backup of volumes, if there is one.
 	Progress string `protobuf:"bytes,11,opt,name=progress,proto3" json:"progress,omitempty"`
 	// by_age is set if the destination keeps recent, daily and weekly backups. keep is then their maximum.
-	ByAge         bool `protobuf:"varint,12,opt,name=by_age,json=byAge,proto3" json:"by_age,omitempty"`
+	ByAge bool `protobuf:"varint,12,opt,name=by_age,json=byAge,proto3" json:"by_age,omitempty"`
+	// fallback is set if the destination is a server's own disk, although the cluster has or had another destination.
+	// It says what to do. Unless other servers still use such a destination, it is also reported as the problem.
+	Fallback      string `protobuf:"bytes,13,opt,name=fallback,proto3" json:"fallback,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -800,6 +803,13 @@ func (x *Place) GetByAge() bool {
 	return false
 }
 
+func (x *Place) GetFallback() string {
+	if x != nil {
+		return x.Fallback
+	}
+	return ""
+}
+
 // File is a backup.
 type File struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -900,6 +910,335 @@ func (x *File) GetVolumesSize() int64 {
 	return 0
 }
 
+// Destination is a directory of the servers or an S3 bucket, with the means to access it.
+type Destination struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// location is an absolute path, or s3://BUCKET/PREFIX. The other fields apply only to a bucket.
+	Location string `protobuf:"bytes,1,opt,name=location,proto3" json:"location,omitempty"`
+	// endpoint is a URL without a path. If it is empty, region must be a region of AWS.
+	Endpoint string `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	// region is detected from the endpoint if it is empty.
+	Region string `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
+	// addressing is "auto", "path" or "virtual-host". Empty means "auto".
+	Addressing string `protobuf:"bytes,4,opt,name=addressing,proto3" json:"addressing,omitempty"`
+	// credentials has the lines "aws_access_key_id = …" and "aws_secret_access_key = …".
+	Credentials string `protobuf:"bytes,5,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	// credential_chain makes each server get its credentials as the AWS SDKs do, instead.
+	CredentialChain bool `protobuf:"varint,6,opt,name=credential_chain,json=credentialChain,proto3" json:"credential_chain,omitempty"`
+	// ca has the PEM certificates that verify the endpoint, in place of the system's.
+	Ca            string `protobuf:"bytes,7,opt,name=ca,proto3" json:"ca,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Destination) Reset() {
+	*x = Destination{}
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Destination) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Destination) ProtoMessage() {}
+
+func (x *Destination) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Destination.ProtoReflect.Descriptor instead.
+func (*Destination) Descriptor() ([]byte, []int) {
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Destination) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *Destination) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *Destination) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Destination) GetAddressing() string {
+	if x != nil {
+		return x.Addressing
+	}
+	return ""
+}
+
+func (x *Destination) GetCredentials() string {
+	if x != nil {
+		return x.Credentials
+	}
+	return ""
+}
+
+func (x *Destination) GetCredentialChain() bool {
+	if x != nil {
+		return x.CredentialChain
+	}
+	return false
+}
+
+func (x *Destination) GetCa() string {
+	if x != nil {
+		return x.Ca
+	}
+	return ""
+}
+
+// ConfigureRequest names the cluster's new destination.
+type ConfigureRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// destination replaces the whole previous destination, including its credentials.
+	Destination *Destination `protobuf:"bytes,1,opt,name=destination,proto3" json:"destination,omitempty"`
+	// dry_run only tests the destination.
+	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfigureRequest) Reset() {
+	*x = ConfigureRequest{}
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfigureRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfigureRequest) ProtoMessage() {}
+
+func (x *ConfigureRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfigureRequest.ProtoReflect.Descriptor instead.
+func (*ConfigureRequest) Descriptor() ([]byte, []int) {
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ConfigureRequest) GetDestination() *Destination {
+	if x != nil {
+		return x.Destination
+	}
+	return nil
+}
+
+func (x *ConfigureRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+// ConfigureResponse is the result of the tests.
+type ConfigureResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// tested are the servers whose test has passed, ordered by name.
+	Tested []string `protobuf:"bytes,1,rep,name=tested,proto3" json:"tested,omitempty"`
+	// warnings describe the risks of the destination, and the servers that were not tested.
+	Warnings []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// previous are the other directories or buckets that servers used until now. Their backups stay.
+	Previous      []string `protobuf:"bytes,3,rep,name=previous,proto3" json:"previous,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfigureResponse) Reset() {
+	*x = ConfigureResponse{}
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfigureResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfigureResponse) ProtoMessage() {}
+
+func (x *ConfigureResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfigureResponse.ProtoReflect.Descriptor instead.
+func (*ConfigureResponse) Descriptor() ([]byte, []int) {
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ConfigureResponse) GetTested() []string {
+	if x != nil {
+		return x.Tested
+	}
+	return nil
+}
+
+func (x *ConfigureResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *ConfigureResponse) GetPrevious() []string {
+	if x != nil {
+		return x.Previous
+	}
+	return nil
+}
+
+// TestDestinationRequest names the destination to test.
+type TestDestinationRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// destination has an endpoint if it is a bucket.
+	Destination *Destination `protobuf:"bytes,1,opt,name=destination,proto3" json:"destination,omitempty"`
+	// marker is the name of a file that the calling server has written to the destination.
+	Marker        string `protobuf:"bytes,2,opt,name=marker,proto3" json:"marker,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestDestinationRequest) Reset() {
+	*x = TestDestinationRequest{}
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestDestinationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestDestinationRequest) ProtoMessage() {}
+
+func (x *TestDestinationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestDestinationRequest.ProtoReflect.Descriptor instead.
+func (*TestDestinationRequest) Descriptor() ([]byte, []int) {
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *TestDestinationRequest) GetDestination() *Destination {
+	if x != nil {
+		return x.Destination
+	}
+	return nil
+}
+
+func (x *TestDestinationRequest) GetMarker() string {
+	if x != nil {
+		return x.Marker
+	}
+	return ""
+}
+
+// TestDestinationResponse describes a destination that has passed the test.
+type TestDestinationResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// shared is set if the server can read the marker.
+	Shared bool `protobuf:"varint,1,opt,name=shared,proto3" json:"shared,omitempty"`
+	// on_data_disk is set for a directory on the file system of the server's data directory.
+	OnDataDisk    bool `protobuf:"varint,2,opt,name=on_data_disk,json=onDataDisk,proto3" json:"on_data_disk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestDestinationResponse) Reset() {
+	*x = TestDestinationResponse{}
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestDestinationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestDestinationResponse) ProtoMessage() {}
+
+func (x *TestDestinationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestDestinationResponse.ProtoReflect.Descriptor instead.
+func (*TestDestinationResponse) Descriptor() ([]byte, []int) {
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *TestDestinationResponse) GetShared() bool {
+	if x != nil {
+		return x.Shared
+	}
+	return false
+}
+
+func (x *TestDestinationResponse) GetOnDataDisk() bool {
+	if x != nil {
+		return x.OnDataDisk
+	}
+	return false
+}
+
 // RequestBackupRequest is empty.
 type RequestBackupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -909,7 +1248,7 @@ type RequestBackupRequest struct {
 
 func (x *RequestBackupRequest) Reset() {
 	*x = RequestBackupRequest{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[9]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -921,7 +1260,7 @@ func (x *RequestBackupRequest) String() string {
 func (*RequestBackupRequest) ProtoMessage() {}
 
 func (x *RequestBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[9]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -934,7 +1273,7 @@ func (x *RequestBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestBackupRequest.ProtoReflect.Descriptor instead.
 func (*RequestBackupRequest) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{9}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{14}
 }
 
 // RequestBackupResponse identifies the request.
@@ -949,7 +1288,7 @@ type RequestBackupResponse struct {
 
 func (x *RequestBackupResponse) Reset() {
 	*x = RequestBackupResponse{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[10]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -961,7 +1300,7 @@ func (x *RequestBackupResponse) String() string {
 func (*RequestBackupResponse) ProtoMessage() {}
 
 func (x *RequestBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[10]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -974,7 +1313,7 @@ func (x *RequestBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestBackupResponse.ProtoReflect.Descriptor instead.
 func (*RequestBackupResponse) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{10}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RequestBackupResponse) GetRequest() uint64 {
@@ -995,7 +1334,7 @@ type GetKeyRequest struct {
 
 func (x *GetKeyRequest) Reset() {
 	*x = GetKeyRequest{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[11]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1346,7 @@ func (x *GetKeyRequest) String() string {
 func (*GetKeyRequest) ProtoMessage() {}
 
 func (x *GetKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[11]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1359,7 @@ func (x *GetKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetKeyRequest) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{11}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetKeyRequest) GetReplace() bool {
@@ -1045,7 +1384,7 @@ type GetKeyResponse struct {
 
 func (x *GetKeyResponse) Reset() {
 	*x = GetKeyResponse{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[12]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1057,7 +1396,7 @@ func (x *GetKeyResponse) String() string {
 func (*GetKeyResponse) ProtoMessage() {}
 
 func (x *GetKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[12]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1070,7 +1409,7 @@ func (x *GetKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetKeyResponse) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{12}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetKeyResponse) GetKeys() []string {
@@ -1105,7 +1444,7 @@ type ConfirmKeyRequest struct {
 
 func (x *ConfirmKeyRequest) Reset() {
 	*x = ConfirmKeyRequest{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[13]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1117,7 +1456,7 @@ func (x *ConfirmKeyRequest) String() string {
 func (*ConfirmKeyRequest) ProtoMessage() {}
 
 func (x *ConfirmKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[13]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1130,7 +1469,7 @@ func (x *ConfirmKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmKeyRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmKeyRequest) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{13}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ConfirmKeyRequest) GetKeyId() string {
@@ -1149,7 +1488,7 @@ type ConfirmKeyResponse struct {
 
 func (x *ConfirmKeyResponse) Reset() {
 	*x = ConfirmKeyResponse{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[14]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1161,7 +1500,7 @@ func (x *ConfirmKeyResponse) String() string {
 func (*ConfirmKeyResponse) ProtoMessage() {}
 
 func (x *ConfirmKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[14]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1174,7 +1513,7 @@ func (x *ConfirmKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmKeyResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmKeyResponse) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{14}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{19}
 }
 
 // SaveRequest holds the preconditions of a backup.
@@ -1188,7 +1527,7 @@ type SaveRequest struct {
 
 func (x *SaveRequest) Reset() {
 	*x = SaveRequest{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[15]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1539,7 @@ func (x *SaveRequest) String() string {
 func (*SaveRequest) ProtoMessage() {}
 
 func (x *SaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[15]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1552,7 @@ func (x *SaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveRequest.ProtoReflect.Descriptor instead.
 func (*SaveRequest) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{15}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SaveRequest) GetOnlyIfFetched() bool {
@@ -1238,7 +1577,7 @@ type SaveResponse struct {
 
 func (x *SaveResponse) Reset() {
 	*x = SaveResponse{}
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[16]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1250,7 +1589,7 @@ func (x *SaveResponse) String() string {
 func (*SaveResponse) ProtoMessage() {}
 
 func (x *SaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_backup_v1_backup_proto_msgTypes[16]
+	mi := &file_muster_backup_v1_backup_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1263,7 +1602,7 @@ func (x *SaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveResponse.ProtoReflect.Descriptor instead.
 func (*SaveResponse) Descriptor() ([]byte, []int) {
-	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{16}
+	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SaveResponse) GetContent() []byte {
@@ -1331,7 +1670,7 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x128\n" +
 	"\x06policy\x18\x03 \x01(\x0e2 .muster.backup.v1.HostPathPolicyR\x06policy\"\x1b\n" +
-	"\x19SetHostPathPolicyResponse\"\xf3\x02\n" +
+	"\x19SetHostPathPolicyResponse\"\x8f\x03\n" +
 	"\x05Place\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aservers\x18\x02 \x03(\tR\aservers\x12/\n" +
@@ -1345,7 +1684,8 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\blocation\x18\n" +
 	" \x01(\tR\blocation\x12\x1a\n" +
 	"\bprogress\x18\v \x01(\tR\bprogress\x12\x15\n" +
-	"\x06by_age\x18\f \x01(\bR\x05byAge\"\xf0\x01\n" +
+	"\x06by_age\x18\f \x01(\bR\x05byAge\x12\x1a\n" +
+	"\bfallback\x18\r \x01(\tR\bfallback\"\xf0\x01\n" +
 	"\x04File\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\x05taken\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05taken\x12\x12\n" +
@@ -1354,7 +1694,31 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\vtrial_error\x18\x05 \x01(\tR\n" +
 	"trialError\x12\x18\n" +
 	"\avolumes\x18\x06 \x01(\rR\avolumes\x12!\n" +
-	"\fvolumes_size\x18\a \x01(\x03R\vvolumesSize\"\x16\n" +
+	"\fvolumes_size\x18\a \x01(\x03R\vvolumesSize\"\xda\x01\n" +
+	"\vDestination\x12\x1a\n" +
+	"\blocation\x18\x01 \x01(\tR\blocation\x12\x1a\n" +
+	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x16\n" +
+	"\x06region\x18\x03 \x01(\tR\x06region\x12\x1e\n" +
+	"\n" +
+	"addressing\x18\x04 \x01(\tR\n" +
+	"addressing\x12 \n" +
+	"\vcredentials\x18\x05 \x01(\tR\vcredentials\x12)\n" +
+	"\x10credential_chain\x18\x06 \x01(\bR\x0fcredentialChain\x12\x0e\n" +
+	"\x02ca\x18\a \x01(\tR\x02ca\"l\n" +
+	"\x10ConfigureRequest\x12?\n" +
+	"\vdestination\x18\x01 \x01(\v2\x1d.muster.backup.v1.DestinationR\vdestination\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"c\n" +
+	"\x11ConfigureResponse\x12\x16\n" +
+	"\x06tested\x18\x01 \x03(\tR\x06tested\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1a\n" +
+	"\bprevious\x18\x03 \x03(\tR\bprevious\"q\n" +
+	"\x16TestDestinationRequest\x12?\n" +
+	"\vdestination\x18\x01 \x01(\v2\x1d.muster.backup.v1.DestinationR\vdestination\x12\x16\n" +
+	"\x06marker\x18\x02 \x01(\tR\x06marker\"S\n" +
+	"\x17TestDestinationResponse\x12\x16\n" +
+	"\x06shared\x18\x01 \x01(\bR\x06shared\x12 \n" +
+	"\fon_data_disk\x18\x02 \x01(\bR\n" +
+	"onDataDisk\"\x16\n" +
 	"\x14RequestBackupRequest\"1\n" +
 	"\x15RequestBackupResponse\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\")\n" +
@@ -1386,10 +1750,12 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\x14VOLUME_STATE_PENDING\x10\x02\x12\x17\n" +
 	"\x13VOLUME_STATE_FAILED\x10\x03\x12\x19\n" +
 	"\x15VOLUME_STATE_EXCLUDED\x10\x04\x12\x1c\n" +
-	"\x18VOLUME_STATE_UNPROTECTED\x10\x052\xb9\x05\n" +
+	"\x18VOLUME_STATE_UNPROTECTED\x10\x052\x85\a\n" +
 	"\rBackupService\x12\\\n" +
 	"\tGetStatus\x12\".muster.backup.v1.GetStatusRequest\x1a#.muster.backup.v1.GetStatusResponse\"\x06\xba\xeb\x18\x02\x02\x03\x12g\n" +
-	"\rRequestBackup\x12&.muster.backup.v1.RequestBackupRequest\x1a'.muster.backup.v1.RequestBackupResponse\"\x05\xba\xeb\x18\x01\x02\x12h\n" +
+	"\rRequestBackup\x12&.muster.backup.v1.RequestBackupRequest\x1a'.muster.backup.v1.RequestBackupResponse\"\x05\xba\xeb\x18\x01\x02\x12[\n" +
+	"\tConfigure\x12\".muster.backup.v1.ConfigureRequest\x1a#.muster.backup.v1.ConfigureResponse\"\x05\xba\xeb\x18\x01\x02\x12m\n" +
+	"\x0fTestDestination\x12(.muster.backup.v1.TestDestinationRequest\x1a).muster.backup.v1.TestDestinationResponse\"\x05\xba\xeb\x18\x01\x03\x12h\n" +
 	"\rListHostPaths\x12&.muster.backup.v1.ListHostPathsRequest\x1a'.muster.backup.v1.ListHostPathsResponse\"\x06\xba\xeb\x18\x02\x02\x06\x12s\n" +
 	"\x11SetHostPathPolicy\x12*.muster.backup.v1.SetHostPathPolicyRequest\x1a+.muster.backup.v1.SetHostPathPolicyResponse\"\x05\xba\xeb\x18\x01\x02\x12R\n" +
 	"\x06GetKey\x12\x1f.muster.backup.v1.GetKeyRequest\x1a .muster.backup.v1.GetKeyResponse\"\x05\xba\xeb\x18\x01\x02\x12^\n" +
@@ -1410,7 +1776,7 @@ func file_muster_backup_v1_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_backup_v1_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_muster_backup_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_muster_backup_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_muster_backup_v1_backup_proto_goTypes = []any{
 	(HostPathPolicy)(0),               // 0: muster.backup.v1.HostPathPolicy
 	(VolumeState)(0),                  // 1: muster.backup.v1.VolumeState
@@ -1423,49 +1789,60 @@ var file_muster_backup_v1_backup_proto_goTypes = []any{
 	(*SetHostPathPolicyResponse)(nil), // 8: muster.backup.v1.SetHostPathPolicyResponse
 	(*Place)(nil),                     // 9: muster.backup.v1.Place
 	(*File)(nil),                      // 10: muster.backup.v1.File
-	(*RequestBackupRequest)(nil),      // 11: muster.backup.v1.RequestBackupRequest
-	(*RequestBackupResponse)(nil),     // 12: muster.backup.v1.RequestBackupResponse
-	(*GetKeyRequest)(nil),             // 13: muster.backup.v1.GetKeyRequest
-	(*GetKeyResponse)(nil),            // 14: muster.backup.v1.GetKeyResponse
-	(*ConfirmKeyRequest)(nil),         // 15: muster.backup.v1.ConfirmKeyRequest
-	(*ConfirmKeyResponse)(nil),        // 16: muster.backup.v1.ConfirmKeyResponse
-	(*SaveRequest)(nil),               // 17: muster.backup.v1.SaveRequest
-	(*SaveResponse)(nil),              // 18: muster.backup.v1.SaveResponse
-	(*timestamppb.Timestamp)(nil),     // 19: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 20: google.protobuf.Duration
+	(*Destination)(nil),               // 11: muster.backup.v1.Destination
+	(*ConfigureRequest)(nil),          // 12: muster.backup.v1.ConfigureRequest
+	(*ConfigureResponse)(nil),         // 13: muster.backup.v1.ConfigureResponse
+	(*TestDestinationRequest)(nil),    // 14: muster.backup.v1.TestDestinationRequest
+	(*TestDestinationResponse)(nil),   // 15: muster.backup.v1.TestDestinationResponse
+	(*RequestBackupRequest)(nil),      // 16: muster.backup.v1.RequestBackupRequest
+	(*RequestBackupResponse)(nil),     // 17: muster.backup.v1.RequestBackupResponse
+	(*GetKeyRequest)(nil),             // 18: muster.backup.v1.GetKeyRequest
+	(*GetKeyResponse)(nil),            // 19: muster.backup.v1.GetKeyResponse
+	(*ConfirmKeyRequest)(nil),         // 20: muster.backup.v1.ConfirmKeyRequest
+	(*ConfirmKeyResponse)(nil),        // 21: muster.backup.v1.ConfirmKeyResponse
+	(*SaveRequest)(nil),               // 22: muster.backup.v1.SaveRequest
+	(*SaveResponse)(nil),              // 23: muster.backup.v1.SaveResponse
+	(*timestamppb.Timestamp)(nil),     // 24: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 25: google.protobuf.Duration
 }
 var file_muster_backup_v1_backup_proto_depIdxs = []int32{
-	19, // 0: muster.backup.v1.GetStatusResponse.key_fetched:type_name -> google.protobuf.Timestamp
+	24, // 0: muster.backup.v1.GetStatusResponse.key_fetched:type_name -> google.protobuf.Timestamp
 	9,  // 1: muster.backup.v1.GetStatusResponse.places:type_name -> muster.backup.v1.Place
 	4,  // 2: muster.backup.v1.GetStatusResponse.volumes:type_name -> muster.backup.v1.Volume
 	1,  // 3: muster.backup.v1.Volume.state:type_name -> muster.backup.v1.VolumeState
-	19, // 4: muster.backup.v1.Volume.taken:type_name -> google.protobuf.Timestamp
+	24, // 4: muster.backup.v1.Volume.taken:type_name -> google.protobuf.Timestamp
 	4,  // 5: muster.backup.v1.ListHostPathsResponse.host_paths:type_name -> muster.backup.v1.Volume
 	0,  // 6: muster.backup.v1.SetHostPathPolicyRequest.policy:type_name -> muster.backup.v1.HostPathPolicy
-	20, // 7: muster.backup.v1.Place.every:type_name -> google.protobuf.Duration
+	25, // 7: muster.backup.v1.Place.every:type_name -> google.protobuf.Duration
 	10, // 8: muster.backup.v1.Place.files:type_name -> muster.backup.v1.File
-	19, // 9: muster.backup.v1.Place.next:type_name -> google.protobuf.Timestamp
-	19, // 10: muster.backup.v1.File.taken:type_name -> google.protobuf.Timestamp
-	19, // 11: muster.backup.v1.File.tried:type_name -> google.protobuf.Timestamp
-	2,  // 12: muster.backup.v1.BackupService.GetStatus:input_type -> muster.backup.v1.GetStatusRequest
-	11, // 13: muster.backup.v1.BackupService.RequestBackup:input_type -> muster.backup.v1.RequestBackupRequest
-	5,  // 14: muster.backup.v1.BackupService.ListHostPaths:input_type -> muster.backup.v1.ListHostPathsRequest
-	7,  // 15: muster.backup.v1.BackupService.SetHostPathPolicy:input_type -> muster.backup.v1.SetHostPathPolicyRequest
-	13, // 16: muster.backup.v1.BackupService.GetKey:input_type -> muster.backup.v1.GetKeyRequest
-	15, // 17: muster.backup.v1.BackupService.ConfirmKey:input_type -> muster.backup.v1.ConfirmKeyRequest
-	17, // 18: muster.backup.v1.BackupService.Save:input_type -> muster.backup.v1.SaveRequest
-	3,  // 19: muster.backup.v1.BackupService.GetStatus:output_type -> muster.backup.v1.GetStatusResponse
-	12, // 20: muster.backup.v1.BackupService.RequestBackup:output_type -> muster.backup.v1.RequestBackupResponse
-	6,  // 21: muster.backup.v1.BackupService.ListHostPaths:output_type -> muster.backup.v1.ListHostPathsResponse
-	8,  // 22: muster.backup.v1.BackupService.SetHostPathPolicy:output_type -> muster.backup.v1.SetHostPathPolicyResponse
-	14, // 23: muster.backup.v1.BackupService.GetKey:output_type -> muster.backup.v1.GetKeyResponse
-	16, // 24: muster.backup.v1.BackupService.ConfirmKey:output_type -> muster.backup.v1.ConfirmKeyResponse
-	18, // 25: muster.backup.v1.BackupService.Save:output_type -> muster.backup.v1.SaveResponse
-	19, // [19:26] is the sub-list for method output_type
-	12, // [12:19] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	24, // 9: muster.backup.v1.Place.next:type_name -> google.protobuf.Timestamp
+	24, // 10: muster.backup.v1.File.taken:type_name -> google.protobuf.Timestamp
+	24, // 11: muster.backup.v1.File.tried:type_name -> google.protobuf.Timestamp
+	11, // 12: muster.backup.v1.ConfigureRequest.destination:type_name -> muster.backup.v1.Destination
+	11, // 13: muster.backup.v1.TestDestinationRequest.destination:type_name -> muster.backup.v1.Destination
+	2,  // 14: muster.backup.v1.BackupService.GetStatus:input_type -> muster.backup.v1.GetStatusRequest
+	16, // 15: muster.backup.v1.BackupService.RequestBackup:input_type -> muster.backup.v1.RequestBackupRequest
+	12, // 16: muster.backup.v1.BackupService.Configure:input_type -> muster.backup.v1.ConfigureRequest
+	14, // 17: muster.backup.v1.BackupService.TestDestination:input_type -> muster.backup.v1.TestDestinationRequest
+	5,  // 18: muster.backup.v1.BackupService.ListHostPaths:input_type -> muster.backup.v1.ListHostPathsRequest
+	7,  // 19: muster.backup.v1.BackupService.SetHostPathPolicy:input_type -> muster.backup.v1.SetHostPathPolicyRequest
+	18, // 20: muster.backup.v1.BackupService.GetKey:input_type -> muster.backup.v1.GetKeyRequest
+	20, // 21: muster.backup.v1.BackupService.ConfirmKey:input_type -> muster.backup.v1.ConfirmKeyRequest
+	22, // 22: muster.backup.v1.BackupService.Save:input_type -> muster.backup.v1.SaveRequest
+	3,  // 23: muster.backup.v1.BackupService.GetStatus:output_type -> muster.backup.v1.GetStatusResponse
+	17, // 24: muster.backup.v1.BackupService.RequestBackup:output_type -> muster.backup.v1.RequestBackupResponse
+	13, // 25: muster.backup.v1.BackupService.Configure:output_type -> muster.backup.v1.ConfigureResponse
+	15, // 26: muster.backup.v1.BackupService.TestDestination:output_type -> muster.backup.v1.TestDestinationResponse
+	6,  // 27: muster.backup.v1.BackupService.ListHostPaths:output_type -> muster.backup.v1.ListHostPathsResponse
+	8,  // 28: muster.backup.v1.BackupService.SetHostPathPolicy:output_type -> muster.backup.v1.SetHostPathPolicyResponse
+	19, // 29: muster.backup.v1.BackupService.GetKey:output_type -> muster.backup.v1.GetKeyResponse
+	21, // 30: muster.backup.v1.BackupService.ConfirmKey:output_type -> muster.backup.v1.ConfirmKeyResponse
+	23, // 31: muster.backup.v1.BackupService.Save:output_type -> muster.backup.v1.SaveResponse
+	23, // [23:32] is the sub-list for method output_type
+	14, // [14:23] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_muster_backup_v1_backup_proto_init() }
@@ -1479,7 +1856,7 @@ func file_muster_backup_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_backup_v1_backup_proto_rawDesc), len(file_muster_backup_v1_backup_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   17,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,6 +24,8 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	BackupService_GetStatus_FullMethodName         = "/muster.backup.v1.BackupService/GetStatus"
 	BackupService_RequestBackup_FullMethodName     = "/muster.backup.v1.BackupService/RequestBackup"
+	BackupService_Configure_FullMethodName         = "/muster.backup.v1.BackupService/Configure"
+	BackupService_TestDestination_FullMethodName   = "/muster.backup.v1.BackupService/TestDestination"
 	BackupService_ListHostPaths_FullMethodName     = "/muster.backup.v1.BackupService/ListHostPaths"
 	BackupService_SetHostPathPolicy_FullMethodName = "/muster.backup.v1.BackupService/SetHostPathPolicy"
 	BackupService_GetKey_FullMethodName            = "/muster.backup.v1.BackupService/GetKey"
@@ -42,6 +44,11 @@ type BackupServiceClient interface {
 	GetStatus(ctx context.Context, in *GetStatusRequest, opts ...grpc.CallOption) (*GetStatusResponse, error)
 	// RequestBackup requests a backup to every destination. It does not wait for the backups.
 	RequestBackup(ctx context.Context, in *RequestBackupRequest, opts ...grpc.CallOption) (*RequestBackupResponse, error)
+	// Configure tests a destination from every server that responds, and then stores it in the cluster's
+	// settings. It returns FAILED_PRECONDITION, and changes nothing, if a test fails. It requires feature level 6.
+	Configure(ctx context.Context, in *ConfigureRequest, opts ...grpc.CallOption) (*ConfigureResponse, error)
+	// TestDestination writes, reads, lists and deletes a file in a destination, from the server that handles the call.
+	TestDestination(ctx context.Context, in *TestDestinationRequest, opts ...grpc.CallOption) (*TestDestinationResponse, error)
 	// ListHostPaths returns the host paths in which workloads keep data. A node may list only its own.
 	ListHostPaths(ctx context.Context, in *ListHostPathsRequest, opts ...grpc.CallOption) (*ListHostPathsResponse, error)
 	// SetHostPathPolicy decides whether backups include a directory of a node. It requires feature
@@ -79,6 +86,26 @@ func (c *backupServiceClient) RequestBackup(ctx context.Context, in *RequestBack
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RequestBackupResponse)
 	err := c.cc.Invoke(ctx, BackupService_RequestBackup_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *backupServiceClient) Configure(ctx context.Context, in *ConfigureRequest, opts ...grpc.CallOption) (*ConfigureResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ConfigureResponse)
+	err := c.cc.Invoke(ctx, BackupService_Configure_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *backupServiceClient) TestDestination(ctx context.Context, in *TestDestinationRequest, opts ...grpc.CallOption) (*TestDestinationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TestDestinationResponse)
+	err := c.cc.Invoke(ctx, BackupService_TestDestination_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -155,6 +182,11 @@ type BackupServiceServer interface {
 	GetStatus(context.Context, *GetStatusRequest) (*GetStatusResponse, error)
 	// RequestBackup requests a backup to every destination. It does not wait for the backups.
 	RequestBackup(context.Context, *RequestBackupRequest) (*RequestBackupResponse, error)
+	// Configure tests a destination from every server that responds, and then stores it in the cluster's
+	// settings. It returns FAILED_PRECONDITION, and changes nothing, if a test fails. It requires feature level 6.
+	Configure(context.Context, *ConfigureRequest) (*ConfigureResponse, error)
+	// TestDestination writes, reads, lists and deletes a file in a destination, from the server that handles the call.
+	TestDestination(context.Context, *TestDestinationRequest) (*TestDestinationResponse, error)
 	// ListHostPaths returns the host paths in which workloads keep data. A node may list only its own.
 	ListHostPaths(context.Context, *ListHostPathsRequest) (*ListHostPathsResponse, error)
 	// SetHostPathPolicy decides whether backups include a directory of a node. It requires feature
@@ -183,6 +215,12 @@ func (UnimplementedBackupServiceServer) GetStatus(context.Context, *GetStatusReq
 }
 func (UnimplementedBackupServiceServer) RequestBackup(context.Context, *RequestBackupRequest) (*RequestBackupResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RequestBackup not implemented")
+}
+func (UnimplementedBackupServiceServer) Configure(context.Context, *ConfigureRequest) (*ConfigureResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Configure not implemented")
+}
+func (UnimplementedBackupServiceServer) TestDestination(context.Context, *TestDestinationRequest) (*TestDestinationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method TestDestination not implemented")
 }
 func (UnimplementedBackupServiceServer) ListHostPaths(context.Context, *ListHostPathsRequest) (*ListHostPathsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListHostPaths not implemented")
@@ -252,6 +290,42 @@ func _BackupService_RequestBackup_Handler(srv interface{}, ctx context.Context, 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(BackupServiceServer).RequestBackup(ctx, req.(*RequestBackupRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _BackupService_Configure_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ConfigureRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BackupServiceServer).Configure(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: BackupService_Configure_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BackupServiceServer).Configure(ctx, req.(*ConfigureRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _BackupService_TestDestination_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TestDestinationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BackupServiceServer).TestDestination(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: BackupService_TestDestination_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BackupServiceServer).TestDestination(ctx, req.(*TestDestinationRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -353,6 +427,14 @@ var BackupService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RequestBackup",
 			Handler:    _BackupService_RequestBackup_Handler,
+		},
+		{
+			MethodName: "Configure",
+			Handler:    _BackupService_Configure_Handler,
+		},
+		{
+			MethodName: "TestDestination",
+			Handler:    _BackupService_TestDestination_Handler,
 		},
 		{
 			MethodName: "ListHostPaths",

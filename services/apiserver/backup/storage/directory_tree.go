@@ -131,6 +131,17 @@ func (f *Directory) MountPoint(ctx context.Context) (string, error) {
 	})
 }
 
+// SharesDisk reports whether the directory, which need not exist, is on the file system of a path.
+func (f *Directory) SharesDisk(ctx context.Context, path string) bool {
+	mount, err := f.MountPoint(ctx)
+	if err != nil {
+		return false
+	}
+	own, err := on(ctx, f.Dir, "disk", func(string) (uint64, error) { return device(mount) })
+	other, unknown := device(path)
+	return err == nil && unknown == nil && own == other
+}
+
 // createDir durably creates a directory and its parents.
 func createDir(dir string) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {

@@ -26,6 +26,9 @@ const (
 const (
 	// BackupsTable holds each server's destination and its status.
 	BackupsTable = "_backups"
+	// BackupDestinationsTable holds the destinations that the cluster has used, with their credentials. Unencrypted
+	// backups omit it, but every restore keeps it.
+	BackupDestinationsTable = "_backupdestinations"
 	// RecoveryKeyTable holds the key that encrypts backups.
 	RecoveryKeyTable = "_recoverykey"
 	// VolumeBackupsTable holds the last backup of each volume, with its repository's password.
@@ -57,7 +60,7 @@ func (s *Service) SaveSnapshot(_ *clusterv1.SaveSnapshotRequest, stream grpc.Ser
 	if err != nil {
 		return status.Errorf(codes.Unavailable, "save snapshot: %v", err)
 	}
-	image := view.Image().Without(append(KeyTables(), RestorePasswordsTable, KeptSecretsTable)...)
+	image := view.Image().Without(append(KeyTables(), RestorePasswordsTable, KeptSecretsTable, BackupDestinationsTable)...)
 	header := snapshotfile.Header{
 		Cluster: s.config.ClusterID, Server: s.config.Name,
 		Revision: image.Revision(), Index: image.Index(), Entries: image.Entries(), Time: time.Now().UTC(),

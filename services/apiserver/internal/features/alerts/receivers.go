@@ -209,22 +209,47 @@ func (s *Service) AddReceiver(ctx context.Context, r *alertsv1.AddReceiverReques
 	if err := checkLevel(spec, view); err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
+	added := configured{spec: spec, receiver: parsed}
+	write := s.createSecret
+	if r.GetReplace() {
+		added, write = s.replacement(added, receiversIn(view))
+	}
 	// The dry run keeps a request that would be rejected from sending a test message.
-	if err := s.createSecret(ctx, spec, true); err != nil {
+	if err := write(ctx, added.spec, true); err != nil {
 		return nil, err
 	}
-	added := configured{spec: spec, receiver: parsed}
 	if !r.GetSkipTest() {
 		if err := s.sendTest(ctx, added, health{}); err != nil {
 			return nil, status.Errorf(codes.FailedPrecondition,
 				"the %s receiver was not added, because its test failed: %v", spec.Type, err)
 		}
 	}
-	if err := s.createSecret(ctx, spec, false); err != nil {
+	if err := write(ctx, added.spec, false); err != nil {
 		return nil, err
 	}
 	heartbeat := slices.ContainsFunc(append(receiversIn(view), added), func(c configured) bool { return c.spec.Type == receiver.Heartbeat })
 	return &alertsv1.AddReceiverResponse{Receiver: receiverMessage(added, health{}), RecommendHeartbeat: !heartbeat}, nil
+}
+
+// replacement returns the receiver that a repeatable request results in, and the function that stores it.
+func (s *Service) replacement(wanted configured, existing []configured) (configured, func(context.Context, receiver.Spec, bool) error) {
+	write := s.createSecret
+	for _, c := range existing {
+		getsAll := c.spec.Severity == "" && len(c.spec.Namespaces) == 0
+		if getsAll && c.spec.URL == wanted.spec.URL {
+			return c, func(context.Context, receiver.Spec, bool) error { return nil }
+		}
+		if c.spec.Name == wanted.spec.Name {
+			write = s.updateSecret
+		}
+	}
+	return wanted, write
+}
+
+func (s *Service) updateSecret(ctx context.Context, spec receiver.Spec, dryRun bool) error {
+	secret := secretOf(spec)
+	_, err := s.config.Objects.Update(ctx, s.secretTarget(secret.Name), secret, dryRun)
+	return rpc.Refused(err)
 }
 
 func (s *Service) createSecret(ctx context.Context, spec receiver.Spec, dryRun bool) error {

@@ -76,10 +76,13 @@ func (b *tracker) update(places []*backupv1.Place, now time.Time) (done bool, er
 			if idle > 2*grpccall.NoticeAfter {
 				b.printOnce(b.steps, "%s: waiting for server %s", p.GetName(), servers)
 			}
-		case p.GetProblem() != "":
+		case p.GetProblem() != "" && p.GetProblem() != p.GetFallback():
 			err = errors.Join(err, fmt.Errorf("%s: %s", p.GetName(), p.GetProblem()))
 		case len(p.GetFiles()) > 0:
 			b.printOnce(b.out, "%s: saved %s, %s; test restore succeeded", p.GetName(), p.GetFiles()[0].GetName(), bytesize.Format(p.GetFiles()[0].GetSize()))
+			if p.GetFallback() != "" {
+				b.printOnce(b.steps, "warning: %s: %s", p.GetName(), p.GetFallback())
+			}
 		}
 	}
 	return done, err

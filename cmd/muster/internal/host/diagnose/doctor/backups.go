@@ -31,7 +31,7 @@ func evaluateBackups(b *health.Backups) Finding {
 	case b == nil:
 		return Finding{}
 	case b.Status != health.OK:
-		return Finding{Status: Warning, Detail: "Backups are failing: " + strings.TrimSuffix(b.Detail, ".") + ".", Remedy: "Fix the cause, then try again: muster backup now"}
+		return Finding{Status: Warning, Detail: "Backups are failing: " + strings.TrimSuffix(b.Detail, ".") + ".", Remedy: "Fix the cause, then try again: muster backup now. To change the destination or its credentials: muster backup setup"}
 	case b.Unfetched:
 		return Finding{
 			Status: Warning, Detail: "The recovery key has not been saved, so the backups are unusable if the servers are lost.",

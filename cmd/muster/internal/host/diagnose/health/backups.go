@@ -64,8 +64,8 @@ func EvaluateBackups(status *backupv1.GetStatusResponse, server string) (Backups
 		b.Detail += fmt.Sprintf("; new backups lack the data of %d PVC(s) without a PersistentVolume, such as %s: see `muster backup`",
 			len(detached), detached[0])
 	}
-	if place.GetProblem() != "" {
-		b.Status, b.Detail = Warning, place.GetProblem()
+	if problem := cmp.Or(place.GetProblem(), place.GetFallback()); problem != "" {
+		b.Status, b.Detail = Warning, problem
 	}
 	return b, true
 }

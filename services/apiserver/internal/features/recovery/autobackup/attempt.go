@@ -85,7 +85,7 @@ func (s *Service) record(ctx context.Context, p record[destination]) error {
 
 // acquire returns the operation that takes or renews the lease.
 func (s *Service) acquire(stored record[lease]) *storev1.Operation {
-	stored.value = lease{Server: s.config.Name, Place: s.own.Place}
+	stored.value = lease{Server: s.config.Name, Place: s.target().own.Place}
 	if progress := s.progress.Load(); progress != nil {
 		stored.value.Progress = *progress
 	}
@@ -94,7 +94,8 @@ func (s *Service) acquire(stored record[lease]) *storev1.Operation {
 	return put
 }
 
-// renew renews the lease until ctx ends, or another server has taken it. An expired lease alone does not end the work.
+// renew renews the lease until ctx ends, another server has taken it, or the destination has changed. An expired lease
+// alone does not end the work. Other changes of the settings apply to the rest of the attempt.
 func (s *Service) renew(ctx context.Context) (superseded bool) {
 	interval := leaseDuration / 4
 	if s.backsUpVolumes() {
@@ -106,6 +107,10 @@ func (s *Service) renew(ctx context.Context) (superseded bool) {
 		select {
 		case <-ctx.Done():
 			return false
+		case <-s.changed:
+			if !s.followInPlace() {
+				return true
+			}
 		case <-tick.C:
 		}
 		stored := read[lease](s.config.Replica.Store().View(), leaseKey)
@@ -124,6 +129,7 @@ func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 	if !s.mounted(ctx, p) || !s.responds(ctx, p) {
 		return
 	}
+	s.rememberCurrent(ctx)
 	if task == backUp {
 		p.VolumeError = ""
 		p.Unverified = false
@@ -146,8 +152,8 @@ func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 // mounted, the backups would fill the disk below the mount point. A directory that has the last backup was moved on
 // purpose.
 func (s *Service) mounted(ctx context.Context, p *destination) bool {
-	dir, ok := s.storage.(*storage.Directory)
-	if !ok || s.config.Storage.Location == "" {
+	dir, ok := s.target().storage.(*storage.Directory)
+	if !ok || s.target().own.usesOwnDisk() {
 		return true
 	}
 	mount, err := dir.MountPoint(ctx)
@@ -155,8 +161,12 @@ func (s *Service) mounted(ctx context.Context, p *destination) bool {
 	if err == nil && last != "" && len(mount) < len(p.Mount) {
 		files, _ := dir.List(ctx, func(name string) bool { return name == last })
 		if len(files) == 0 {
-			err = fmt.Errorf("%s is not mounted, and the backup would go to the disk of %s: mount it, or change backup-to", p.Mount, mount)
+			err = fmt.Errorf("%s is not mounted, and the backup would go to the disk of %s: mount it, or choose another destination "+
+				"with `muster backup setup`", p.Mount, mount)
 		}
+	}
+	if err == nil && p.Mount == "" {
+		err = s.checkFirstMount(ctx, dir)
 	}
 	if err != nil {
 		p.Error = oneLine(err)
@@ -171,7 +181,7 @@ func (s *Service) mounted(ctx context.Context, p *destination) bool {
 func (s *Service) awaitVolumes(ctx context.Context, p *record[destination]) error {
 	done := make(chan error, 1)
 	go func() { done <- s.backUpVolumes(ctx) }()
-	wait := min(interimAfter, cmp.Or(s.own.Every, interimAfter))
+	wait := min(interimAfter, cmp.Or(s.target().own.Every, interimAfter))
 	for {
 		select {
 		case err := <-done:
@@ -183,7 +193,7 @@ func (s *Service) awaitVolumes(ctx context.Context, p *record[destination]) erro
 			return <-done
 		}
 		_ = s.record(ctx, *p) // The end of the attempt records the backup too.
-		wait = cmp.Or(s.own.Every, minVolumesTimeout)
+		wait = cmp.Or(s.target().own.Every, minVolumesTimeout)
 	}
 }
 
@@ -218,8 +228,8 @@ func (s *Service) backUpState(ctx context.Context, p *destination, task task) bo
 
 // put stores a backup of all acknowledged writes.
 func (s *Service) put(ctx context.Context, last file) (file, error) {
-	if err := s.storage.Sweep(ctx, s.ours); err != nil { // The credentials may not allow it.
-		s.logger.Debug("cleanup of unfinished backups failed", "place", s.own.Place, "error", err)
+	if err := s.target().storage.Sweep(ctx, s.ours); err != nil { // The credentials may not allow it.
+		s.logger.Debug("cleanup of unfinished backups failed", "place", s.target().own.Place, "error", err)
 	}
 	view, origin, err := s.origin(ctx)
 	if err != nil {
@@ -235,7 +245,7 @@ func (s *Service) put(ctx context.Context, last file) (file, error) {
 	key := read[backup.RecoveryKeys](view, keysKey).value.Current()
 	sum := sha256.New()
 	size := new(counter)
-	err = s.storage.Put(ctx, name.String(), func(to io.Writer) error {
+	err = s.target().storage.Put(ctx, name.String(), func(to io.Writer) error {
 		return backup.Write(io.MultiWriter(to, sum, size), key, origin, view)
 	})
 	f.Size = int64(*size)
@@ -268,7 +278,7 @@ func (s *Service) testRestore(ctx context.Context, f file) error {
 	saved, err := backup.TestRestore(backup.Source{
 		Name: f.Name,
 		Keys: RecoveryKeys(s.config.Replica.Store().View()),
-		Open: func() (io.ReadCloser, error) { return s.storage.Open(ctx, f.Name) },
+		Open: func() (io.ReadCloser, error) { return s.target().storage.Open(ctx, f.Name) },
 	}, s.scratch())
 	if err == nil && saved.SHA256 != f.SHA256 {
 		err = fmt.Errorf("%s differs from the backup that was stored under that name", f.Name)
@@ -296,7 +306,7 @@ func (s *Service) checkMemory() error {
 
 // prune removes surplus backups and records the remaining ones.
 func (s *Service) prune(ctx context.Context, p *destination) error {
-	stored, err := s.storage.List(ctx, s.ours)
+	stored, err := s.target().storage.List(ctx, s.ours)
 	if err != nil {
 		return err
 	}
@@ -305,9 +315,15 @@ func (s *Service) prune(ctx context.Context, p *destination) error {
 		name, _ := backup.ParseName(f.Name)
 		found = append(found, file{Name: f.Name, Taken: name.Time, Size: f.Size})
 	}
+	if s.detectsTwins() {
+		p.noteTwin(found)
+	}
 	p.Files = p.ordered(found)
-	for _, old := range p.surplus(s.own) {
-		if failed := s.storage.Remove(ctx, old.Name); failed != nil {
+	if p.hasTwin(s.target().own.Every) {
+		return errTwin
+	}
+	for _, old := range p.surplus(s.target().own) {
+		if failed := s.target().storage.Remove(ctx, old.Name); failed != nil {
 			err = errors.Join(err, fmt.Errorf("remove %s: %w", old.Name, failed))
 			continue
 		}
@@ -320,20 +336,20 @@ func (s *Service) prune(ctx context.Context, p *destination) error {
 // its own schedule.
 func (s *Service) ours(text string) bool {
 	name, ok := backup.ParseName(text)
-	return ok && name.Cluster == backup.ShortID(s.config.ClusterID) && (s.shared || name.Server == s.config.Name)
+	return ok && name.Cluster == backup.ShortID(s.config.ClusterID) && (s.target().shared || name.Server == s.config.Name)
 }
 
 // report logs the result of an attempt, and records an event if an administrator must act.
 func (s *Service) report(ctx context.Context, p destination) {
 	if problem := p.problem(0, false, time.Now()); problem != "" {
-		s.logger.Error("backups need attention", "place", s.own.Place, "error", problem)
-		s.warn(ctx, "BackupFailed", s.own.Place+": "+problem)
+		s.logger.Error("backups need attention", "place", s.target().own.Place, "error", problem)
+		s.warn(ctx, "BackupFailed", s.target().own.Place+": "+problem)
 		return
 	}
-	s.logger.Info("backup completed and passed its test restore", "place", s.own.Place, "file", p.last().Name, "bytes", p.last().Size)
+	s.logger.Info("backup completed and passed its test restore", "place", s.target().own.Place, "file", p.last().Name, "bytes", p.last().Size)
 	keys := read[backup.RecoveryKeys](s.config.Replica.Store().View(), keysKey).value
 	if keys.Fetched.IsZero() {
-		s.logger.Warn(backup.Reminder, "place", s.own.Place)
+		s.logger.Warn(backup.Reminder, "place", s.target().own.Place)
 		s.warn(ctx, "RecoveryKeyNotFetched", backup.Reminder)
 	}
 }
@@ -343,7 +359,7 @@ func (s *Service) warn(ctx context.Context, reason, message string) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	if err := s.config.Warn(ctx, reason, message); err != nil {
-		s.logger.Warn("recording the backup event failed", "place", s.own.Place, "error", err)
+		s.logger.Warn("recording the backup event failed", "place", s.target().own.Place, "error", err)
 	}
 }
 

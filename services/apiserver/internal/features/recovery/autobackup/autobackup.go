@@ -1,24 +1,21 @@
 // Package autobackup takes scheduled backups of the cluster, and implements BackupService.
 //
-// Each server backs up to the destination in its flags. A destination's status is stored in the state under
+// Each server backs up to the destination in the cluster's settings, or else in its flags. A destination's status is stored in the state under
 // its name, so servers with the same bucket share one schedule, each directory has its own, and restarts and
 // leader changes do not matter. A lease lets only one server work at a time, because a test restore holds a
 // second copy of the state in memory. See DESIGN.md for the data of volumes.
 package autobackup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/musterhq/muster/internal/model/level"
-	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/process/tick"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -34,30 +31,7 @@ const (
 	pollInterval = time.Second
 	// writeTimeout bounds a write to the state.
 	writeTimeout = 30 * time.Second
-	// minInterval and maxKeep limit the settings. Every file name is stored in the state.
-	minInterval = time.Minute
-	maxKeep     = 500
-	// maxVerifyMiB limits Settings.VerifyMiB to 1 TiB.
-	maxVerifyMiB = 1 << 20
 )
-
-// Settings configure backups. The zero value disables them.
-type Settings struct {
-	// Every is the interval between backups; 0 takes them only on request.
-	Every time.Duration
-	// Keep is how many backups are retained. With 0, a new destination keeps them by age, and another keeps keepRecent.
-	Keep int
-	// Storage is the destination. It defaults to "backups" in the data directory.
-	Storage storage.Config
-	// Volumes includes the data of volumes and the built-in registry, if Storage has an explicit location.
-	Volumes bool
-	// VerifyMiB is how much of the volumes' stored data each backup reads back; 0 disables that.
-	VerifyMiB int
-	// Identity returns the cluster's current CA and keys.
-	Identity func() (backup.Identity, error)
-	// Memory returns the machine's available and total memory in bytes; nil if unknown.
-	Memory func() (available, all int64, err error)
-}
 
 // Replica is the replicated store. It is safe for concurrent use. Methods with a context block until the
 // cluster responds or the context ends.
@@ -70,7 +44,10 @@ type Replica interface {
 
 // Config is what New needs.
 type Config struct {
+	// Settings are the server's flags.
 	Settings
+	// Cluster connects the service to the cluster's settings and to the other servers.
+	Cluster Cluster
 	// Name of this server, ClusterID of its cluster, and its DataDir.
 	Name, ClusterID, DataDir string
 	Replica                  Replica
@@ -89,11 +66,12 @@ type Config struct {
 type Service struct {
 	backupv1.UnimplementedBackupServiceServer
 
-	config  Config
-	storage storage.Storage // nil if backups are disabled on this server
-	own     server
-	shared  bool // other servers may write to the same destination
-	logger  *slog.Logger
+	config Config
+	logger *slog.Logger
+	// current has the settings in effect. Its destination changes only between attempts.
+	current atomic.Pointer[target]
+	// changed is closed once current may be outdated. Run uses it, or renew during an attempt.
+	changed <-chan struct{}
 	// progress describes the running backup of volumes, or is nil.
 	progress atomic.Pointer[string]
 	counted  atomic.Pointer[volumeCounts]
@@ -113,50 +91,29 @@ type Service struct {
 	}
 }
 
-// New validates the settings. Run takes the backups.
-func New(config Config) (s *Service, err error) {
-	s = &Service{config: config, clock: retention.New(nil), logger: config.Logger.With("component", "backup")}
-	explicit := config.Storage.Location != ""
-	switch {
-	case config.Identity == nil:
+// New validates the flags. Run takes the backups.
+func New(config Config) (*Service, error) {
+	s := &Service{config: config, clock: retention.New(nil), logger: config.Logger.With("component", "backup")}
+	s.current.Store(&target{})
+	if config.Identity == nil {
 		return s, nil
-	case config.Every != 0 && config.Every < minInterval:
-		return nil, badflag.Errorf("backup-every", "--backup-every %v: must be at least %v, or 0 for backups on request only", config.Every, minInterval)
-	case config.Keep < 0 || config.Keep > maxKeep:
-		return nil, badflag.Errorf("backup-keep", "--backup-keep %d: must be between 1 and %d, or 0 for the default", config.Keep, maxKeep)
-	case config.VerifyMiB < 0 || config.VerifyMiB > maxVerifyMiB:
-		return nil, badflag.Errorf("backup-verify-mib", "--backup-verify-mib %d: must be between 0 and %d", config.VerifyMiB, maxVerifyMiB)
-	case !explicit:
-		config.Storage.Location = filepath.Join(config.DataDir, backup.DefaultDirectory)
 	}
-	s.storage, err = storage.New(config.Storage)
+	flags, err := s.newTarget(config.Settings)
 	if err != nil {
-		return nil, badflag.Errorf("backup-to", "--backup-to: %w", err)
+		return nil, err
 	}
-	location := s.storage.Location()
-	s.own = server{
-		Place:       config.Name + ":" + location,
-		Location:    location,
-		Every:       config.Every,
-		Keep:        cmp.Or(config.Keep, keepRecent),
-		DefaultKeep: config.Keep == 0,
-		Volumes:     explicit && config.Volumes,
-		NoVolumes:   explicit && !config.Volumes,
-	}
-	s.shared = storage.IsS3(location)
-	if s.shared {
-		s.own.Place = location + " at " + strings.TrimRight(config.Storage.S3.Endpoint, "/")
-	}
+	s.current.Store(flags)
+	s.follow()
 	return s, nil
 }
 
 // Destination returns this server's destination, or nil if backups are disabled.
-func (s *Service) Destination() storage.Storage { return s.storage }
+func (s *Service) Destination() storage.Storage { return s.target().storage }
 
 // Run takes backups as they fall due, until ctx ends. Failures are recorded and retried, and never stop the
 // server.
 func (s *Service) Run(ctx context.Context) error {
-	if s.storage == nil {
+	if s.target().storage == nil || !s.awaitSettings(ctx) {
 		return nil
 	}
 	if err := os.RemoveAll(s.scratch()); err != nil {
@@ -164,7 +121,7 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 	for {
 		if err := s.reconcile(ctx); err != nil && ctx.Err() == nil {
-			s.logger.Debug("backups are waiting for the cluster", "place", s.own.Place, "error", err)
+			s.logger.Debug("backups are waiting for the cluster", "place", s.target().own.Place, "error", err)
 		}
 		if !tick.Wait(ctx, pollInterval) {
 			return nil
@@ -188,6 +145,11 @@ func (s *Service) reconcile(ctx context.Context) error {
 
 // step performs the next action. Its view may be stale, so every write has preconditions.
 func (s *Service) step(ctx context.Context) error {
+	select {
+	case <-s.changed:
+		s.follow()
+	default:
+	}
 	view := s.config.Replica.Store().View()
 	if view.Level() < level.Backups {
 		return nil
@@ -201,7 +163,7 @@ func (s *Service) step(ctx context.Context) error {
 		s.copyKeys(keys)
 	}
 	known := s.polled.server.refresh(view, serverKey(s.config.Name))
-	p := s.polled.destination.refresh(view, destinationKey(s.own.Place))
+	p := s.polled.destination.refresh(view, destinationKey(s.target().own.Place))
 	if known.value != s.announcement(view) || p.revision == 0 {
 		return s.announce(ctx, view, known, p)
 	}
@@ -219,7 +181,7 @@ func (s *Service) step(ctx context.Context) error {
 		return s.releaseIfUnused(ctx, held, uptime)
 	}
 	request := read[struct{}](view, requestKey).revision
-	task, at := p.value.next(s.own.Every, request, s.config.Name, now)
+	task, at := p.value.next(s.target().own.Every, request, s.config.Name, now)
 	if task == nothing || at.After(now) {
 		return nil
 	}
@@ -242,7 +204,7 @@ func (s *Service) releaseIfUnused(ctx context.Context, held record[lease], uptim
 
 // announcement returns this server's settings, without the fields that the cluster's feature level does not allow.
 func (s *Service) announcement(view state.View) server {
-	own := s.own
+	own := s.target().own
 	own.DefaultKeep = own.DefaultKeep && view.Level() >= level.Moments
 	return own
 }
@@ -256,7 +218,7 @@ func (s *Service) announce(ctx context.Context, view state.View, known record[se
 		p.value.ByAge = view.Level() >= level.Moments
 	}
 	operations := []*storev1.Operation{known.put(), p.put()}
-	used := map[string]bool{s.own.Place: true}
+	used := map[string]bool{s.target().own.Place: true}
 	members := s.servers(view)
 	for name, other := range all[server](view, serversSpace) {
 		if name == s.config.Name {

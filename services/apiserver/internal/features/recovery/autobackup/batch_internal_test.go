@@ -128,7 +128,7 @@ func TestFailedHookFailsItsGroup(t *testing.T) {
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.now(s)
 		w.expect(s, "a=FAILED b=PROTECTED")
-		failure := volumeFailures(w.store.View(), s.own.Place)
+		failure := volumeFailures(w.store.View(), s.target().own.Place)
 		if got := w.outcome("a", "b"); got != "a! b~" || oneLine(failure) != "shop/a: the dump failed" {
 			t.Error(got, failure)
 		}

@@ -45,7 +45,7 @@ func (s *Service) RestoreFailed(ctx context.Context, data backup.Volume, cause e
 		case readVolume(view, v.Key()).value.Damage != nil:
 		case opened && v.Snapshot == data.Snapshot:
 			s.recordDamage(ctx, v, cause)
-		case v.Place == s.own.Place, opened && v.Location == s.own.Location:
+		case v.Place == s.target().own.Place, opened && v.Location == s.target().own.Location:
 			s.inspect(ctx, v, cause)
 		}
 	}
@@ -71,7 +71,7 @@ func (s *Service) checkSnapshot(ctx context.Context, v backup.Volume, cause erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	tree, err := s.storage.Tree()
+	tree, err := s.target().storage.Tree()
 	if err != nil {
 		return err
 	}
@@ -112,16 +112,17 @@ func (s *Service) reportDamage(ctx context.Context, v backup.Volume, cause error
 // verify reads a sample of the stored packs. It runs before the backups, which then replace what is damaged. The result
 // describes a failure other than damage.
 func (r *volumeRun) verify(ctx context.Context) (unverified error) {
-	if r.config.VerifyMiB == 0 {
+	budget := r.target().VerifyMiB
+	if budget == 0 {
 		return nil
 	}
 	progress := "verifying stored data"
 	r.progress.Store(&progress)
-	gibibytes := (r.config.VerifyMiB + 1023) / 1024
+	gibibytes := (budget + 1023) / 1024
 	limit := min(verifyTime*time.Duration(gibibytes), r.volumesTimeout()/4)
-	failures, err := r.repositories.Verify(ctx, volumerepo.Budget{Bytes: int64(r.config.VerifyMiB) << 20, Time: limit})
+	failures, err := r.repositories.Verify(ctx, volumerepo.Budget{Bytes: int64(budget) << 20, Time: limit})
 	for _, handle := range slices.Sorted(maps.Keys(failures)) {
-		key := backup.Volume{Place: r.own.Place, Handle: handle}
+		key := backup.Volume{Place: r.target().own.Place, Handle: handle}
 		stored := read[backup.Volume](r.config.Replica.Store().View(), key.Key())
 		cause := failures[handle]
 		switch {

@@ -51,6 +51,8 @@ type destination struct {
 	Tested time.Time `json:"proven,omitzero"`
 	// ByAge is set for a destination that was announced at level.Moments. It applies unless a server sets a number.
 	ByAge bool `json:"byAge,omitempty"`
+	// Twin is the time of the newest backup by another cluster with the same ID. It requires level.Operations.
+	Twin time.Time `json:"twin,omitzero"`
 
 	// requested is set during an attempt that serves a request.
 	requested bool

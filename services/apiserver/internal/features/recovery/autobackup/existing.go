@@ -15,7 +15,7 @@ const listTimeout = 10 * time.Second
 func (s *Service) existing(ctx context.Context) (found []file) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	stored, _ := s.storage.List(ctx, s.ours) // The first backup reports a destination that fails.
+	stored, _ := s.target().storage.List(ctx, s.ours) // The first backup reports a destination that fails.
 	for _, f := range stored {
 		name, _ := backup.ParseName(f.Name)
 		// A file from the future would postpone the first backup.

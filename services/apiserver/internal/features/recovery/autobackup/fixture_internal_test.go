@@ -38,6 +38,7 @@ type world struct {
 	data      Volumes // Volume backups are enabled if it is set.
 	verifyMiB int
 	keep      int
+	cluster   Cluster
 
 	mu      sync.Mutex
 	store   *state.Store
@@ -104,7 +105,7 @@ func (w *world) start(name, dir string, every time.Duration, bucket bool) (s *Se
 	}
 	w.locked(func() { w.members = append(w.members, name) })
 	s = must(New(Config{
-		Settings: settings, Data: w.data, Name: name, ClusterID: "c1", DataDir: dir, Replica: w, KeyFiles: w.wrapping, Logger: slog.New(slog.DiscardHandler),
+		Settings: settings, Cluster: w.cluster, Data: w.data, Name: name, ClusterID: "c1", DataDir: dir, Replica: w, KeyFiles: w.wrapping, Logger: slog.New(slog.DiscardHandler),
 		Members: func() (names []string) {
 			w.locked(func() { names = slices.Clone(w.members) })
 			return names
@@ -115,7 +116,7 @@ func (w *world) start(name, dir string, every time.Duration, bucket bool) (s *Se
 		},
 	}))
 	if bucket {
-		s.storage = faulty{w.bucket, w}
+		s.target().storage = faulty{w.bucket, w}
 	}
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var running sync.WaitGroup

@@ -234,7 +234,7 @@ func (r *volumeRun) backUpImages(ctx context.Context, to remote.Volume) (result 
 	// An image that no server has must not prevent the backup of the others.
 	if err := r.config.Data.FetchImages(ctx); err != nil {
 		r.logger.Warn("fetching images for the backup failed: it lacks these images; "+
-			"start the servers that are down, or load the images again", "place", r.own.Place, "error", err)
+			"start the servers that are down, or load the images again", "place", r.target().own.Place, "error", err)
 	}
 	snapshot := restic.Snapshot{Parent: to.Snapshot, Hostname: to.Hostname}
 	result.Snapshot, result.Total, result.Err = to.Repository.Backup(ctx, r.config.Data.ImagesDir, snapshot)

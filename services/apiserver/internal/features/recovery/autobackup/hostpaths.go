@@ -128,10 +128,10 @@ func (v volume) asDirectory(dir string, decided bool) volume {
 // checkDestination returns an error if each backup of a host path would contain all earlier backups. A server has the
 // name of its machine's node.
 func (s *Service) checkDestination(node, path string) error {
-	if path == "" || node != s.config.Name || !poddata.Within(s.own.Location, path) {
+	if path == "" || node != s.config.Name || !poddata.Within(s.target().own.Location, path) {
 		return nil
 	}
-	return fmt.Errorf("%s contains the backup destination %s: include the subdirectories separately", hostpaths.Title(node, path), s.own.Location)
+	return fmt.Errorf("%s contains the backup destination %s: include the subdirectories separately", hostpaths.Title(node, path), s.target().own.Location)
 }
 
 func undecided(view state.View, use hostpaths.Use) volume {

@@ -35,7 +35,8 @@ func (s *Service) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (s *Service) Collect(out chan<- prometheus.Metric) {
 	view := s.config.Replica.Store().View()
-	p := read[destination](view, destinationKey(s.own.Place))
+	own := s.target().own
+	p := read[destination](view, destinationKey(own.Place))
 	if p.revision == 0 {
 		return
 	}
@@ -43,7 +44,7 @@ func (s *Service) Collect(out chan<- prometheus.Metric) {
 	for desc, value := range map[*prometheus.Desc]int64{
 		lastTaken:  max(0, p.value.Tested.Unix()),
 		lastSize:   p.value.last().Size,
-		failing:    flag[describe(view, s.own, time.Now()).GetProblem() != ""],
+		failing:    flag[s.describe(view, own, time.Now()).GetProblem() != ""],
 		keyFetched: flag[!read[backup.RecoveryKeys](view, keysKey).value.Fetched.IsZero()],
 	} {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value))

@@ -18,12 +18,12 @@ const (
 // responds reports whether a bucket responds, and otherwise sets the error. If a firewall drops the packets, each step
 // of a backup would wait for minutes. Any response is enough, because the backup itself reports the other errors.
 func (s *Service) responds(ctx context.Context, p *destination) bool {
-	if !s.shared {
+	if !s.target().shared {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	content, err := s.storage.Open(ctx, probeName)
+	content, err := s.target().storage.Open(ctx, probeName)
 	if err == nil {
 		_ = content.Close()
 		return true

@@ -43,7 +43,14 @@ type server struct {
 	// Volumes is set if the server backs up volumes, and NoVolumes if it has opted out.
 	Volumes   bool `json:"volumes,omitempty"`
 	NoVolumes bool `json:"noVolumes,omitempty"`
+	// Chosen identifies the cluster's destination that the server has last seen, and is empty if its flags apply.
+	// Unapplied is why the server cannot use that destination. Both require level.Operations.
+	Chosen    string `json:"chosen,omitempty"`
+	Unapplied string `json:"unapplied,omitempty"`
 }
+
+// usesOwnDisk reports whether the server has the default destination.
+func (s server) usesOwnDisk() bool { return !s.Volumes && !s.NoVolumes }
 
 // lease names the server that is taking a backup. It expires unless that server renews it.
 type lease struct {
@@ -69,10 +76,10 @@ func read[T any](view state.View, key state.Key) record[T] {
 	return r
 }
 
-// refresh updates r if the stored revision has changed, and returns r. The key must be the same in every call, and
-// the caller must not modify the result's slices.
+// refresh updates r if the stored revision has changed, and returns r. The caller must not
+// modify the result's slices.
 func (r *record[T]) refresh(view state.View, key state.Key) record[T] {
-	if e, ok := view.Get(key); !ok || e.ModRevision != r.revision {
+	if e, ok := view.Get(key); !ok || e.ModRevision != r.revision || key != r.key {
 		*r = read[T](view, key)
 	}
 	return *r

@@ -15,7 +15,8 @@ import (
 )
 
 // dropRecords deletes the records of deleted and excluded volumes, and of destinations that no server uses.
-// Their snapshots stay as long as the backups that name them.
+// Their snapshots stay as long as the backups that name them. A volume keeps the record of a former destination until it
+// has a snapshot in a present one.
 func (s *Service) dropRecords(ctx context.Context) error {
 	view, err := s.latest(ctx)
 	if err != nil {
@@ -31,8 +32,15 @@ func (s *Service) dropRecords(ctx context.Context) error {
 			handles[c.Spec.VolumeName] = true
 		}
 	})
-	for _, v := range backup.AllVolumes(view) {
-		if handles[v.Handle] && read[destination](view, destinationKey(v.Place)).revision != 0 {
+	inUse := func(v backup.Volume) bool { return read[destination](view, destinationKey(v.Place)).revision != 0 }
+	saved := map[string]bool{}
+	records := backup.AllVolumes(view)
+	for _, v := range records {
+		saved[v.Handle] = saved[v.Handle] || (v.Snapshot != "" && inUse(v))
+	}
+	for _, v := range records {
+		isLastCopy := v.Snapshot != "" && !saved[v.Handle]
+		if handles[v.Handle] && (inUse(v) || isLastCopy) {
 			continue
 		}
 		if _, err := s.apply(ctx, read[backup.Volume](view, v.Key()).remove()); err != nil {
@@ -45,7 +53,7 @@ func (s *Service) dropRecords(ctx context.Context) error {
 // saveInventory lists the snapshots that a backup of the view names, and counts them in the file.
 func (s *Service) saveInventory(ctx context.Context, view state.View, name backup.Name, f *file) error {
 	volumes := slices.DeleteFunc(backup.AllVolumes(view), func(v backup.Volume) bool {
-		return v.Place != s.own.Place || v.Snapshot == ""
+		return v.Place != s.target().own.Place || v.Snapshot == ""
 	})
 	if len(volumes) == 0 {
 		return nil
@@ -69,10 +77,10 @@ func (s *Service) pruneVolumes(ctx context.Context, p destination) error {
 	if slices.ContainsFunc(p.Files, func(f file) bool { return f.InventoryError != "" }) {
 		return nil // The snapshots of that backup are unknown until it expires.
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(s.own.Every, attemptTimeout)) // The next backup waits, and then continues.
+	ctx, cancel := context.WithTimeout(ctx, max(s.target().own.Every, attemptTimeout)) // The next backup waits, and then continues.
 	defer cancel()
 	// Servers that mount the same directory share the repositories, so all of their backups count.
-	stored, err := s.storage.List(ctx, func(string) bool { return true })
+	stored, err := s.target().storage.List(ctx, func(string) bool { return true })
 	if err != nil {
 		return err
 	}
@@ -95,7 +103,7 @@ func (s *Service) pruneVolumes(ctx context.Context, p destination) error {
 	defer repositories.Tree.Close()
 	return repositories.Prune(ctx, keep, func(handle string, cause error) {
 		if isDamage(cause) {
-			key := backup.Volume{Place: s.own.Place, Handle: handle}.Key()
+			key := backup.Volume{Place: s.target().own.Place, Handle: handle}.Key()
 			s.inspect(ctx, read[backup.Volume](view, key).value, cause)
 		}
 	})

@@ -29,7 +29,7 @@ const partSize = 256 << 10
 // inactive returns why backups are unavailable, or "".
 func (s *Service) inactive(view state.View) string {
 	switch {
-	case s.storage == nil:
+	case s.target().storage == nil:
 		return "backups are disabled on this server"
 	case view.Level() < level.Backups:
 		return "encrypted backups require feature level 2: `muster upgrade confirm --help` says how and when it is raised"
@@ -64,7 +64,7 @@ func (s *Service) GetStatus(_ context.Context, r *backupv1.GetStatusRequest) (*b
 	if r.GetHostPaths() {
 		out.Volumes = append(out.Volumes, s.describeVolumes(view, inlineHostPathsIn(view))...)
 	}
-	servers := s.servers(view)
+	servers := s.currentServers(view)
 	sharing := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
 		place := servers[name].Place
@@ -75,7 +75,7 @@ func (s *Service) GetStatus(_ context.Context, r *backupv1.GetStatusRequest) (*b
 		first := slices.MinFunc(sharing[name], func(a, b string) int {
 			return cmp.Compare(cmp.Or(servers[a].Every, math.MaxInt64), cmp.Or(servers[b].Every, math.MaxInt64))
 		})
-		p := describe(view, servers[first], time.Now())
+		p := s.describe(view, servers[first], time.Now())
 		p.Servers = sharing[name]
 		out.Places = append(out.Places, p)
 	}
@@ -83,7 +83,7 @@ func (s *Service) GetStatus(_ context.Context, r *backupv1.GetStatusRequest) (*b
 }
 
 // describe returns the status of a server's destination.
-func describe(view state.View, own server, now time.Time) *backupv1.Place {
+func (s *Service) describe(view state.View, own server, now time.Time) *backupv1.Place {
 	p := read[destination](view, destinationKey(own.Place)).value
 	out := &backupv1.Place{
 		Name:     own.Place,
@@ -107,7 +107,12 @@ func describe(view state.View, own server, now time.Time) *backupv1.Place {
 	if held.Server != "" { // A backup that waits for another server's volumes is not overdue.
 		own.Every = 0
 	}
-	out.Problem = p.problem(own.Every, out.GetRunning() != "", now)
+	fallback, isProblem := s.fallback(view, own)
+	out.Fallback = fallback
+	out.Problem = cmp.Or(own.Unapplied, p.problem(own.Every, out.GetRunning() != "", now))
+	if isProblem {
+		out.Problem = cmp.Or(out.GetProblem(), fallback)
+	}
 	for _, f := range p.Files {
 		out.Files = append(out.Files, &backupv1.File{
 			Name:        f.Name,

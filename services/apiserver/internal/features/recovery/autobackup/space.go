@@ -20,7 +20,7 @@ import (
 // reserveForVolumes returns a check that keeps uploads out of the space that was granted to volumes. It returns nil unless
 // the destination is on the disk of such volumes.
 func (s *Service) reserveForVolumes(view state.View) func(bytes int64) error {
-	dir, ok := s.storage.(*storage.Directory)
+	dir, ok := s.target().storage.(*storage.Directory)
 	if !ok {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (s *Service) reserveForVolumes(view state.View) func(bytes int64) error {
 	keep := spaceToLeave(unused, int64(free))
 	return func(bytes int64) error {
 		if err := dir.CheckSpace(keep + bytes); err != nil {
-			return fmt.Errorf("%w, or set backup-to to another disk (%d MiB are kept for the volumes on this one)", err, keep>>20)
+			return fmt.Errorf("%w, or choose another disk with `muster backup setup` (%d MiB are kept for the volumes on this one)", err, keep>>20)
 		}
 		return nil
 	}
@@ -75,7 +75,7 @@ func (r *volumeRun) discard(ctx context.Context, handle string, snapshot restic.
 // reclaim frees a full destination of the uploads that failed volumes have kept for their next attempt.
 func (r *volumeRun) reclaim(ctx context.Context, view state.View) {
 	for _, v := range backup.AllVolumes(view) {
-		if v.Place != r.own.Place || v.Error == "" || v.Password == "" {
+		if v.Place != r.target().own.Place || v.Error == "" || v.Password == "" {
 			continue
 		}
 		if err := r.discard(ctx, v.Handle, restic.ID{}); err != nil { // The volume is reported as failed anyway.

@@ -95,7 +95,7 @@ func TestDestinationLeavesGrantedSpace(t *testing.T) {
 				w.mount = w.bucket.Dir
 				s, _ := w.start("s1", t.TempDir(), 0, false)
 				w.pass(time.Second)
-				s.storage.(*storage.Directory).Free = func(string) (uint64, error) { return 9<<30 + 1<<20, nil }
+				s.target().storage.(*storage.Directory).Free = func(string) (uint64, error) { return 9<<30 + 1<<20, nil }
 				w.now(s)
 				w.expect(s, want)
 			})

@@ -43,6 +43,6 @@ func TestLeaseFromTheFutureIsTakenOver(t *testing.T) {
 		put.ExpiresUnix = time.Now().AddDate(1, 0, 0).Unix()
 		must(s.apply(t.Context(), put))
 		w.pass(firstAfter + time.Minute)
-		expect(t, "backups", len(read[destination](w.store.View(), destinationKey(s.own.Place)).value.Files), "1")
+		expect(t, "backups", len(read[destination](w.store.View(), destinationKey(s.target().own.Place)).value.Files), "1")
 	})
 }

@@ -61,15 +61,15 @@ type volumeRun struct {
 	full bool
 }
 
-func (s *Service) volumesTimeout() time.Duration { return max(s.own.Every, minVolumesTimeout) }
+func (s *Service) volumesTimeout() time.Duration { return max(s.target().own.Every, minVolumesTimeout) }
 
 func (s *Service) backsUpVolumes() bool {
-	return s.own.Volumes && s.config.Replica.Store().View().Level() >= level.VolumeBackups
+	return s.target().own.Volumes && s.config.Replica.Store().View().Level() >= level.VolumeBackups
 }
 
 // openRepositories opens the destination. The caller closes the Tree.
 func (s *Service) openRepositories() (volumerepo.Set, error) {
-	tree, err := s.storage.Tree()
+	tree, err := s.target().storage.Tree()
 	keys := RecoveryKeys(s.config.Replica.Store().View())
 	return volumerepo.Set{Tree: tree, Cluster: backup.ShortID(s.config.ClusterID), Keys: keys}, err
 }
@@ -107,7 +107,7 @@ func (s *Service) backUpVolumes(ctx context.Context) error {
 	if err := s.dropRecords(ctx); err != nil {
 		return err
 	}
-	return cmp.Or(volumeFailures(s.config.Replica.Store().View(), s.own.Place), unverified)
+	return cmp.Or(volumeFailures(s.config.Replica.Store().View(), s.target().own.Place), unverified)
 }
 
 // pass backs up the batches that are not done. work limits the transfers, and ctx the recording of their results.
@@ -209,9 +209,9 @@ func (r *volumeRun) timeSlice(work context.Context, b batch) (context.Context, c
 
 // recordOf returns a volume's record for this server's destination, or a new record.
 func (r *volumeRun) recordOf(view state.View, v volume) volumeRecord {
-	out := readVolume(view, backup.Volume{Place: r.own.Place, Handle: v.handle}.Key()).value
-	out.Place = r.own.Place
-	out.Location = r.own.Location
+	out := readVolume(view, backup.Volume{Place: r.target().own.Place, Handle: v.handle}.Key()).value
+	out.Place = r.target().own.Place
+	out.Location = r.target().own.Location
 	out.Handle = v.handle
 	out.Repository = r.repositories.Path(v.handle)
 	out.Namespace = v.namespace

@@ -18,8 +18,8 @@ const registryTitle = "the built-in registry"
 // volumePlaces returns the destinations that receive volumes, or why there are none.
 func (s *Service) volumePlaces(view state.View) (places map[string]bool, inactive string) {
 	places = map[string]bool{}
-	inactive = "no backup destination is configured: set backup-to on the servers"
-	for _, known := range s.servers(view) {
+	inactive = "no backup destination is configured: run `muster backup setup`"
+	for _, known := range s.currentServers(view) {
 		if known.Volumes {
 			places[known.Place] = true
 		} else if known.NoVolumes {

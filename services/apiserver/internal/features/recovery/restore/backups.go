@@ -98,7 +98,8 @@ func (s *Service) backups(ctx context.Context, r *volumev1.RestoreNamespaceReque
 		_, automatic := backup.ParseName(name)
 		return automatic
 	}
-	destinations, unread := s.destinations()
+	location := r.GetBackup()[:max(0, strings.LastIndex(r.GetBackup(), "/"))]
+	destinations, unread := s.destinations(location)
 	var locations []string
 	byName := map[string]storage.Storage{}
 	ownUnread := false
@@ -108,7 +109,7 @@ func (s *Service) backups(ctx context.Context, r *volumev1.RestoreNamespaceReque
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			unread = errors.Join(unread, err)
 			// The destination that the server was restored from has only older backups.
-			ownUnread = ownUnread || destination == s.config.Destination
+			ownUnread = ownUnread || destination == s.ownDestination()
 		}
 		for _, f := range found {
 			byName[f.Name] = destination

@@ -120,7 +120,7 @@ func (s *Service) PrepareClaim(ctx context.Context, file, namespace, name, as st
 		return nil, status.Errorf(codes.NotFound, "backup %s lacks the data of PVC %s: choose another backup", file, name)
 	}
 	data := n.data[saved.Snapshot]
-	destinations, _ := s.destinations() // The backup was read from one of the others.
+	destinations, _ := s.destinations(data.request.Data.Location) // The backup was read from one of the others.
 	if err := withSnapshot(ctx, destinations, data.request.Data, nil); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "the data cannot be read: %s; choose another backup", oneLine(err))
 	}

@@ -169,7 +169,7 @@ func (c Cluster) checkSnapshots(ctx context.Context, from storage.Storage, view 
 		}
 	}
 	if len(missing) > 0 {
-		c.report("warning: volume data is missing from %s. Restore again with --volumes-from, or set backup-to on this server", from.Location())
+		c.report("warning: volume data is missing from %s. Restore again with --volumes-from, or choose the right destination with `muster backup setup`", from.Location())
 	}
 	return missing
 }

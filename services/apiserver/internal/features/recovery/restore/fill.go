@@ -60,7 +60,7 @@ func (s *Service) primaryHasData(ctx context.Context, r request, at step) (bool,
 
 // transfer sends the backup's data to the node.
 func (s *Service) transfer(ctx context.Context, r request, j *job, to step) error {
-	destinations, unread := s.destinations()
+	destinations, unread := s.destinations(r.Data.Location)
 	err := withSnapshot(ctx, destinations, r.Data, func(repository *restic.Repository, id restic.ID) error {
 		const mebibyte = 1 << 20
 		size := volumebinding.Bytes((r.Data.Size + mebibyte - 1) / mebibyte * mebibyte)

@@ -74,7 +74,7 @@ func (s *Service) sendHostPath(ctx context.Context, saved savedPath, node *corev
 	progress := func(state volumev1.RestoreNamespaceResponse_State, bytes int64) error {
 		return send(&report{Subject: title, State: state, Taken: timestamppb.New(data.Taken), Bytes: bytes, TotalBytes: data.Size})
 	}
-	destinations, unread := s.destinations()
+	destinations, unread := s.destinations(data.Location)
 	err := withSnapshot(ctx, destinations, data, func(repository *restic.Repository, id restic.ID) error {
 		volume := remote.Volume{
 			Handle:       data.Handle,
@@ -151,7 +151,7 @@ func (s *Service) partOf(ctx context.Context, file string, data backup.Volume, p
 		return saved, nil
 	}
 	saved.subdirectory = strings.TrimPrefix(path, data.HostPath+"/")
-	destinations, unread := s.destinations()
+	destinations, unread := s.destinations(data.Location)
 	err := withSnapshot(ctx, destinations, data, func(repository *restic.Repository, id restic.ID) (err error) {
 		saved.data.Size, err = repository.SubtreeSize(ctx, id, saved.subdirectory)
 		return err

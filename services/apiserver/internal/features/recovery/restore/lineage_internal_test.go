@@ -19,7 +19,7 @@ func TestSearchStaysInTheClustersLineage(t *testing.T) {
 		w, dir := newWorld(t), t.TempDir()
 		w.config.ClusterID = "own"
 		w.config.Keys = func(state.View) []backup.Key { return []backup.Key{"kept"} }
-		w.config.Destination = &storage.Directory{Dir: dir, Free: storage.Free}
+		w.config.Destinations = directory(dir)
 		must(t, w.apply(w.ctx(), cluster.RestoredFrom(w.view(), "parent")))
 		const sibling = "muster-20260102T000000Z-copy-s.age"
 		for _, name := range []string{"muster-20260101T000000Z-own-s.age", sibling, "muster-20260103T000000Z-parent-s.age"} {
@@ -43,3 +43,12 @@ func TestSearchStaysInTheClustersLineage(t *testing.T) {
 		}
 	})
 }
+
+// directory implements Destinations.
+type directory string
+
+func (d directory) Destination() storage.Storage {
+	return &storage.Directory{Dir: string(d), Free: storage.Free}
+}
+
+func (directory) Former(string) []storage.Storage { return nil }

@@ -154,6 +154,6 @@ func withSnapshot(ctx context.Context, destinations []storage.Storage, data back
 		}
 		return use(repository, id)
 	}
-	err := fmt.Errorf("the server cannot read the volume's backup, which was written to %s: set backup-to to that destination", data.Location)
+	err := fmt.Errorf("the server cannot read the volume's backup, which was written to %s: choose that destination with `muster backup setup`", data.Location)
 	return errors.Join(err, missing)
 }

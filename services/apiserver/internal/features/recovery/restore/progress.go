@@ -88,8 +88,8 @@ func (s *Service) follow(ctx context.Context, open []request, send func(*report)
 // dropUnreadable reports the requests whose snapshots cannot be found, and returns the others. A PVC without a pod
 // would otherwise seem to wait for data that never comes.
 func (s *Service) dropUnreadable(ctx context.Context, all []request, send func(*report) error) (readable []request, err error) {
-	destinations, _ := s.destinations() // The backups were read from one of the others.
 	for _, r := range all {
+		destinations, _ := s.destinations(r.Data.Location) // The backups were read from one of the others.
 		missing := withSnapshot(ctx, destinations, r.Data, nil)
 		if missing == nil {
 			readable = append(readable, r)

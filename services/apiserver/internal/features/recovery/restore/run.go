@@ -54,6 +54,14 @@ type Nodes interface {
 	Restore(ctx context.Context, node *corev1.Node, volume remote.Volume, size int64, progress func(restic.Progress)) error
 }
 
+// Destinations has the destinations of the cluster's backups. Its methods do not block.
+type Destinations interface {
+	// Destination returns this server's destination, or nil.
+	Destination() storage.Storage
+	// Former returns the other destinations that the cluster has used at a location.
+	Former(location string) []storage.Storage
+}
+
 // Config is what New needs.
 type Config struct {
 	// Name and DataDir of this server, and ClusterID of its cluster.
@@ -61,8 +69,8 @@ type Config struct {
 	Replica                  objects.Replica
 	Objects                  *objects.Service
 	Nodes                    Nodes
-	// Destination is this server's backup destination, or nil.
-	Destination storage.Storage
+	// Destinations supplies the backups. It may be nil.
+	Destinations Destinations
 	// Keys returns the cluster's recovery keys.
 	Keys func(state.View) []backup.Key
 	// Inherits reports whether this server takes over another server's requests. It does not block.

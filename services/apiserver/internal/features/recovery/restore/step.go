@@ -141,11 +141,20 @@ func (s *Service) hasData(ctx context.Context, node *corev1.Node, pv *corev1.Per
 	return s.config.Nodes.HasData(ctx, node, pv.Spec.CSI.VolumeHandle)
 }
 
-// destinations returns this server's destination, and the one that it was restored from.
-func (s *Service) destinations() ([]storage.Storage, error) {
+// ownDestination returns this server's destination, or nil.
+func (s *Service) ownDestination() storage.Storage {
+	if s.config.Destinations == nil {
+		return nil
+	}
+	return s.config.Destinations.Destination()
+}
+
+// destinations returns this server's destination, the former destinations at a location, and the one that the server was
+// restored from. A former destination is read only on request, because it may have stopped responding long ago.
+func (s *Service) destinations(location string) ([]storage.Storage, error) {
 	var all []storage.Storage
-	if s.config.Destination != nil {
-		all = append(all, s.config.Destination)
+	if own := s.ownDestination(); own != nil {
+		all = append([]storage.Storage{own}, s.config.Destinations.Former(location)...)
 	}
 	from, err := loadOrigin(s.config.DataDir)
 	if err == nil && from != nil {

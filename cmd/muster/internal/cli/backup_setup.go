@@ -1,0 +1,163 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/backup/storage"
+)
+
+// setupReceiver is the name of the receiver that backup setup adds.
+const setupReceiver = "default"
+
+// backupSetup is one run of muster backup setup.
+type backupSetup struct {
+	access          accessFlags
+	bucket          cmdline.BucketFlags
+	alerts, keyFile string
+
+	to storage.Config
+	// receiver is nil without --alerts.
+	receiver *alertsv1.AddReceiverRequest
+}
+
+func newBackupSetup() *cobra.Command {
+	s := &backupSetup{}
+	c := &cobra.Command{
+		Use:        "setup DESTINATION",
+		SuggestFor: []string{"configure", "enable", "init"},
+		Short:      "Set up backups to S3 or a network share, and alerts",
+		Long: `Send the cluster's backups to DESTINATION: s3://BUCKET/PREFIX, or a directory on the
+servers. Backups then include local volumes and the built-in registry.
+
+Each server tests the destination. The command then saves the recovery key, adds the
+receiver of alerts, stores the destination in the cluster's settings, and takes the first
+backup. No server restarts, and servers that join later use the destination too.
+
+Repeat the command to change the destination, the credentials or the receiver. The backups
+in a former destination stay there.
+
+` + cmdline.AboutBucket,
+		Example: `  muster backup setup s3://backups/prod --backup-s3-region eu-central-1 --alerts https://ntfy.sh/TOPIC
+  muster backup setup s3://backups/prod --backup-s3-endpoint https://s3.example.com
+  muster backup setup /mnt/backups`,
+		Args: cmdline.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := s.readInput(c, args[0]); err != nil {
+				return err
+			}
+			access, client, err := s.access.Connect()
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			return s.run(c, backupv1.NewBackupServiceClient(client.Conn()), access.Cluster)
+		},
+	}
+	s.access.Add(c)
+	s.bucket.Add(c)
+	c.Flags().StringVar(&s.alerts, "alerts", "",
+		"also send the cluster's alerts to this `URL`, as muster alerts add does; - reads the URL from standard input")
+	c.Flags().StringVar(&s.keyFile, "key-file", "", "`FILE` to save the recovery key in (default: CLUSTER-recovery.key in the current directory)")
+	return c
+}
+
+// readInput reads everything that needs no cluster.
+func (s *backupSetup) readInput(c *cobra.Command, location string) (err error) {
+	switch {
+	case s.keyFile == "-":
+		return cmdline.UsageError(errors.New("--key-file must be a file: to print the key, run `muster backup key -`"))
+	case s.alerts == "" && c.Flags().Changed("alerts"):
+		return cmdline.UsageError(errors.New("--alerts is empty: give the receiver's URL, or omit the flag"))
+	}
+	s.to, err = s.bucket.Resolve(c, location)
+	if err != nil || s.alerts == "" {
+		return err
+	}
+	s.receiver = &alertsv1.AddReceiverRequest{Replace: true}
+	return completeReceiver(c, s.receiver, []string{setupReceiver, s.alerts}, "")
+}
+
+// run stores the destination last, so that no backup goes there before its key is saved.
+func (s *backupSetup) run(c *cobra.Command, client backupv1.BackupServiceClient, cluster string) error {
+	keys, err := backupclient.Call(c.Context(), "fetch recovery key", client.GetKey, &backupv1.GetKeyRequest{})
+	if err != nil {
+		return err
+	}
+	if s.keyFile == "" {
+		s.keyFile = defaultKeyFile(cluster, keys)
+	}
+	if err := backup.CheckReplaceKeys(s.keyFile, keysOf(keys)); err != nil {
+		return fmt.Errorf("--key-file: %w", err)
+	}
+	_, _ = fmt.Fprintf(cmdline.Progress(c), "Testing %s from the servers.\n", s.to.Location)
+	if _, err := backupclient.Configure(c.Context(), client, s.to, true); err != nil {
+		return fmt.Errorf("%w\nNothing was changed", err)
+	}
+	if err := saveKeys(c, client, s.keyFile, keys); err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintf(c.OutOrStdout(), "Saved the recovery key in %s.\n", s.keyFile)
+	if err := s.addReceiver(c); err != nil {
+		return fmt.Errorf("%w\nThe destination was not stored. For a receiver that needs options, omit --alerts, and use `muster alerts add`", err)
+	}
+	if err := s.store(c, client); err != nil {
+		return err
+	}
+	if err := takeBackup(c, client); err != nil {
+		return fmt.Errorf("%w\nThe destination is stored. Fix the cause, and run `muster backup now`", err)
+	}
+	_, _ = fmt.Fprintf(c.OutOrStdout(), "\nBackups are set up. Store %s in a password manager: a restore needs that key.\n", s.keyFile)
+	return nil
+}
+
+// unsafeInFileName matches what a context's name may have, and a file's name on some systems may not.
+var unsafeInFileName = regexp.MustCompile(`[^\w.-]+`)
+
+// defaultKeyFile adds the cluster's ID to the name if an earlier cluster with the same name has left its key.
+func defaultKeyFile(cluster string, keys *backupv1.GetKeyResponse) string {
+	const suffix = "-recovery.key"
+	name := strings.TrimLeft(unsafeInFileName.ReplaceAllString(cluster, "-"), ".-")
+	if name == "" {
+		name = "muster"
+	}
+	if backup.CheckReplaceKeys(name+suffix, keysOf(keys)) != nil {
+		name += "-" + backup.ShortID(keys.GetClusterId())
+	}
+	return name + suffix
+}
+
+func (s *backupSetup) addReceiver(c *cobra.Command) error {
+	if s.receiver == nil {
+		return nil
+	}
+	flags := alertsFlags{access: s.access}
+	return flags.call(c, "add receiver", deliveryTimeout, func(ctx context.Context, service alertsv1.AlertServiceClient) error {
+		return addReceiver(ctx, c, service, s.receiver)
+	})
+}
+
+func (s *backupSetup) store(c *cobra.Command, client backupv1.BackupServiceClient) error {
+	stored, err := backupclient.Configure(c.Context(), client, s.to, false)
+	if err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintf(c.OutOrStdout(), "Stored the destination %s, which passed the test on %s.\n", s.to.Location, strings.Join(stored.GetTested(), ", "))
+	for _, previous := range stored.GetPrevious() {
+		_, _ = fmt.Fprintf(c.OutOrStdout(), "The backups in %s stay there until you delete them.\n", previous)
+	}
+	for _, warning := range stored.GetWarnings() {
+		c.Root().PrintErrln("warning: " + warning)
+	}
+	return nil
+}
