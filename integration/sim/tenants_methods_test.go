@@ -41,7 +41,7 @@ import (
 const closedMethods = `
 agent.AgentService: Ping Reach Usage InspectService InspectPorts Logs Exec Dial
 api.ObjectService: ClearNamespace
-backup.BackupService: GetStatus RequestBackup SetHostPathPolicy GetKey ConfirmKey Save
+backup.BackupService: GetStatus RequestBackup Configure TestDestination SetHostPathPolicy GetKey ConfirmKey Save
 cluster.ClusterService: CreateToken CreateUserToken AddServer PromoteServer RemoveServer TransferLeadership RaiseFeatureLevel
 cluster.ClusterService: SaveSnapshot InspectService WatchLiveness
 cluster.ReplicaService: Forward AddMember RemoveMember HandOver RaiseLevel Status

@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/features/clustersettings"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/autobackup"
 )
 
 // wireSettings creates the service that feeds Config.Settings.
@@ -55,7 +56,7 @@ func (s *Server) installation() (string, error) {
 func (s *Server) checkSettings(changed settings.Overrides) error {
 	accounts := ServiceAccountOptions{}.With(changed)
 	dashboard := s.config.withDashboard(s.config.Settings.Get()).withDashboard(changed)
-	failures := []error{accounts.ValidateDiscoverable(), dashboard.checkDashboard(), s.issuers.Check(changed)}
+	failures := []error{accounts.ValidateDiscoverable(), dashboard.checkDashboard(), s.issuers.Check(changed), autobackup.CheckSettings(changed)}
 	if s.config.CheckSettings != nil {
 		failures = append(failures, s.config.CheckSettings(changed))
 	}
