@@ -115,7 +115,7 @@ func parseSettings(args []string) (settings.Values, error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case name == settings.BackupTo || key.With == settings.BackupTo:
+		case key.With == settings.BackupTo, name == settings.BackupTo && value != "": // An empty value chooses the servers' own disks.
 			return nil, errBackupSetting(name)
 		case values.Has(name):
 			return nil, fmt.Errorf("%s is given twice: separate the items of a list with commas", name)
