@@ -1,0 +1,2 @@
+// Package registry tests the collection of unused images on real clusters.
+package registry
