@@ -168,6 +168,8 @@ func (s *Server) wireImageRegistry() (err error) {
 			return allowed
 		},
 	})
+	s.features.backups.UseRegistry(s.features.images)
+	s.features.restores.UseRegistry(s.features.images)
 	return err
 }
 

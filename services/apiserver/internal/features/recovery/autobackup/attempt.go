@@ -240,7 +240,7 @@ func (s *Service) put(ctx context.Context, last file) (file, error) {
 		// Neither overwrite the last backup nor sort before it, if another server's clock is ahead.
 		name.Time = last.Taken.Add(time.Second)
 	}
-	f := file{Name: name.String(), Taken: name.Time}
+	f := file{Name: name.String(), Taken: name.Time, Images: s.imagesToKeep(view)}
 	f.InventoryError = oneLine(s.saveInventory(ctx, view, name, &f))
 	key := read[backup.RecoveryKeys](view, keysKey).value.Current()
 	sum := sha256.New()

@@ -70,6 +70,9 @@ type file struct {
 	// Volumes is how many volume snapshots the backup names, and VolumesSize the size of their files.
 	Volumes     uint32 `json:"volumes,omitempty"`
 	VolumesSize int64  `json:"volumesSize,omitempty"`
+	// Images has the digests of the images that the backup needs, if it has no current snapshot of the built-in registry.
+	// The registry keeps them while this record exists.
+	Images string `json:"images,omitempty"`
 	// Interim is set if the backup was taken before the volumes had finished.
 	Interim bool `json:"interim,omitempty"`
 	// Manual is set for a requested backup, if the destination has ByAge.

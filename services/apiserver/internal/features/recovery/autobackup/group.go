@@ -231,6 +231,7 @@ func (r *volumeRun) hasImages(view state.View) bool {
 }
 
 func (r *volumeRun) backUpImages(ctx context.Context, to remote.Volume) (result remote.Result) {
+	defer r.holdImages()()
 	// An image that no server has must not prevent the backup of the others.
 	if err := r.config.Data.FetchImages(ctx); err != nil {
 		r.logger.Warn("fetching images for the backup failed: it lacks these images; "+

@@ -38,6 +38,8 @@ type Volumes struct {
 	// ImagesDir is the built-in registry's directory. FetchImages adds the images that only other servers have.
 	ImagesDir   string
 	FetchImages func(context.Context) error
+	// Registry may be nil.
+	Registry Registry
 	// Pinned returns the IDs of the snapshots that pending restores need. It may be nil.
 	Pinned func(state.View) map[string]bool
 }
@@ -59,6 +61,8 @@ type volumeRun struct {
 	waiting int
 	// full is set once a volume has failed for lack of space in the destination.
 	full bool
+	// imagesThrough is the revision of the newest image in the registry's snapshot.
+	imagesThrough uint64
 }
 
 func (s *Service) volumesTimeout() time.Duration { return max(s.target().own.Every, minVolumesTimeout) }
@@ -102,6 +106,9 @@ func (s *Service) backUpVolumes(ctx context.Context) error {
 		}
 	}
 	if err != nil {
+		return err
+	}
+	if err := r.repeatImages(ctx, work); err != nil {
 		return err
 	}
 	if err := s.dropRecords(ctx); err != nil {

@@ -58,6 +58,7 @@ func (n *namespace) extract(view state.View, file string, summary *backup.Summar
 		n.owned[file] = hostpaths.OwnedBy(view, n.saved.Namespace)
 	}
 	n.saved.Backups = append(n.saved.Backups, b)
+	n.images[file] = savedImagesOf(view, summary.Server)
 	n.taken[file] = summary.Time
 	return nil
 }

@@ -41,6 +41,8 @@ type namespace struct {
 	data  map[string]claimData
 	// owned has the paths that the original of a copy could write to, by the name of the backup.
 	owned map[string][]hostpaths.OwnedPath
+	// images is by the name of the backup.
+	images map[string]savedImages
 	// unknown lists the resources whose CRDs the cluster lacks.
 	unknown []string
 
@@ -66,6 +68,8 @@ func (s *Service) newNamespace(r *volumev1.RestoreNamespaceRequest) *namespace {
 		taken: map[string]time.Time{},
 		data:  map[string]claimData{},
 		owned: map[string][]hostpaths.OwnedPath{},
+
+		images: map[string]savedImages{},
 	}
 }
 
@@ -112,6 +116,9 @@ func (n *namespace) restore(ctx context.Context) error {
 		return err
 	}
 	if err := n.reportSource(); err != nil {
+		return err
+	}
+	if err := n.restoreImages(ctx, p); err != nil {
 		return err
 	}
 	if err := n.performPlan(ctx, p); err != nil {

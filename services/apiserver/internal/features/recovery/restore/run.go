@@ -89,6 +89,8 @@ type Service struct {
 	writer
 	config Config
 	clock  *retention.Clock
+	// registry may be nil.
+	registry Registry
 	// reading admits one call at a time, because each holds a backup's state in memory.
 	reading chan struct{}
 	// catalog has the PVCs' data in each backup that SavedClaims has read, by file name. reading guards it.
