@@ -3,6 +3,7 @@ package machine
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"testing"
@@ -11,8 +12,10 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/endpoints"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/internal/security/pki"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
 func adminPair(t *testing.T) *pki.KeyPair {
@@ -72,6 +75,21 @@ func TestOtherCAIsNoticed(t *testing.T) {
 		err := config.TLS.VerifyConnection(tls.ConnectionState{PeerCertificates: []*x509.Certificate{peer.Leaf()}})
 		if err == nil || sawOtherCA() != want { // Neither peer is a server.
 			t.Errorf("got %t with the error %v, want %t with an error", sawOtherCA(), err, want)
+		}
+	}
+}
+
+func TestInitKeepsALoadBalancer(t *testing.T) {
+	direct := kubeconfig.Access{Cluster: "c", Server: "https://10.0.0.1:6443", GRPC: []string{"10.0.0.1:6443"}, KeyPair: adminPair(t)}
+	members := []*clusterv1.Member{{Id: "first", ApiAddress: "10.0.0.1:6442", RestAddress: "10.0.0.1:6443"}}
+	for address, want := range map[string]bool{"api.example.com:6443": true, "10.0.0.1:6443": false, "localhost:7443": false} {
+		path := filepath.Join(t.TempDir(), "config")
+		if err := kubeconfig.Write(path, endpoints.Through(direct, "https://"+address)); err != nil {
+			t.Fatal(err)
+		}
+		got, kept := withOwnAddress(path, direct, members)
+		if kept != want || (kept && !slices.Equal(got.GRPC, []string{address})) {
+			t.Errorf("%s: got %s and %v", address, got.Server, got.GRPC)
 		}
 	}
 }
