@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -85,6 +86,8 @@ type elector struct {
 	fast bool
 	// factor is aloneFactor or 1, as of the last write of the lease.
 	factor time.Duration
+	// nextHeartbeat is when heartbeats replace the renewals again, after one has failed.
+	nextHeartbeat time.Time
 }
 
 // renewDeadline returns RenewDeadline, extended for a slow link or a leader without peers.
@@ -138,6 +141,14 @@ func newElector(cfg Config) (*elector, error) {
 
 // acquire retries until this candidate holds the lease. It returns false if ctx ends first.
 func (e *elector) acquire(ctx context.Context) bool {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	released := make(chan struct{}, 1)
+	if e.hasHeartbeats() {
+		watcher.Go(func() { e.watchReleases(watching, released) })
+	}
 	for ctx.Err() == nil {
 		tctx, cancel := context.WithTimeout(ctx, e.renewDeadline())
 		held, err := e.try(tctx)
@@ -151,7 +162,7 @@ func (e *elector) acquire(ctx context.Context) bool {
 		if err != nil && ctx.Err() == nil {
 			e.log.Debug("lease not acquired", "error", err)
 		}
-		wait.Sleep(ctx, e.retryDelay())
+		wait.For(ctx, released, e.retryDelay())
 	}
 	return false
 }
@@ -204,7 +215,7 @@ func (e *elector) hold(ctx context.Context, lead func(context.Context) error) (f
 }
 
 // renewPeriod leaves time for several attempts before the deadline. It is no shorter because each renewal
-// writes to every server's disk, and renewals are most of an idle cluster's load.
+// involves every server, and renewals are most of an idle cluster's load.
 func (e *elector) renewPeriod() time.Duration {
 	return e.factor * max(e.RetryPeriod, (e.RenewDeadline/4).Truncate(renewStep))
 }

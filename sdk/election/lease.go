@@ -30,10 +30,6 @@ func (e *elector) try(ctx context.Context) (held bool, err error) {
 
 // write makes this candidate the holder, unless the stored lease differs from lease. nil creates the lease.
 func (e *elector) write(ctx context.Context, lease *coordinationv1.Lease) error {
-	write := sdk.Update[*coordinationv1.Lease]
-	if lease == nil {
-		write = sdk.Create[*coordinationv1.Lease]
-	}
 	if e.factor = 1; e.Peers != nil && e.Peers.Alone() {
 		e.factor = aloneFactor
 	}
@@ -46,7 +42,7 @@ func (e *elector) write(ctx context.Context, lease *coordinationv1.Lease) error 
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	written, err := write(ctx, e.Client, e.claim(lease, now, valid+e.LeaseDuration-e.RenewDeadline))
+	written, err := e.extend(ctx, lease, now, valid+e.LeaseDuration-e.RenewDeadline)
 	e.fast = err == nil && valid == e.factor*e.RenewDeadline && renewReads*time.Since(now) <= valid
 	if err != nil {
 		return err
@@ -56,9 +52,20 @@ func (e *elector) write(ctx context.Context, lease *coordinationv1.Lease) error 
 	return nil
 }
 
-// claim returns the lease with this candidate as its holder.
-func (e *elector) claim(was *coordinationv1.Lease, now time.Time, duration time.Duration) *coordinationv1.Lease {
+// extend keeps other candidates from taking the lease for a duration, and returns the lease as stored.
+func (e *elector) extend(ctx context.Context, lease *coordinationv1.Lease, now time.Time, duration time.Duration) (*coordinationv1.Lease, error) {
 	seconds := int32((duration + time.Second - 1) / time.Second)
+	if lease == nil {
+		return sdk.Create(ctx, e.Client, e.claim(nil, now, seconds))
+	}
+	if stored := e.heartbeat(ctx, lease, seconds); stored != nil {
+		return stored, nil
+	}
+	return sdk.Update(ctx, e.Client, e.claim(lease, now, seconds))
+}
+
+// claim returns the lease with this candidate as its holder.
+func (e *elector) claim(was *coordinationv1.Lease, now time.Time, seconds int32) *coordinationv1.Lease {
 	micro := metav1.NewMicroTime(now)
 	if was == nil {
 		return &coordinationv1.Lease{

@@ -22,6 +22,7 @@ import (
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	encryptionv1 "github.com/musterhq/muster/proto/muster/encryption/v1"
+	leasev1 "github.com/musterhq/muster/proto/muster/lease/v1"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 	"github.com/musterhq/muster/sdk/exchange"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/descriptors"
@@ -75,6 +76,7 @@ func (s *Server) wireGRPC() error {
 	s.readers.Charge(apiv1.ObjectService_Watch_FullMethodName)
 	s.readers.Charge(apiv1.ObjectService_Exchange_FullMethodName)
 	clusterv1.RegisterClusterServiceServer(s.grpc, s.cluster)
+	leasev1.RegisterLeaseServiceServer(s.grpc, s.heartbeats)
 	credentialv1.RegisterCredentialServiceServer(s.grpc, s.credentialService())
 	encryptionv1.RegisterEncryptionServiceServer(s.grpc, encryptionservice.Service{Replica: s.replica})
 	if s.rotation != nil {

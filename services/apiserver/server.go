@@ -26,6 +26,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/auth/serviceaccount"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster/bootstrap"
+	"github.com/musterhq/muster/services/apiserver/internal/cluster/heartbeat"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster/rotation"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness"
@@ -77,6 +78,8 @@ type Server struct {
 	issuers    *oidc.Issuers
 	rotation   *rotation.Service // nil if keys cannot be persisted
 	audit      *audit.Log        // nil without a policy
+
+	heartbeats *heartbeat.Service
 
 	features features
 }
@@ -164,7 +167,7 @@ func (s *Server) coreLoops() []loop {
 		s.cluster.Run, s.startup.catchUp, s.reportHealth,
 		s.rotate, s.disconnectOldCA, s.disconnectRevoked, s.updateEnrollments, s.fillSecrets, s.followIssuers, s.warnOfPendingIssuer,
 		s.maintainDefaults, s.roles.Run, s.types.Run, s.flows.Run, s.signer.Run, s.aggregator.Run,
-		s.sweeper.Run, compact,
+		s.sweeper.Run, s.heartbeats.Run, compact,
 	}
 }
 

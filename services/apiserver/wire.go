@@ -77,6 +77,7 @@ func (s *Server) wireCore(kinds *registry.Table) error {
 		return err
 	}
 	s.wireRotation()
+	s.wireHeartbeats()
 	return s.wireControllers()
 }
 

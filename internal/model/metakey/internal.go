@@ -45,6 +45,7 @@ func internalKeys() []Key {
 		written(Annotation, "muster.io/volume", attachments, "The CSI volume"),
 		written(Annotation, "muster.io/volume-attachment", lease, "The VolumeAttachment that holds the lock"),
 		written(Label, "muster.io/volume-lock", lease, "The Lease keeps a CSI volume on one node"),
+		written(Annotation, "muster.io/heartbeat", lease, "How long after the holder's last heartbeat the servers release the Lease"),
 		written(Annotation, "muster.io/default-storage-class", namespace, "The default StorageClass has been created once"),
 		written(Annotation, "muster.io/default-snapshot-class", namespace, "The default VolumeSnapshotClass has been created once"),
 

@@ -25,6 +25,11 @@ type Attachment interface {
 // Attach sets the member's attachment. Call it before Run.
 func (r *Replica) Attach(a Attachment) { r.fsm.attachment.Store(&a) }
 
+// ServePeers adds a service for the other members, who reach it through Peers. Call it before Run.
+func (r *Replica) ServePeers(register func(grpc.ServiceRegistrar)) {
+	r.peerServices = append(r.peerServices, register)
+}
+
 // Keys returns the member's encryption keys, or nil if it keeps nothing on disk.
 func (r *Replica) Keys() *keyring.Ring {
 	if r.storage.keys == nil {

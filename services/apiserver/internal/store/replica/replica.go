@@ -46,6 +46,7 @@ type Replica struct {
 	purge         *purge
 	failover      *fastFailover
 	latency       *latency
+	peerServices  []func(grpc.ServiceRegistrar)
 
 	openedEmpty     bool         // the log had no command when it was opened
 	wasMember       atomic.Bool  // appeared in some configuration of the log

@@ -46,6 +46,9 @@ func (r *Replica) newServer() *grpc.Server {
 	if a := r.fsm.attachment.Load(); a != nil {
 		(*a).Register(server)
 	}
+	for _, register := range r.peerServices {
+		register(server)
+	}
 	return server
 }
 
