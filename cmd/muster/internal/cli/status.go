@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/text/printable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -43,7 +44,8 @@ func newStatus() *cobra.Command {
 Each problem is one root cause, with an explanation, the objects that it affects and a
 next step. The last lines of a failing container's log are included if you may read
 them. Pods that are starting and rollouts in progress are not problems. The list has
-at most 100 problems, and uses only objects that you have permission to list.
+at most 100 problems, and uses only objects that you have permission to list. Without
+quorum, the list has only that problem, because any other may be out of date.
 
 Notices show missing protection of data, and an administrator also sees the host paths
 that no backup protects. Neither is a problem. The command exits with status 1 if it
@@ -77,30 +79,28 @@ func (f *statusFlags) run(c *cobra.Command) error {
 		return dismissNotice(c.Context(), c.OutOrStdout(), client, f.namespace, f.dismiss)
 	}
 	var total uint32
+	var stale bool
 	err = f.follow(c.Context(), c.ErrOrStderr(), func(ctx context.Context, received func()) error {
 		return access.CallUpgraded(client, func(client *sdk.Client) error {
 			views := viewv1.NewViewServiceClient(client.Conn())
-			stream, err := views.WatchProblems(ctx, &viewv1.WatchProblemsRequest{Namespace: f.namespace})
-			for err == nil {
-				var response *viewv1.WatchProblemsResponse
-				if response, err = stream.Recv(); err != nil {
-					break
-				}
+			stream, response, err := f.open(ctx, views)
+			for ; err == nil; response, err = stream.Recv() {
 				received()
+				stale = slices.ContainsFunc(response.GetProblems(), isQuorumLost)
 				if !f.watch && response.GetTotal() == 0 {
 					if err := f.checkNamespace(ctx, views); err != nil {
 						return err
 					}
 				}
 				total, err = response.GetTotal(), f.output.Print(c.OutOrStdout(), response, func(out io.Writer) error { return f.print(out, response, time.Now()) })
-				if !f.watch {
+				if !f.watch || err != nil {
 					break
 				}
 			}
 			return err
 		})
 	})
-	if err == nil && !f.watch {
+	if err == nil && !f.watch && !stale {
 		f.noteHostPaths(c, client)
 	}
 	switch {
@@ -115,6 +115,23 @@ func (f *statusFlags) run(c *cobra.Command) error {
 	}
 	return nil
 }
+
+// open returns the stream of problems with its first response. A client leaves a server without quorum for one that has
+// quorum, which ends the stream, so open then starts again.
+func (f *statusFlags) open(ctx context.Context, views viewv1.ViewServiceClient) (viewv1.ViewService_WatchProblemsClient, *viewv1.WatchProblemsResponse, error) {
+	for attempt := 1; ; attempt++ {
+		stream, err := views.WatchProblems(ctx, &viewv1.WatchProblemsRequest{Namespace: f.namespace})
+		if err != nil {
+			return nil, nil, err
+		}
+		first, err := stream.Recv()
+		if status.Code(err) != codes.Unavailable || attempt == quorumAttempts {
+			return stream, first, err
+		}
+	}
+}
+
+func isQuorumLost(p *viewv1.Problem) bool { return p.GetCause() == string(finding.QuorumLost) }
 
 // noteHostPaths names the unprotected host paths. Other callers than administrators, and older servers, have none.
 func (f *statusFlags) noteHostPaths(c *cobra.Command, client *sdk.Client) {

@@ -30,6 +30,8 @@ const (
 	// problemsShare is the ratio of the pause after a refresh to its duration. It leaves most of the user's CPU
 	// budget to tables.
 	problemsShare = 30
+	// quorumTimeout is how long a search waits for a quorum. It outlasts an election.
+	quorumTimeout = 3 * time.Second
 	// maxPrefixed limits the events or ReplicaSets that are decoded for one name.
 	maxPrefixed = 100
 )
@@ -47,12 +49,18 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 	var controlPlane *viewv1.GetControlPlaneResponse
 	var controlPlaneErr error
 	var polled time.Time
+	var current bool
 	// poll may wait for other servers, so it runs between refreshes, outside the user's CPU budget.
 	poll := func() {
-		if namespace == "" && time.Since(polled) >= problemsTick {
-			controlPlane, controlPlaneErr = s.controlPlane(ctx)
-			polled = time.Now()
+		if time.Since(polled) < problemsTick {
+			return
 		}
+		current = s.isCurrent(ctx)
+		controlPlane, controlPlaneErr = nil, nil
+		if namespace == "" || !current {
+			controlPlane, controlPlaneErr = s.controlPlane(ctx)
+		}
+		polled = time.Now()
 	}
 	poll()
 	return s.watch(ctx, call{
@@ -63,7 +71,11 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 			return err
 		}
 		var response *viewv1.WatchProblemsResponse
-		if fetch := seeker.scan(snap, func(source diagnosis.Source) { response = seeker.finder.Find(source, controlPlane, snap.now) }); fetch != nil {
+		find := seeker.finder.Find
+		if !current {
+			find = diagnosis.WithoutQuorum
+		}
+		if fetch := seeker.scan(snap, func(source diagnosis.Source) { response = find(source, controlPlane, snap.now) }); fetch != nil {
 			snap.prepare = fetch
 			return nil
 		}
@@ -85,6 +97,13 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 		snap.transferTime = max(snap.transferTime, min(problemsShare*time.Since(snap.now), 2*problemsTick))
 		return nil
 	})
+}
+
+// isCurrent reports whether a quorum confirms this server's state.
+func (s *Service) isCurrent(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, s.config.Objects.ReadTimeout(quorumTimeout))
+	defer cancel()
+	return s.config.Objects.Ready(ctx) == nil
 }
 
 const controlPlaneUnknown = "The servers and backups were not checked, because their state could not be read."
