@@ -30,7 +30,9 @@ func Supervise(ctx context.Context, config Config, run func(context.Context) err
 	return supervise.Supervise(ctx, supervise.Component{
 		DataDir: config.DataDir,
 		Run: func(ctx context.Context) error {
+			stop := config.reportOutage(ctx)
 			err := run(ctx)
+			stop()
 			// A node that keeps failing does not watch its address, which the server must follow.
 			if err != nil && config.BesideServer && !Moved(err) && ip.IsValid() && CheckAddress(ip) != nil {
 				if to, _, failed := config.complete(); failed == nil && to != ip {
@@ -62,20 +64,26 @@ func Supervise(ctx context.Context, config Config, run func(context.Context) err
 	})
 }
 
-// reportFailure sets the Node's condition AgentFailed, which the next agent that starts removes.
-func (c *Config) reportFailure(ctx context.Context, ip netip.Addr, cause error) error {
+// dial returns a client with the node's identity that does not depend on a running agent. ip is the machine's address.
+func (c *Config) dial(ip netip.Addr) (*sdk.Client, join.Membership, error) {
 	m, err := join.LoadMembership(c.DataDir)
 	if err != nil {
-		return err
+		return nil, m, err
 	}
 	pair, err := join.LoadPair(c.DataDir, provision.NodePair)
 	if err != nil {
-		return err
+		return nil, m, err
 	}
 	if c.BesideServer && ip.IsValid() {
 		m.APIAddresses = withOwn(m.APIAddresses, ip)
 	}
 	client, err := sdk.Dial(sdk.Config{Servers: m.APIAddresses, TLS: pair.PeerTLS(pki.IsServer, "h2"), UserAgent: "muster-agent", ProbeInterval: -1, FirstConnectTimeout: -1})
+	return client, m, err
+}
+
+// reportFailure sets the Node's condition AgentFailed, which the next agent that starts removes.
+func (c *Config) reportFailure(ctx context.Context, ip netip.Addr, cause error) error {
+	client, m, err := c.dial(ip)
 	if err != nil {
 		return err
 	}

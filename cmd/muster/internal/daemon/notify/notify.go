@@ -32,7 +32,20 @@ func Extend(by time.Duration) {
 
 // Failed reports why the service exits. `systemctl status` shows this while the service waits to restart,
 // when it shows no log lines.
-func Failed(why string) {
-	// A newline would start another message. The process is exiting, so errors are ignored.
-	_, _ = daemon.SdNotify(false, "STATUS="+strings.ReplaceAll(why, "\n", " "))
+func Failed(why string) { setStatus(why) }
+
+// Line reports a condition of a running service in `systemctl status`. The zero value has reported none.
+type Line struct{ shown bool }
+
+// Set shows a condition, or removes the last one if text is empty. Without a condition, it leaves the text of Failed alone.
+func (l *Line) Set(text string) {
+	if text != "" || l.shown {
+		setStatus(text)
+	}
+	l.shown = text != ""
+}
+
+func setStatus(text string) {
+	// A newline would start another message. The log has the same information, so errors are ignored.
+	_, _ = daemon.SdNotify(false, "STATUS="+strings.ReplaceAll(text, "\n", " "))
 }

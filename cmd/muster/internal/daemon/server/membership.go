@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
+	"github.com/musterhq/muster/cmd/muster/internal/daemon/notify"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/process/failpoint"
 	"github.com/musterhq/muster/internal/process/tick"
@@ -145,10 +146,13 @@ func (s *controlPlane) awaitMembership(ctx context.Context) error {
 // watchMembership checks that this server is still a member whenever it has had no leader for a while. A
 // removed server is not always notified.
 func (s *controlPlane) watchMembership(ctx context.Context) error {
+	var line notify.Line
+	defer line.Set("")
 	for tick.Wait(ctx, membershipInterval) {
 		try, cancel := context.WithTimeout(ctx, readyTimeout)
 		err := s.apiserver.WaitReady(try)
 		cancel()
+		line.Set(s.statusLine(err == nil || ctx.Err() != nil))
 		if err == nil {
 			continue
 		}
@@ -245,9 +249,12 @@ func memberStatus(members []*clusterv1.Member, from, name, raftAddress string) i
 	return member
 }
 
-// logWaiting periodically logs why the server is not ready, until ctx ends.
+// logWaiting periodically reports why the server is not ready, until ctx ends.
 func (s *controlPlane) logWaiting(ctx context.Context) {
+	var line notify.Line
+	defer line.Set("")
 	for wait.Sleep(ctx, waitLogInterval) {
+		line.Set(s.statusLine(false))
 		args := []any{"others", s.peers()}
 		if why := s.notReadyReason.Load(); why != nil {
 			args = append(args, "last error", *why)
