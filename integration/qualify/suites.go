@@ -103,6 +103,8 @@ func Suites() []Suite {
 		target("bench-podstart", "", figures("podstart")).with("-bench PodStart"),
 		Suite{"bench-podcost", "", "make bench-podstart", figures("podcost")}.with("-bench PodCost"),
 		target("bench-install", "", figures("install")),
+		target("bench-writes", "", figures("writes")),
+		target("bench-failover", "", figures("failover")),
 		target("bench-ingress", "", figures("ingress")),
 		target("bench-dashboard", "", goBenchmarks),
 		target("bench-volumes", "", goBenchmarks),

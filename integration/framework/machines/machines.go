@@ -81,7 +81,13 @@ func (s *Site) Boot(t testing.TB, name, address string) *Machine {
 // until the test ends, and its journal is logged if the test fails.
 func (s *Site) BootBare(t testing.TB, name, address string) *Machine {
 	t.Helper()
-	m := &Machine{site: s, dir: t.TempDir()}
+	return s.bootIn(t, t.TempDir(), name, address)
+}
+
+// bootIn is BootBare with the machine's files in dir.
+func (s *Site) bootIn(t testing.TB, dir, name, address string) *Machine {
+	t.Helper()
+	m := &Machine{site: s, dir: dir}
 	m.Shell = Shell{Name: name, Address: address, run: m.Run, limit: poll.Limit}
 	t.Cleanup(func() {
 		if t.Failed() {
