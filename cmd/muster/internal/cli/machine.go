@@ -18,12 +18,15 @@ or be allowed to use sudo. After commas, you can add a machine's role, name, add
 and configuration keys, as in pi@kitchen,role=node,name=kitchen,max-pods=20.
 
 The command inspects all machines before it changes any, and ends when all are Ready.
-After an error or an interruption, run the same command again to continue.`
+After an error or an interruption, run the same command again to continue.
+
+Repeating the command also repairs machines. It starts a stopped service, and renews an
+expired or revoked node. A reinstalled machine rejoins under its name, and its volumes
+come from their standbys or from the newest backup.`
 
 func newMachine() *cobra.Command {
 	c := withDefault(newMachineList, &cobra.Command{Use: "machine", SuggestFor: []string{"ssh"}, Short: "Create a cluster, and manage its machines over SSH"})
-	c.AddCommand(newMachineDoctor(), newMachineLogs())
-	c.AddCommand(newMachineInit(), newMachineAdd())
+	c.AddCommand(newMachineInit(), newMachineAdd(), newMachineReplace(), newMachineRemove(), newMachineDoctor(), newMachineLogs())
 	return c
 }
 
@@ -88,6 +91,6 @@ API, the command tunnels through SSH.` + aboutMachines,
 	}
 	flags.add(c, machine.Node)
 	cluster.Add(c)
-	c.Flags().StringVar(&flags.config.Via, "via", "", "SSH `DESTINATION` of a server through which to reach the API (default: directly, or else through a listed machine)")
+	flags.addVia(c)
 	return c
 }

@@ -14,32 +14,48 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/machine"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/lostvolume"
 )
 
-// machineFlags are the flags that `muster machine init` and `muster machine add` share.
+const defaultMachineTimeout = 2 * time.Minute
+
+// machineFlags are the flags of the commands that change machines.
 type machineFlags struct {
 	config                                  machine.Config
+	confirm                                 cmdline.ConfirmFlags
 	role, sshConfig, identity, passwordFile string
 	names, addresses, settings, sshOptions  []string
 }
 
 func (m *machineFlags) add(c *cobra.Command, defaultRole machine.Role) {
 	f := c.Flags()
-	f.StringVar(&m.config.From, "from", "", "`LOCATION` of the release files: a directory on this computer, or a URL (default: the published release of this binary, if there is one)")
+	f.StringVar(&m.config.From, "from", "", "`LOCATION` of the release files: a directory on this computer, or a URL (default: where an earlier command found the cluster's version, or else its published release)")
 	f.BoolVar(&m.config.Build, "build", false, "build the packages for the machines' architectures from the checkout in the current directory; requires Linux")
 	f.StringVar(&m.role, "role", "", "`ROLE` of the machines: server, node, or both (default: "+string(defaultRole)+"; a member keeps its role)")
 	f.StringSliceVar(&m.names, "name", nil, "`NAMES` of the machines in the cluster, one for each machine (default: the hostnames)")
 	f.StringSliceVar(&m.addresses, "address", nil, "IP `ADDRESSES` at which the machines reach each other, one for each machine (default: detected)")
-	f.StringArrayVar(&m.settings, "set", nil, "`KEY=VALUE` for /etc/muster/muster.yaml on every machine, such as overlay=wireguard; can be repeated")
+	f.StringArrayVar(&m.settings, "set", nil, "`KEY=VALUE` for /etc/muster/muster.yaml on every machine, such as overlay=wireguard, or for the cluster if muster settings has the key; can be repeated")
+	f.BoolVar(&m.config.Firewall.Allowed, "firewall", false, "run muster firewall on the machines without asking for confirmation")
+	f.StringSliceVar(&m.config.Firewall.From, "firewall-from", nil, "`CIDRS` or addresses of future machines to allow in the firewalls; implies --firewall")
+	f.StringSliceVar(&m.config.Firewall.TunnelFrom, "tunnel-from", nil, "`CIDRS` from which the firewalls accept nodes behind NAT, such as 0.0.0.0/0; implies --firewall")
+	f.DurationVar(&m.config.Timeout, "timeout", defaultMachineTimeout, "how long to wait for each machine to become ready")
+	m.addLogin(c)
+}
+
+// addLogin adds the flags that do not concern an installation.
+func (m *machineFlags) addLogin(c *cobra.Command) {
+	f := c.Flags()
 	f.StringVarP(&m.sshConfig, "ssh-config", "F", "", "configuration `FILE` for ssh (default: ~/.ssh/config)")
 	f.StringVarP(&m.identity, "identity", "i", "", "private key `FILE` for ssh")
 	f.StringArrayVar(&m.sshOptions, "ssh-option", nil, "`OPTION` for ssh -o, such as ProxyJump=bastion; can be repeated")
 	f.StringVar(&m.passwordFile, "sudo-password-file", "", "`FILE` whose first line is the password for sudo, or - for standard input (default: prompt on the terminal)")
-	f.BoolVar(&m.config.Firewall.Allowed, "firewall", false, "run muster firewall on the machines without asking for confirmation")
-	f.StringSliceVar(&m.config.Firewall.From, "firewall-from", nil, "`CIDRS` or addresses of future machines to allow in the firewalls; implies --firewall")
-	f.StringSliceVar(&m.config.Firewall.TunnelFrom, "tunnel-from", nil, "`CIDRS` from which the firewalls accept nodes behind NAT, such as 0.0.0.0/0; implies --firewall")
-	f.DurationVar(&m.config.Timeout, "timeout", 2*time.Minute, "how long to wait for each machine to become ready")
 	f.BoolVar(&m.config.DryRun, "dry-run", false, "inspect the machines and show the plan without changing anything")
+	f.BoolVar(&m.config.AcceptLoss, lostvolume.AcceptFlag, false, "continue although the data of a local volume is lost; a volume without a standby or a backup becomes empty")
+	m.confirm.AddYes(c)
+}
+
+func (m *machineFlags) addVia(c *cobra.Command) {
+	c.Flags().StringVar(&m.config.Via, "via", "", "SSH `DESTINATION` of a server through which to reach the API (default: directly, or else through a listed machine)")
 }
 
 // complete returns the configuration for a command line.
@@ -48,6 +64,13 @@ func (m *machineFlags) complete(c *cobra.Command, args []string) (config machine
 	config.Targets, err = m.targets(args)
 	if err := errors.Join(err, m.check()); err != nil {
 		return config, cmdline.UsageError(err)
+	}
+	config.Set = m.settings
+	config.Confirm = func() error { return m.confirm.Ask(c) }
+	config.ConfirmOnTerminal = func() error {
+		optional := m.confirm
+		optional.TerminalOnly = true
+		return optional.Ask(c)
 	}
 	config.Verbose = cmdline.IsSet(c, cmdline.VerboseFlag)
 	config.Out = c.OutOrStdout()

@@ -19,7 +19,8 @@ type link struct {
 }
 
 type route struct {
-	Link string `json:"dev"`
+	Link   string     `json:"dev"`
+	Source netip.Addr `json:"prefsrc"`
 }
 
 // isLocal reports whether an interface serves only the machine's own containers and guests.
@@ -60,6 +61,12 @@ func isPublic(address netip.Addr) bool {
 
 func (f facts) has(address netip.Addr) bool {
 	return slices.ContainsFunc(f.addresses, func(p netip.Prefix) bool { return p.Addr() == address })
+}
+
+// hasHost reports whether the machine has the IP address of HOST:PORT.
+func (f facts) hasHost(address string) bool {
+	parsed, err := netip.ParseAddrPort(address)
+	return err == nil && f.has(parsed.Addr())
 }
 
 // prefer returns the matching addresses, or all addresses if none matches.

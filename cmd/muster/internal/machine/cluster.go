@@ -20,8 +20,12 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/departure"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/login"
 	"github.com/musterhq/muster/cmd/muster/internal/machine/ssh"
+	"github.com/musterhq/muster/internal/membership/quorum"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -37,15 +41,20 @@ const (
 	pollInterval  = 250 * time.Millisecond
 )
 
-var errUnreachable = errors.New("the cluster's API does not respond")
+var (
+	errUnreachable = errors.New("the cluster's API does not respond")
+	errNoQuorum    = errors.New("the cluster has lost its quorum")
+)
+
+// ownAPI returns the address at which a server reaches itself.
+func ownAPI() []string { return []string{memberaddr.Join("127.0.0.1", memberaddr.RESTPort)} }
 
 // connect reaches the API directly, or else through SSH.
 func (r *run) connect(ctx context.Context) error {
 	r.disconnect()
 	config := r.access.Client()
-	ownAPI := []string{memberaddr.Join("127.0.0.1", memberaddr.RESTPort)}
 	if r.Via != "" {
-		return r.connectThrough(ctx, r.Via, ownAPI)
+		return r.connectThrough(ctx, kubeconfig.Login{Destination: r.Via}, ownAPI())
 	}
 	err := r.dial(ctx, config, directTimeout)
 	servers := remoteAddresses(config.Servers)
@@ -53,10 +62,10 @@ func (r *run) connect(ctx context.Context) error {
 		switch {
 		case !errors.Is(err, errUnreachable) || ctx.Err() != nil:
 			return err
-		case m == r.first:
-			err = r.connectThrough(ctx, m.Destination, ownAPI)
+		case m == r.first || m.serving:
+			err = r.connectThrough(ctx, kubeconfig.Login{Destination: m.Destination}, ownAPI())
 		case len(servers) > 0:
-			err = r.connectThrough(ctx, m.Destination, servers)
+			err = r.connectThrough(ctx, kubeconfig.Login{Destination: m.Destination}, servers)
 		}
 	}
 	return err
@@ -79,10 +88,10 @@ func remoteAddresses(servers []string) (addresses []string) {
 	return addresses
 }
 
-func (r *run) connectThrough(ctx context.Context, destination string, addresses []string) (err error) {
+func (r *run) connectThrough(ctx context.Context, at kubeconfig.Login, addresses []string) (err error) {
 	r.disconnect()
-	_, _ = fmt.Fprintf(r.Progress, "%s: opening an SSH tunnel to the API\n", destination)
-	r.tunnel, err = r.SSH.Tunnel(ctx, destination, addresses)
+	_, _ = fmt.Fprintf(r.Progress, "%s: opening an SSH tunnel to the API\n", at.Destination)
+	r.tunnel, err = login.Client(r.SSH, at).Tunnel(ctx, at.Destination, addresses)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnreachable, err)
 	}
@@ -161,14 +170,22 @@ func (r *run) readCluster(ctx context.Context) error {
 	if err := r.connect(ctx); err != nil {
 		return err
 	}
+	return r.refreshCluster(ctx)
+}
+
+func (r *run) refreshCluster(ctx context.Context) error {
 	list, err := r.members(ctx)
 	if err != nil {
 		return grpccall.Wrap("list members", err)
 	}
-	state := clusterState{id: list.GetClusterId()}
+	if voters := quorum.Of(list.GetMembers()); voters.Spare() < 0 {
+		return fmt.Errorf("%w: %s. Start the servers that are down. If they have lost their data, recover a surviving server with "+
+			"`muster server recover`, and repeat this command: see docs/how-to/disaster-recovery.md", errNoQuorum, voters)
+	}
+	state := clusterState{id: list.GetClusterId(), level: list.GetLevel(), nodes: map[string]*corev1.Node{}}
 	for _, member := range list.GetMembers() {
 		raft, _ := netip.ParseAddrPort(member.GetRaftAddress()) // An invalid address matches no machine.
-		state.peers = append(state.peers, peer{name: member.GetId(), address: raft.Addr(), server: true, healthy: isHealthy(member)})
+		state.peers = append(state.peers, peer{name: member.GetId(), address: raft.Addr(), server: true, healthy: isHealthy(member), down: departure.IsUnreachable(member)})
 		state.versions = append(state.versions, member.GetVersion())
 	}
 	service, err := sdk.Get[*discoveryv1.EndpointSlice](ctx, r.client, corev1.NamespaceDefault, "kubernetes")
@@ -183,7 +200,8 @@ func (r *run) readCluster(ctx context.Context) error {
 			return fmt.Errorf("list nodes: %w", err)
 		}
 		agent, _ := netip.ParseAddrPort(nodelink.DirectAgentAddress(node))
-		state.peers = append(state.peers, peer{name: node.Name, address: agent.Addr()})
+		state.peers = append(state.peers, peer{name: node.Name, address: agent.Addr(), down: nodestate.Unreachable(node)})
+		state.nodes[node.Name] = node
 		state.wireGuard = state.wireGuard || nodelink.Of(node).Key != ""
 		// A node that is still starting may not have published its key.
 		state.hasNodes = state.hasNodes || state.wireGuard || nodestate.Ready(node)

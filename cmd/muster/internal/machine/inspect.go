@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/machine/ssh"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/text/shell"
@@ -35,6 +36,8 @@ type facts struct {
 	dataDir, serverDir string
 	// addresses are those on its interfaces, the most suitable first.
 	addresses []netip.Prefix
+	// defaultSource is the source address of the IPv4 default route, if there is one.
+	defaultSource netip.Addr
 	// sshHost is the host that ssh connects to. translated is its address, if that is public and on no interface.
 	sshHost    string
 	translated netip.Addr
@@ -43,6 +46,10 @@ type facts struct {
 	// member is nil unless the machine is in a cluster.
 	member  *join.Membership
 	running bool
+	// serving is true if the API's port is open.
+	serving bool
+	// succession is nil unless the machine takes the place of a dead machine.
+	succession *succession
 	// lostServer is true if a member with both roles has only its node's data, as during a recovery.
 	lostServer bool
 	// version is that of a member's package, or empty.
@@ -62,15 +69,7 @@ func (r *run) inspect(ctx context.Context, m *machine) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := m.session.BecomeRoot(ctx, func() (string, error) { return r.Password(m.Destination) }); err != nil {
-		return err
-	}
-	err = m.session.Do(ctx, remoteFunctions+"is_idle")
-	if ssh.HasFailed(err) {
-		r.say(m, "waiting for an earlier installation to finish")
-		err = m.session.Do(ctx, "await_idle")
-	}
-	if err != nil {
+	if err := r.becomeRoot(ctx, m); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
@@ -78,7 +77,33 @@ func (r *run) inspect(ctx context.Context, m *machine) (err error) {
 	if err := m.readInstallation(ctx, r.script); err != nil {
 		return err
 	}
+	if err := m.queryJSON(ctx, "read the succession", "print_succession", &m.succession); err != nil {
+		return err
+	}
 	return m.readAddresses(ctx, r.SSH, strings.Fields(string(connection)))
+}
+
+// becomeRoot also loads remote.sh, and waits for the installation of an interrupted run.
+func (r *run) becomeRoot(ctx context.Context, m *machine) error {
+	if err := m.session.BecomeRoot(ctx, func() (string, error) { return r.Password(m.Destination) }); err != nil {
+		return err
+	}
+	err := m.session.Do(ctx, remoteFunctions+"is_idle")
+	if ssh.HasFailed(err) {
+		r.say(m, "waiting for an earlier installation to finish")
+		err = m.session.Do(ctx, "await_idle")
+	}
+	return err
+}
+
+// parseFacts reads lines of KEY=VALUE. The last value of a key applies.
+func parseFacts(out []byte) map[string]string {
+	values := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		values[key] = value
+	}
+	return values
 }
 
 // readInstallation lets install.sh check the machine and the options, and reads the machine's membership.
@@ -88,11 +113,7 @@ func (m *machine) readInstallation(ctx context.Context, script []byte) error {
 	if err != nil {
 		return err
 	}
-	values := map[string]string{}
-	for line := range strings.Lines(string(out)) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		values[key] = value
-	}
+	values := parseFacts(out)
 	seconds, err := strconv.ParseInt(values["time"], 10, 64)
 	m.architecture = map[string]string{"amd64": "amd64", "x86_64": "amd64", "arm64": "arm64", "aarch64": "arm64"}[values["architecture"]]
 	if err != nil || m.architecture == "" {
@@ -109,6 +130,7 @@ func (m *machine) readInstallation(ctx context.Context, script []byte) error {
 	m.version = values["version"]
 	m.Role = map[string]Role{"muster": Both, "muster-server": Server, "muster-agent": Node}[values["service"]]
 	m.running = m.session.Do(ctx, "systemctl --quiet is-active "+shell.Quote(values["service"])) == nil
+	m.serving = m.running && m.session.Do(ctx, fmt.Sprint("can_connect 127.0.0.1 ", memberaddr.RESTPort)) == nil
 	m.lostServer = m.Role == Both && values["member"] == "muster-agent"
 	dir := m.serverDir
 	if values["member"] == "muster-agent" {
@@ -137,6 +159,10 @@ func (m *machine) readAddresses(ctx context.Context, client ssh.Client, connecti
 	var routes []route
 	if err := m.queryJSON(ctx, "list routes", "ip -json route show default", &routes); err != nil {
 		return err
+	}
+	var defaults []route // ip only looks the route up.
+	if m.queryJSON(ctx, "find the default route", "ip -json route get 192.0.2.1", &defaults) == nil && len(defaults) > 0 {
+		m.defaultSource = defaults[0].Source
 	}
 	var reached netip.Addr
 	var reachedPort string

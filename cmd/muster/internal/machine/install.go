@@ -40,7 +40,7 @@ func (r *run) step(ctx context.Context, m *machine, title, script string) error 
 // installCommand calls a shell function, so the token is no process's argument.
 func (r *run) installCommand(m *machine, token string, options ...string) string {
 	options = append(options, "--from", ".", "--timeout", strconv.Itoa(int(r.Timeout/time.Second)))
-	if m != r.first && m.needsToken() {
+	if token != "" || (m != r.first && m.needsToken()) {
 		options = append(options, "--set", joinSetting)
 	}
 	command := shell.Join(slices.Concat([]string{"run_install", token}, m.options(options...))...)
@@ -90,12 +90,19 @@ func (r *run) install(ctx context.Context, m *machine) error {
 func (r *run) start(ctx context.Context, m *machine) error {
 	var failure error
 	switch {
+	case !m.needsToken() && r.needsRestart(ctx, m):
+		return r.withToken(ctx, m, func(token string) error {
+			return r.step(ctx, m, "restarting", m.stopCommand()+r.installCommand(m, token))
+		})
 	case !m.needsToken():
 		return r.step(ctx, m, "checking", r.installCommand(m, ""))
-	case m == r.first:
+	case m == r.first && r.client == nil:
 		failure = r.step(ctx, m, "creating the cluster", r.installCommand(m, ""))
 	default:
 		if err := r.checkReach(ctx, m); err != nil {
+			return err
+		}
+		if err := r.freeName(ctx, m); err != nil {
 			return err
 		}
 		failure = r.withToken(ctx, m, func(token string) error { return r.step(ctx, m, "joining", r.installCommand(m, token)) })
@@ -132,8 +139,14 @@ func (r *run) joinAll(ctx context.Context) error {
 		if m.Role == Both {
 			r.revokeNodeTokens(ctx, m)
 		}
+		if m.succession != nil && m.Role != Server {
+			if err := m.succession.Traits.Apply(ctx, r.client, m.Name); err != nil {
+				return m.wrap(err)
+			}
+		}
 	}
-	return nil
+	// A volume's standby may be on a machine that has only now started.
+	return each(ordered, func(m *machine) error { return r.completeSuccession(ctx, m) })
 }
 
 // joinOrder lets an interrupted server continue before a new server joins.

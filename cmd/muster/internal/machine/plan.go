@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
@@ -20,16 +21,45 @@ type peer struct {
 	name              string
 	address, external netip.Addr
 	server, healthy   bool
+	// down is true if the cluster cannot reach the server or the node.
+	down bool
 }
 
 // clusterState describes the cluster before the command. It is empty for a new cluster.
 type clusterState struct {
-	id string
+	id    string
+	level uint32
+	nodes map[string]*corev1.Node
 	// peers has the servers first. A machine with both roles appears twice.
 	peers    []peer
 	versions []string
 	// hasNodes is true if the nodes have settled the overlay.
 	hasNodes, wireGuard bool
+}
+
+func (c clusterState) has(name string) bool {
+	return slices.ContainsFunc(c.peers, func(p peer) bool { return p.name == name })
+}
+
+// isUp reports whether a machine's server or node responds.
+func (c clusterState) isUp(name string) bool {
+	return slices.ContainsFunc(c.peers, func(p peer) bool { return p.name == name && !p.down })
+}
+
+// roleOf returns the role of a machine, or "" if the cluster has no such machine.
+func (c clusterState) roleOf(name string) (role Role) {
+	for _, p := range c.peers {
+		switch {
+		case p.name != name:
+		case p.server:
+			role = Server
+		case role == Server:
+			role = Both
+		default:
+			role = Node
+		}
+	}
+	return role
 }
 
 func (c clusterState) checkVersion(version string) error {
@@ -61,8 +91,8 @@ func (p *plan) decide() error {
 		return err
 	}
 	return each(p.machines, func(m *machine) error {
-		m.configure(overlay)
-		if m.running && len(m.Settings) > 0 {
+		m.configure(overlay, p.server)
+		if m.running && !m.restarts && len(m.Settings) > 0 {
 			p.warnings = append(p.warnings, m.Name+" is already running, so a changed setting applies only after you restart its service")
 		}
 		if m.member != nil {
@@ -76,8 +106,7 @@ func (p *plan) decide() error {
 func (p *plan) identify(m *machine) error {
 	if m.member != nil {
 		if m.member.ClusterID != p.cluster.id {
-			return errors.New("the machine belongs to another cluster. After a restore, keep its data and rejoin it with a token: " +
-				"see docs/how-to/restore-cluster.md. Otherwise omit it, or run `muster leave` or `muster uninstall` there first, which deletes its pods")
+			return p.otherCluster(m)
 		}
 		if m.Name != "" && m.Name != m.member.Name {
 			return fmt.Errorf("the machine has already joined as %q, and cannot be renamed", m.member.Name)
@@ -104,6 +133,17 @@ func (p *plan) identify(m *machine) error {
 		p.server = m.peer()
 	}
 	return nil
+}
+
+func (p *plan) otherCluster(m *machine) error {
+	const rejoin = "the machine belongs to another cluster. After a restore, keep its data and rejoin it with a token: see docs/how-to/restore-cluster.md. "
+	switch {
+	case m.isServer():
+		return errors.New(rejoin + "Otherwise omit it, or take it out of that cluster with `muster machine remove` and that cluster's context")
+	case p.cluster.id == "":
+		return errors.New(rejoin + "If that cluster still has a server, list the server too. If it has lost all servers, omit this machine, and " + restoreAdvice)
+	}
+	return errors.New(rejoin + "Otherwise omit it, or run `muster leave` or `muster uninstall` there first, which deletes its pods")
 }
 
 func (m *machine) peer() peer {
@@ -146,7 +186,7 @@ func (p *plan) chooseOverlay() (string, error) {
 }
 
 // configure adds the plan to a machine's settings. A member gets only what the user has chosen.
-func (m *machine) configure(overlay string) {
+func (m *machine) configure(overlay string, server peer) {
 	addressKey := "advertise-address"
 	switch m.Role {
 	case Node:
@@ -165,11 +205,21 @@ func (m *machine) configure(overlay string) {
 	if overlay != "" {
 		m.Settings[overlayKey] = overlay
 	}
-	// A node with one address detects it at each start, so DHCP may change it.
-	sameFamily := prefer(m.addresses, func(p netip.Prefix) bool { return p.Addr().Is6() == m.subnet.Addr().Is6() })
-	if m.Role != Node || len(sameFamily) > 1 {
+	if !m.detectsAddress(server) {
 		m.setDefault(addressKey, m.subnet.Addr().String())
 	}
+}
+
+// detectsAddress reports whether the service would choose the planned address: the source of its route to the servers, or
+// of its default route. Any other address is configured, and the service replaces it only within its subnet.
+func (m *machine) detectsAddress(server peer) bool {
+	address := m.subnet.Addr()
+	sameFamily := prefer(m.addresses, func(p netip.Prefix) bool { return p.Addr().Is6() == address.Is6() })
+	if server.name == m.Name {
+		return address.Is4() && (len(sameFamily) == 1 || address == m.defaultSource)
+	}
+	direct := prefer(sameFamily, func(p netip.Prefix) bool { return p.Contains(server.address) })
+	return len(direct) == 1 && direct[0] == m.subnet
 }
 
 func (p *plan) checkUnique(m *machine) error {
@@ -184,7 +234,7 @@ func (p *plan) checkUnique(m *machine) error {
 	for _, other := range others {
 		if other.name == m.Name {
 			return fmt.Errorf("another machine is also named %s: choose a name with --name, or write %s,name=NAME. "+
-				"To replace a lost machine, remove it from the cluster first: see docs/how-to/node-maintenance.md", m.Name, m.Destination)
+				"To replace that machine, see `muster machine replace --help`", m.Name, m.Destination)
 		}
 		if other.address == m.subnet.Addr() && (other.server || !mayShare) {
 			return fmt.Errorf("machine %q also has the address %s: choose an address with --address, or write %s,address=IP",
@@ -219,6 +269,8 @@ func (m *machine) row() string {
 	state := "new"
 	if m.member != nil {
 		state = "member"
+	} else if m.succession != nil {
+		state = "reinstalled"
 	}
 	return strings.Join([]string{m.Destination, m.Name, string(m.Role), m.subnet.Addr().String(), m.architecture, state, strings.Join(m.pairs(), " ")}, "\t")
 }

@@ -41,13 +41,18 @@ func TestPlan(t *testing.T) {
 		// want is part of the error, or of the last machine's settings and the warnings.
 		want string
 	}{
-		"one network":       {machines: "a 10.0.0.1/24; b 10.0.0.2/24", want: "[advertise-address=10.0.0.2 name=b] []"},
-		"node with DHCP":    {machines: "a 10.0.0.1/24; b,role=node 10.0.0.2/24 fd00::2/64", want: "[name=b] []"},
+		"one network":    {machines: "a 10.0.0.1/24; b 10.0.0.2/24", want: "[name=b] []"},
+		"node with DHCP": {machines: "a 10.0.0.1/24; b,role=node 10.0.0.2/24 fd00::2/64", want: "[name=b] []"},
+		"one address":    {machines: "a 10.0.0.1/24", want: "[name=a] []"},
+		"chosen address": {machines: "a,address=10.0.0.1 10.0.0.1/24", want: "[advertise-address=10.0.0.1 name=a] []"},
+		"default route": {machines: "a 10.0.0.1/24 10.1.0.1/24", want: "[name=a] []",
+			change: func(m *machine) { m.defaultSource = netip.MustParseAddr("10.0.0.1") }},
+		"two in one subnet": {machines: "a 10.0.0.1/24; b,role=node 10.0.0.2/24 10.0.0.3/24", want: "[name=b node-ip=10.0.0.2]"},
 		"list":              {machines: "a,tls-san=[x,y],name=c 10.0.0.1/24", want: "name=c tls-san=[x,y]]"},
 		"Vagrant":           {machines: "a 10.0.2.15/24 192.168.56.1/24", want: "[advertise-address=192.168.56.1 name=a]"},
-		"shared address":    {machines: "a 10.9.0.1/24 10.0.0.1/24; b,role=node 10.9.0.1/24 10.0.0.2/24", want: "[name=b node-ip=10.0.0.2]"},
+		"shared address":    {machines: "a 10.9.0.1/24 10.0.0.1/24; b,role=node 10.9.0.1/24 10.0.0.2/24", want: "[name=b] []"},
 		"VPN":               {machines: "a 100.64.0.1/32; b 10.0.0.2/24 100.64.0.2/32", want: "[advertise-address=100.64.0.2 name=b] []"},
-		"public":            {machines: "a 2001:db8::1/64 203.0.113.1/24", want: "[advertise-address=203.0.113.1 name=a overlay=wireguard]"},
+		"public":            {machines: "a 2001:db8::1/64 203.0.113.1/24", want: "[name=a overlay=wireguard]"},
 		"only a server":     {machines: "a,role=server,overlay=wireguard 10.0.0.1/24", want: "name=a] []"},
 		"same name":         {machines: "a 10.0.0.1/24; a 10.0.0.2/24", want: "also named a"},
 		"same address":      {machines: "a 10.0.0.1/24; b 10.0.0.1/24", want: "also has the address"},

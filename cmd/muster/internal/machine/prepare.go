@@ -6,8 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"text/tabwriter"
+
+	"github.com/musterhq/muster/internal/version"
 )
 
 // prepareInit does the part of Init that changes no machine.
@@ -19,33 +23,48 @@ func (r *run) prepareInit(ctx context.Context) error {
 	if r.first.Role == Node {
 		return r.first.wrap(errors.New("the first machine creates the cluster, so it cannot be a node of this or another cluster: list a server first"))
 	}
-	if r.first.lostServer {
-		return r.first.wrap(errors.New("the machine's node belongs to a cluster, but its server has no data: list a working server first, or restore a backup"))
+	r.first = chooseFirst(r.machines)
+	var err error
+	switch {
+	case r.first.isServer():
+		err = r.enterCluster(ctx)
+	case r.first.lostServer:
+		err = r.first.wrap(errors.New("the machine's node belongs to a cluster, but its server has no data: list a working server too, or " + restoreAdvice))
+	case r.repairs:
+		err = r.findFormerCluster(ctx)
 	}
-	if r.first.member != nil {
-		r.say(r.first, "already a server; continuing with its cluster")
-		r.cluster.id = r.first.member.ClusterID
-	}
-	if r.first.running {
-		if err := r.logIn(ctx); err != nil {
-			return r.first.wrap(err)
-		}
-	}
-	if err := r.decide(); err != nil {
+	if err != nil {
 		return err
 	}
-	return r.loadPackages(ctx)
+	if err := r.decide(ctx); err != nil {
+		return err
+	}
+	if err := r.loadPackages(ctx); err != nil {
+		return err
+	}
+	return r.confirmRepairs(false)
 }
 
 // prepareAdd does the part of Add that changes no machine.
 func (r *run) prepareAdd(ctx context.Context) error {
+	if r.From == "" && !r.Build && r.dial(ctx, r.access.Client(), directTimeout) == nil {
+		_ = r.refreshCluster(ctx) // Only the cluster's version is needed now, and a later call reports an error.
+	}
 	if err := r.inspectAll(ctx, Node); err != nil {
 		return err
 	}
-	if err := r.readCluster(ctx); err != nil {
+	if err := r.wakeFor(ctx, r.readCluster); err != nil {
 		return err
 	}
-	if err := r.decide(); err != nil {
+	if err := r.prepareMachines(ctx); err != nil {
+		return err
+	}
+	return r.confirmRepairs(false)
+}
+
+// prepareMachines plans and checks the machines that join an existing cluster.
+func (r *run) prepareMachines(ctx context.Context) error {
+	if err := r.decide(ctx); err != nil {
 		return err
 	}
 	listsServer := slices.ContainsFunc(r.machines, func(m *machine) bool { return m.member != nil && m.Role != Node })
@@ -70,6 +89,7 @@ func (r *run) inspectAll(ctx context.Context, defaultRole Role) error {
 			return nil
 		}
 		err := r.inspect(ctx, m)
+		m.hasDefaultRole = m.Role == ""
 		m.Role = cmp.Or(m.Role, defaultRole)
 		return err
 	})
@@ -81,7 +101,11 @@ func (r *run) loadScript(ctx context.Context) (err error) {
 		r.script, r.checkoutVersion, err = readCheckout(ctx)
 		return err
 	}
-	r.release, err = openRelease(ctx, cmp.Or(r.From, ReleaseURL))
+	if r.From != "" {
+		r.release, err = openRelease(ctx, r.From)
+	} else {
+		r.release, err = findRelease(ctx, cmp.Or(cmp.Or(r.cluster.versions...), version.String()))
+	}
 	if err != nil {
 		return err
 	}
@@ -93,8 +117,14 @@ func (r *run) loadScript(ctx context.Context) (err error) {
 }
 
 // decide checks and prints the plan.
-func (r *run) decide() error {
-	p := plan{cluster: r.cluster, machines: r.machines}
+func (r *run) decide(ctx context.Context) error {
+	if err := r.findSuccessions(ctx); err != nil {
+		return err
+	}
+	if err := r.takeSharedSettings(); err != nil {
+		return err
+	}
+	p := plan{cluster: r.cluster.withoutPredecessors(r.machines), machines: r.machines}
 	if err := p.decide(); err != nil {
 		return err
 	}
@@ -107,6 +137,9 @@ func (r *run) decide() error {
 		_, _ = fmt.Fprintln(table, m.row())
 	}
 	err := table.Flush()
+	if len(r.shared) > 0 {
+		_, _ = fmt.Fprintf(r.Out, "The cluster stores these settings for all servers: %s\n", strings.Join(slices.Sorted(maps.Keys(r.shared)), ", "))
+	}
 	for _, warning := range p.warnings {
 		r.warn(warning)
 	}
@@ -125,20 +158,23 @@ func (r *run) loadPackages(ctx context.Context) (err error) {
 		}
 	}
 	for _, m := range r.machines {
-		name, version, err := r.release.find(m.facts)
+		name, packaged, err := r.release.find(m.facts)
 		if err != nil {
 			return m.wrap(err)
 		}
-		if err := r.cluster.checkVersion(version); err != nil {
+		if err := r.cluster.checkVersion(packaged); err != nil {
 			return err
 		}
-		if m.version != "" && m.version != version {
-			return m.wrap(fmt.Errorf("this member runs Muster %q, but the packages are %q: use `muster upgrade` to change its version", m.version, version))
+		if m.version != "" && m.version != packaged {
+			return m.wrap(fmt.Errorf("this member runs Muster %q, but the packages are %q: use `muster upgrade` to change its version", m.version, packaged))
 		}
 		if err := r.release.load(ctx, name); err != nil {
 			return err
 		}
 		m.packageName = name
+		if !r.DryRun {
+			RememberRelease(packaged, r.release.location)
+		}
 	}
 	return nil
 }

@@ -68,3 +68,41 @@ run_install() {
 # can_connect HOST PORT
 # shellcheck disable=SC2016 # bash expands the arguments.
 can_connect() { timeout 5 bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2"; }
+
+# print_membership finds a member's data without install.sh.
+print_membership() {
+	dir=$(sed -nE 's/^data-dir: *["'\'']?([^"'\''#]*[^"'\''#[:space:]]).*/\1/p' $config 2>/dev/null | tail -n 1)
+	dir=/${dir#/}
+	[ "$dir" != / ] || dir=/var/lib/muster
+	echo "data_dir=$dir"
+	for file in "$dir/membership.json" "$dir/agent/membership.json" "$dir/server/membership.json"; do
+		[ ! -e "$file" ] || echo "file=$file"
+	done
+	! systemctl --quiet is-enabled muster 2>/dev/null || echo role=both
+}
+
+# uninstall DATA_DIR also removes the keys that would tie the next installation to this cluster.
+uninstall() {
+	[ ! -f $config ] || sed -i -E '/^(join|join-file):/d' $config
+	muster uninstall --yes --data-dir "$1" >/dev/null && forget_succession
+}
+
+# wake SERVICE
+wake() { systemctl --quiet enable "$1" && systemctl --no-block start "$1"; }
+
+# list_volumes DATA_DIR
+list_volumes() { ls "$1/agent/volumes" "$1/agent/agent/volumes" 2>/dev/null || true; }
+
+# set_server_aside DIR keeps a removed server's data. The files that mark a member go last, so that it can be repeated.
+set_server_aside() {
+	aside=$(mktemp -d "$1/removed.XXXXXX") || return
+	find "$1" -mindepth 1 -maxdepth 1 ! -name 'removed.*' ! -name backups ! -name images ! -name lost+found ! -name membership.json ! -name kubeconfig \
+		-exec mv -t "$aside" {} + || return
+	find "$1" -mindepth 1 -maxdepth 1 \( -name membership.json -o -name kubeconfig \) -exec mv -t "$aside" {} +
+}
+
+# A reinstalled machine has this file until it has the labels and the volumes of its predecessor.
+succession_file=/var/lib/muster-succession.json
+save_succession() { printf '%s\n' "$1" >$succession_file.new && sync $succession_file.new && mv $succession_file.new $succession_file; }
+print_succession() { cat $succession_file 2>/dev/null || echo null; }
+forget_succession() { rm -f $succession_file; }

@@ -20,6 +20,11 @@ const (
 	Node   Role = "node"
 )
 
+// service returns the name of the role's systemd service.
+func (r Role) service() string {
+	return map[Role]string{Both: "muster", Server: "muster-server", Node: "muster-agent"}[r]
+}
+
 const (
 	overlayKey    = "overlay"
 	externalIPKey = "external-ip"

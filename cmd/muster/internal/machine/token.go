@@ -42,6 +42,9 @@ func (r *run) withToken(ctx context.Context, m *machine, use func(token string) 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	request := &clusterv1.CreateTokenRequest{Roles: roles, TtlSeconds: int64(tokenTTL / time.Second)}
+	if m.Role == Node && m.member != nil {
+		request.Nodes = []string{m.Name} // The node may have lost its key.
+	}
 	created, err := clusterv1.NewClusterServiceClient(r.client.Conn()).CreateToken(ctx, request, grpc.WaitForReady(true))
 	if err != nil {
 		return grpccall.Wrap("create a join token", err)

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/internal/text/printable"
+	"github.com/musterhq/muster/internal/text/shell"
 )
 
 const (
@@ -50,11 +52,23 @@ type lineWriter struct {
 	line   []byte
 }
 
+// changedKey matches OpenSSH's rejection of a changed host key.
+var changedKey = regexp.MustCompile(`[Hh]ost key for (\S+) has changed and you have requested strict checking`)
+
+// advise adds the remedy for a reinstalled machine, which not every build of ssh prints.
+func (w *lineWriter) advise(line string) {
+	if found := changedKey.FindStringSubmatch(line); found != nil {
+		_, _ = fmt.Fprintf(w.to, "%sA reinstalled machine has a new host key. If you reinstalled this machine, run `%s`, log in with ssh, "+
+			"compare the fingerprint with the machine's console, and repeat the command. Otherwise, do not connect.\n", w.prefix, shell.Join("ssh-keygen", "-R", found[1]))
+	}
+}
+
 // Write implements io.Writer.
 func (w *lineWriter) Write(content []byte) (int, error) {
 	for _, b := range content {
 		if b == '\n' {
 			_, _ = fmt.Fprintln(w.to, w.prefix+displayed(string(w.line)))
+			w.advise(displayed(string(w.line)))
 			w.line = w.line[:0]
 		} else if len(w.line) <= maxMessageBytes {
 			w.line = append(w.line, b)

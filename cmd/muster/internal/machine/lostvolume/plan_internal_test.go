@@ -1,0 +1,46 @@
+package lostvolume
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/localvolume"
+	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
+)
+
+// lost returns a volume with copies of the given ages. An age of 0 means that there is no such copy.
+func lost(name, group string, standby, backup time.Duration) volume {
+	v := volume{pv: &corev1.PersistentVolume{}, claim: &corev1.PersistentVolumeClaim{}}
+	v.claim.Namespace, v.claim.Name = "shop", name
+	localvolume.SetPlacement(v.pv, localvolume.Placement{Group: group, Standby: "other"})
+	if standby > 0 {
+		v.standby = time.Now().Add(-standby)
+	}
+	if backup > 0 {
+		v.backup = &recoveryv1.Point{Time: timestamppb.New(time.Now().Add(-backup))}
+	}
+	return v
+}
+
+func TestSources(t *testing.T) {
+	plan := Plan{
+		lost("current", "", time.Minute, time.Hour), lost("stale", "", 48*time.Hour, time.Hour),
+		lost("grouped", "g", time.Minute, time.Hour), lost("incomplete", "g", 0, 0),
+	}
+	plan.keepOneSource()
+	for i, want := range []string{"from its standby", "newest backup", "newest backup", "is lost"} {
+		if got := plan.Describe()[i]; !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	if err := plan.Check(); err == nil || !strings.Contains(err.Error(), ": shop/incomplete.") {
+		t.Errorf("got %v", err)
+	}
+	if err := plan[:3].Check(); err != nil {
+		t.Error(err)
+	}
+}

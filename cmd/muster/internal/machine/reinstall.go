@@ -1,0 +1,233 @@
+package machine
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/departure"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/inherit"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/login"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/lostvolume"
+	"github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/text/shell"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+)
+
+// succession says whom a reinstalled machine succeeds. The machine keeps it in a file until the succession is complete,
+// because the cluster must forget the predecessor before the name is free.
+type succession struct {
+	ClusterID string         `json:"clusterID"`
+	Name      string         `json:"name"`
+	Role      Role           `json:"role"`
+	Traits    inherit.Traits `json:"traits"`
+
+	// isCertain is true if several facts identify the machine.
+	isCertain bool
+	lost      lostvolume.Plan
+	warnings  []string
+}
+
+// predecessorOf returns the name of the cluster's machine that a blank machine may be. A hostname alone can be a
+// distribution's default, and an address alone can be a reused lease.
+func (r *run) predecessorOf(m *machine) (name string, isCertain bool) {
+	if s := m.succession; s != nil && s.ClusterID == r.cluster.id && (m.Name == "" || m.Name == s.Name) {
+		return s.Name, true
+	}
+	if m.member != nil {
+		return "", false
+	}
+	best := 0
+	for _, p := range r.cluster.peers {
+		evidence := 0
+		for _, matches := range []bool{cmp.Or(m.Name, m.hostname) == p.name, m.has(p.address), login.NameOf(r.access, m.Destination) == p.name} {
+			if matches {
+				evidence++
+			}
+		}
+		if evidence > best && (m.Name == "" || m.Name == p.name) {
+			name, best = p.name, evidence
+		}
+	}
+	return name, best > 1
+}
+
+// findSuccessions finds the reinstalled machines, and hides their predecessors from the plan.
+func (r *run) findSuccessions(ctx context.Context) error {
+	return each(r.machines, func(m *machine) error {
+		m.reviewServer(r.cluster)
+		name, isCertain := r.predecessorOf(m)
+		saved := m.succession
+		m.succession = nil
+		if r.client == nil || !r.repairs {
+			return nil
+		}
+		if m.member == nil && isCertain {
+			if err := r.awaitDown(ctx, name); err != nil {
+				return err
+			}
+		}
+		switch {
+		case saved != nil && saved.ClusterID == r.cluster.id && saved.Name == name:
+			m.succession = saved
+		case name != "" && !r.cluster.isUp(name):
+			m.succession = &succession{ClusterID: r.cluster.id, Name: name, Role: r.cluster.roleOf(name), Traits: inherit.Of(r.cluster.nodes[name])}
+		case m.member == nil && !r.cluster.has(cmp.Or(m.Name, m.hostname)):
+			return r.planOrphans(ctx, m)
+		default:
+			return nil
+		}
+		m.succession.isCertain = isCertain
+		return r.planSuccession(ctx, m)
+	})
+}
+
+// planOrphans plans for the volumes that a new machine's name still has, after an administrator has deleted its Node.
+func (r *run) planOrphans(ctx context.Context, m *machine) error {
+	name := cmp.Or(m.Name, m.hostname)
+	volumes, err := m.missingVolumes(ctx, r, name)
+	if err != nil || len(volumes) == 0 || m.Role == Server {
+		return err
+	}
+	m.succession = &succession{ClusterID: r.cluster.id, Name: name, Role: m.Role, isCertain: login.NameOf(r.access, m.Destination) == name}
+	return r.planSuccession(ctx, m)
+}
+
+func (r *run) planSuccession(ctx context.Context, m *machine) error {
+	s := m.succession
+	if m.member == nil && r.cluster.isUp(s.Name) {
+		return fmt.Errorf("another machine now runs as %s: choose a name with --name", s.Name)
+	}
+	m.Name = s.Name
+	if m.hasDefaultRole && m.member == nil {
+		m.Role = s.Role
+	}
+	volumes, err := m.missingVolumes(ctx, r, s.Name)
+	if err != nil {
+		return err
+	}
+	if len(volumes) > 0 && m.Role == Server {
+		return fmt.Errorf("%s had local volumes, but would have no node: run `muster machine remove %[1]s` first", s.Name)
+	}
+	s.lost, err = lostvolume.Choose(ctx, r.client, volumes)
+	if err == nil && !r.AcceptLoss {
+		err = s.lost.Check()
+	}
+	if err != nil {
+		return fmt.Errorf("the machine has lost the data of %s: %w", s.Name, err)
+	}
+	paths, err := backupclient.HostPaths(ctx, r.client, &backupv1.ListHostPathsRequest{Node: s.Name})
+	for _, path := range paths {
+		s.warnings = append(s.warnings, fmt.Sprintf("Warning: the host path %s is not restored: see `muster backup host-path restore --help`.", path.GetHostPath()))
+	}
+	return err
+}
+
+// missingVolumes returns the volumes of a node whose data is not on the machine. An uninstallation keeps that data, and so
+// does a separate disk. A volume that waits for its data gets it after the node has joined.
+func (m *machine) missingVolumes(ctx context.Context, r *run, node string) ([]*corev1.PersistentVolume, error) {
+	volumes, err := lostvolume.On(ctx, r.client, node)
+	if err != nil || len(volumes) == 0 {
+		return nil, err
+	}
+	out, err := m.session.Query(ctx, shell.Join("list_volumes", m.dataDir))
+	if err != nil {
+		return nil, err
+	}
+	present := strings.Fields(string(out))
+	return slices.DeleteFunc(volumes, func(pv *corev1.PersistentVolume) bool {
+		_, awaitsData := localvolume.SourceOf(pv)
+		return awaitsData || slices.Contains(present, pv.Spec.CSI.VolumeHandle)
+	}), nil
+}
+
+// withoutPredecessors returns the cluster as it is after the reinstalled machines have freed their names.
+func (c clusterState) withoutPredecessors(machines []*machine) clusterState {
+	c.peers = slices.DeleteFunc(slices.Clone(c.peers), func(p peer) bool {
+		return slices.ContainsFunc(machines, func(m *machine) bool { return m.member == nil && m.succession != nil && m.Name == p.name })
+	})
+	return c
+}
+
+func (r *run) printRepairs() {
+	for _, m := range r.machines {
+		if s := m.succession; s != nil {
+			title := fmt.Sprintf("%s takes the place of %s, whose data it does not have. The former identity is revoked.", m.Destination, s.Name)
+			r.printPlan(title, slices.Concat(s.lost.Describe(), s.warnings))
+		}
+	}
+}
+
+// confirmRepairs asks if a blank machine may not be the machine that it succeeds, or if always is true.
+func (r *run) confirmRepairs(always bool) error {
+	r.printRepairs()
+	isDoubtful := slices.ContainsFunc(r.machines, func(m *machine) bool { return m.succession != nil && !m.succession.isCertain })
+	if isDoubtful {
+		_, _ = fmt.Fprintln(r.Out, "If the former machine may still return with its data, give the new machine another name with --name instead.")
+	}
+	if r.DryRun || !(isDoubtful || always) {
+		return nil
+	}
+	return r.Confirm()
+}
+
+// freeName removes what the cluster has under the name of a machine that must join again.
+func (r *run) freeName(ctx context.Context, m *machine) error {
+	if m.wasRemoved {
+		return r.step(ctx, m, "setting the removed server's data aside", m.stopCommand()+shell.Join("set_server_aside", m.serverDir))
+	}
+	if m.lostServer && slices.ContainsFunc(r.cluster.peers, func(p peer) bool { return p.name == m.Name && p.server && p.down }) {
+		r.say(m, "removing the server that has lost its data")
+		return departure.RemoveServer(ctx, r.client, m.Name)
+	}
+	if m.succession == nil || m.member != nil {
+		return nil
+	}
+	record, err := json.Marshal(m.succession)
+	if err != nil {
+		return err
+	}
+	if err := m.session.Do(ctx, shell.Join("save_succession", string(record))); err != nil {
+		return err
+	}
+	r.say(m, "removing the former machine from the cluster")
+	return departure.Forget(ctx, r.access, r.client, m.Name, r.Progress)
+}
+
+// completeSuccession gives a reinstalled machine its volumes.
+func (r *run) completeSuccession(ctx context.Context, m *machine) error {
+	s := m.succession
+	if s == nil {
+		return nil
+	}
+	if len(s.lost) > 0 {
+		r.say(m, "recovering the volumes")
+	}
+	if err := s.lost.AwaitLoss(ctx, r.client); err != nil {
+		return err
+	}
+	if err := s.lost.Promote(ctx, r.operator()); err != nil {
+		return err
+	}
+	if err := s.lost.Restore(ctx, r.operator()); err != nil {
+		return err
+	}
+	r.gather(ctx, s.lost, m.Name)
+	return m.session.Do(ctx, "forget_succession")
+}
+
+// gather moves recovered volumes to a node, unless to is empty.
+func (r *run) gather(ctx context.Context, lost lostvolume.Plan, to string) {
+	if to == "" {
+		return
+	}
+	if err := lost.Gather(ctx, r.operator(), to); err != nil {
+		r.warn(fmt.Sprintf("the volumes are recovered, but not all are on node %s: %v", to, err))
+	}
+}
