@@ -104,7 +104,7 @@ func (r *run) loadScript(ctx context.Context) (err error) {
 	if r.From != "" {
 		r.release, err = openRelease(ctx, r.From)
 	} else {
-		r.release, err = findRelease(ctx, cmp.Or(cmp.Or(r.cluster.versions...), version.String()))
+		r.release, err = findRelease(ctx, cmp.Or(cmp.Or(r.cluster.versions...), version.Version))
 	}
 	if err != nil {
 		return err

@@ -38,7 +38,7 @@ func findRelease(ctx context.Context, wanted string) (*release, error) {
 			return found, nil
 		}
 	}
-	return openRelease(ctx, strings.ReplaceAll(ReleaseURL, version.String(), wanted))
+	return openRelease(ctx, strings.ReplaceAll(ReleaseURL, version.Version, wanted))
 }
 
 func (r *release) hasVersion(wanted string) bool {

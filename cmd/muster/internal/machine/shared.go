@@ -87,10 +87,10 @@ func (r *run) storesSettings() bool {
 	case r.first.member != nil:
 		return false
 	case r.Build:
-		return r.checkoutVersion == version.String()
+		return r.checkoutVersion == version.Version
 	}
 	_, packaged, _ := r.release.find(r.first.facts) // loadPackages reports a missing package.
-	return packaged == version.String()
+	return packaged == version.Version
 }
 
 func (r *run) storeSharedSettings(ctx context.Context) error {
