@@ -50,6 +50,8 @@ credential.CredentialService: ListTokens RevokeTokens RevokeNode RenewCertificat
 encryption.DiskService: GetDisk
 encryption.EncryptionService: ListDisks RotateKeys
 history.JournalService: Fetch Erase
+lease.LeaseService: Heartbeat
+lease.PeerService: Record
 logs.NodeLogService: Scan
 podscrape.PodScrapeService: Read
 rotation.RotationService: Begin Skip Finish Status
