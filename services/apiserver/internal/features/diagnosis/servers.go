@@ -61,9 +61,7 @@ func (s *serverRules) retriesAfterRestart(place *backupv1.Place) bool {
 
 // servers reports the Raft members, as the server self sees them.
 func (s *serverRules) servers(self string, members []*clusterv1.Member) {
-	var silent []string
-	var since time.Time
-	voters, up := 0, 0
+	voters, up, silent := 0, 0, 0
 	for _, m := range members {
 		if !m.GetVoter() {
 			continue
@@ -73,17 +71,11 @@ func (s *serverRules) servers(self string, members []*clusterv1.Member) {
 		case clusterv1.MemberState_MEMBER_STATE_HEALTHY, clusterv1.MemberState_MEMBER_STATE_CATCHING_UP:
 			up++
 		case clusterv1.MemberState_MEMBER_STATE_UNREACHABLE:
-			silent = append(silent, m.GetId())
-		case clusterv1.MemberState_MEMBER_STATE_LEADERLESS:
-			since = latest(since, s.lastContact(m))
+			silent++
 		}
 	}
-	quorum := voters/2 + 1
-	if len(silent) > 0 && voters-len(silent) < quorum {
-		s.report(&problem{id: "QuorumLost", cause: finding.QuorumLost, health: failing, since: since, title: "The servers have lost quorum",
-			explanation: fmt.Sprintf("Server %s cannot reach %s, and a quorum is %d of %s. Reads and writes fail, and this list may be out of date. Pods keep running.",
-				self, enumerate(silent), quorum, count(voters, "voting server")),
-			next: "Start the servers, or repair their network. Only if they are gone permanently, use `muster server recover`.", command: forAdmin("muster member list")})
+	if silent > 0 && voters-silent <= voters/2 {
+		s.report(s.quorumLost(self, members))
 		return
 	}
 	electing := !slices.ContainsFunc(members, func(m *clusterv1.Member) bool {
