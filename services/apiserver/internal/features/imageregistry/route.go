@@ -56,6 +56,8 @@ func route(req *http.Request) (handler, target, error) {
 	switch path {
 	case "", "/":
 		return byMethod(req, map[string]handler{http.MethodGet: servePing, http.MethodHead: servePing}, target{})
+	case replicatePath:
+		return byMethod(req, map[string]handler{http.MethodPost: (*Registry).serveReplicate}, target{})
 	case "/_catalog":
 		return byMethod(req, map[string]handler{http.MethodGet: (*Registry).serveCatalog, http.MethodHead: (*Registry).serveCatalog}, target{})
 	case "/_unused":
