@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/testing/randtest"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -16,7 +17,16 @@ import (
 
 // A server whose clock was wrong when it announced its level holds the others up no longer
 // than any other one, once the clock is right.
-func TestLevelRisesAfterAWrongClock(t *testing.T) {
+func TestLevelRisesAfterAWrongClock(t *testing.T) { expectLevelAfterAnHour(t, time.Hour, nil) }
+
+func TestSettingOverridesRaiseLevelAfter(t *testing.T) {
+	live := settings.NewLive()
+	live.Set(settings.Overrides{RaiseLevelAfter: new(time.Hour)})
+	expectLevelAfterAnHour(t, time.Minute, live)
+}
+
+func expectLevelAfterAnHour(t *testing.T, flag time.Duration, live *settings.Live) {
+	t.Helper()
 	randtest.Bubble(t, func(t *testing.T) {
 		ca, err := pki.NewCA("test")
 		if err != nil {
@@ -31,7 +41,7 @@ func TestLevelRisesAfterAWrongClock(t *testing.T) {
 		}
 		service, err := cluster.New(cluster.Config{
 			Name: "s1", ClusterID: "cluster-1", Authority: ca, Replica: r, Members: r.members,
-			RaiseLevelAfter: time.Hour, Logger: slog.New(slog.DiscardHandler),
+			RaiseLevelAfter: flag, Settings: live, Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
 			t.Fatal(err)
