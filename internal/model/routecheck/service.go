@@ -118,7 +118,7 @@ func LoadBalancerPending(service *corev1.Service) (c *Cause, unmet *metav1.Condi
 			unmet = &condition
 		}
 	}
-	why := "the built-in load balancer has not assigned an address, which takes seconds unless the servers run with --disable load-balancer"
+	why := "the built-in load balancer has not assigned an address, which takes seconds unless the setting disable names load-balancer"
 	if unmet != nil {
 		why = unmet.Message
 	} else if class := ptr.Deref(service.Spec.LoadBalancerClass, ""); class != "" {

@@ -63,7 +63,7 @@ func (c *metricsClient) read(ctx context.Context, namespace string, m *autoscali
 	}
 	switch {
 	case errors.Is(err, errNotServed):
-		return r, fmt.Errorf("unable to fetch metrics from %s metrics API: %w. Check that an installed adapter has the metric, or that the servers do not have --disable=custom-metrics", api, err)
+		return r, fmt.Errorf("unable to fetch metrics from %s metrics API: %w. Check that an installed adapter has the metric, or that the setting disable does not name custom-metrics", api, err)
 	case err != nil:
 		return r, fmt.Errorf("unable to fetch metrics from %s metrics API: %w", api, err)
 	case len(r.Values) == 0:

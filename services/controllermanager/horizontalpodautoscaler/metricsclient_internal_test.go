@@ -57,7 +57,7 @@ func TestMetricsClient(t *testing.T) {
 		`{type: Object, object: {` + selected + `, describedObject: {apiVersion: v1, kind: Namespace, name: other}}}`:              "an item without a value",
 		`{type: External, external: {` + selected + `}}`:                                                                           "{[{ 1000 0s} { 2000 0s}] a node is down false} <nil>",
 		`{type: External, external: {metric: {name: empty}}}`:                                                                      "no metrics returned from external metrics API",
-		`{type: Pods, pods: {metric: {name: absent}}}`:                                                                             "--disable=custom-metrics",
+		`{type: Pods, pods: {metric: {name: absent}}}`:                                                                             "disable does not name custom-metrics",
 	} {
 		var m autoscalingv2.MetricSpec
 		if err := yaml.UnmarshalStrict([]byte(spec), &m); err != nil {

@@ -37,7 +37,7 @@ func TestExplainLoadBalancer(t *testing.T) {
 			lbpool.SetOwner(&s.Status, "first")
 		}, "has 192.0.2.1, but: port 80/TCP"},
 		{"another class", func(s *corev1.Service) { s.Spec.LoadBalancerClass = ptr.To("example.com/a") }, "pending: the load balancer of class example.com/a"},
-		{"nothing yet", func(*corev1.Service) {}, "--disable load-balancer"},
+		{"nothing yet", func(*corev1.Service) {}, "the setting disable names load-balancer"},
 		{"another type", func(s *corev1.Service) { s.Spec.Type = corev1.ServiceTypeNodePort }, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
