@@ -107,7 +107,7 @@ func writeAccess(c *cobra.Command, output, address string, access kubeconfig.Acc
 		if access.ServerName != "" {
 			host := endpoints.Host(address)
 			note("Not all server certificates include %s, so the kubeconfig sets tls-server-name to %q.\n"+
-				"# If your load balancer routes by SNI, start all servers with --tls-san %s and run this command again.", host, access.ServerName, host)
+				"# If your load balancer routes by SNI, run `muster settings set tls-san=%s`, and then this command again.", host, access.ServerName, host)
 		}
 	case isDefaultKubeconfig(output) && endpoints.HasLocalProxy(c.Context(), access.KeyPair):
 		access.Server, access.ServerName = memberaddr.LocalServer, ""
