@@ -18,7 +18,10 @@ import (
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
-var builds = flag.Int("builds", 40, "how often TestManyBuilds builds and deploys its image")
+var (
+	builds = flag.Int("builds", 60, "how often TestManyBuilds builds and uploads its image")
+	every  = flag.Int("every", 3, "how many builds TestManyBuilds uploads for each that it deploys; it needs ten deployments")
+)
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
@@ -41,9 +44,10 @@ END`)
 	return shell
 }
 
-func deploy(t *testing.T, shell harness.Shell, version int) {
+// build runs a Compose command that builds a new version.
+func build(t *testing.T, shell harness.Shell, version int, command string) {
 	t.Helper()
-	shell.Must(t, fmt.Sprintf("echo v%d. >version; head -c %d /dev/urandom >payload; muster compose up -d --build --builder podman", version, payload))
+	shell.Must(t, fmt.Sprintf("echo v%d. >version; head -c %d /dev/urandom >payload; muster compose %s --builder podman", version, payload, command))
 }
 
 // stored returns the size of each file in a server's registry, by the digits of its digest.
@@ -90,19 +94,23 @@ func TestManyBuilds(t *testing.T) {
 	shell := project(t, c)
 	kubectl := harness.OwnKubectl()
 	loads := repeat(t, c.Shell(t), fmt.Sprintf(`set -e; head -c %d /dev/urandom >file
-muster image pack --image other:1 --file file:/file --output other.tar; muster image load other.tar; sleep 2`, payload))
+muster image pack --image other:1 --file file:/file --output other.tar; muster image load other.tar; sleep 5`, payload))
 	servers := strings.Fields(shell.Must(t, kubectl+` get endpointslice kubernetes -o jsonpath='{.endpoints[*].addresses[0]}'`))
 	prunes := repeat(t, c.Shell(t), fmt.Sprintf(`set -e; muster image prune
-for server in %s; do %s --server https://$server:6443 delete --raw /v2/_unused; sleep 1; done`, strings.Join(servers, " "), kubectl))
+for server in %s; do %s --server https://$server:6443 delete --raw /v2/_unused; sleep 2; done`, strings.Join(servers, " "), kubectl))
 	var peak int64
-	for version := range *builds {
-		deploy(t, shell, version)
+	for version := 1; version <= *builds; version++ {
+		if version%*every == 0 {
+			build(t, shell, version, "up -d --build")
+		} else {
+			build(t, shell, version, "build")
+		}
 		_, total := stored(t, c, 1+version%3)
 		peak = max(peak, total)
 	}
 	t.Logf("%d builds, %d loads, %d rounds of prunes; at most %d MiB", *builds, loads(), prunes(), peak>>20)
 	t.Log(shell.Must(t, "muster image prune"))
-	if limit := int64(25 * payload); peak > limit {
+	if limit := int64(40 * payload); peak > limit {
 		t.Errorf("a server had %d bytes of images, want at most %d", peak, limit)
 	}
 	record := shell.Must(t, kubectl+` -n shop get configmap muster-application.compose.shop -o jsonpath='{.data.record\.json}'`)
@@ -121,8 +129,9 @@ for server in %s; do %s --server https://$server:6443 delete --raw /v2/_unused; 
 			}
 		}
 	}
-	shell.Must(t, fmt.Sprint("muster undo application/shop -n shop --yes --to-revision ", *builds-9))
-	shell.Wait(t, "muster compose exec -T web cat /version", fmt.Sprintf("v%d.", *builds-10))
+	oldest := *builds / *every - 9
+	shell.Must(t, fmt.Sprint("muster undo application/shop -n shop --yes --to-revision ", oldest))
+	shell.Wait(t, "muster compose exec -T web cat /version", fmt.Sprintf("v%d.", oldest**every))
 }
 
 // TestRestoreAfterACollection restores a deleted project. Its image stays for a backup without images, and otherwise
@@ -136,7 +145,7 @@ func TestRestoreAfterACollection(t *testing.T) {
 			}
 			c := harness.NewCluster(t, 1, 1, flags...)
 			shell := project(t, c)
-			deploy(t, shell, 1)
+			build(t, shell, 1, "up -d --build")
 			before, _ := stored(t, c, 1)
 			shell.Must(t, "muster backup now; "+harness.OwnKubectl()+" delete namespace shop")
 			t.Log(shell.Must(t, "muster image prune --all --yes"))

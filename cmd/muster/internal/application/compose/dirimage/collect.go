@@ -24,7 +24,8 @@ const (
 	minAge = time.Hour
 )
 
-// Collect removes the images that have been unused for too long, or all unused images if immediately is set.
+// Collect removes the images that have been unused for too long, or all unused images if immediately is set. If the servers
+// collect images, it leaves the former to them, because they know whether an undo or a backup needs an image.
 func (s *Store) Collect(ctx context.Context, isUsed func(reference string) bool, immediately bool) error {
 	receipts := s.receipts()
 	slices.SortStableFunc(receipts, func(a, b receipt) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
@@ -39,13 +40,16 @@ func (s *Store) Collect(ctx context.Context, isUsed func(reference string) bool,
 		since, parseErr := time.Parse(time.RFC3339, r.Annotations[annotationUnused])
 		marked := parseErr == nil
 		expired := marked && time.Since(since) > maxUnusedAge
-		surplus := (bytes > maxUnusedBytes || count > maxUnusedCount) && time.Since(r.CreationTimestamp.Time) > minAge
+		surplus := bytes > maxUnusedBytes || count > maxUnusedCount
+		isNew := time.Since(r.CreationTimestamp.Time) <= minAge
 		var err error
 		switch {
 		case used && marked:
 			err = s.markUnused(ctx, r, nil)
 		case used:
-		case immediately || expired || surplus:
+		case !immediately && (expired || surplus) && s.ServersCollect():
+			err = sdk.Delete[*corev1.Secret](ctx, s.API, s.Namespace, r.Name, sdk.DeleteOptions{})
+		case immediately, expired, surplus && !isNew:
 			err = s.remove(ctx, r)
 		case !marked:
 			err = s.markUnused(ctx, r, time.Now().UTC().Format(time.RFC3339))

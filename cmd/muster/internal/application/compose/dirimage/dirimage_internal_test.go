@@ -87,6 +87,7 @@ func TestCollect(t *testing.T) {
 		registry := &removals{}
 		s := &Store{API: sdktest.New(t).Client(t), Namespace: "shop", Project: "shop"}
 		s.Connect = func() (Registry, error) { return registry, nil }
+		s.ServersCollect = func() bool { return false }
 		record := func(repository string, size int64) string {
 			packed := image.Untagged{Repository: "muster.internal/" + repository, Digest: fmt.Sprintf("sha256:%064d", 0)}
 			r := s.newReceipt("dist", "", &Tree{Bytes: size}, packed)
@@ -115,5 +116,11 @@ func TestCollect(t *testing.T) {
 		collectAfter(0)
 		collectAfter(minAge, "huge")
 		collectAfter(maxUnusedAge+time.Second, "huge", "small")
+		s.ServersCollect = func() bool { return true }
+		record("shop/files/left", 2*maxUnusedBytes)
+		collectAfter(0, "huge", "small")
+		if left := must(sdk.List[*corev1.Secret](t.Context(), s.API, sdk.ListOptions{})).Items; len(left) != 1 {
+			t.Errorf("%d receipts remain, want only that of the used image", len(left))
+		}
 	})
 }

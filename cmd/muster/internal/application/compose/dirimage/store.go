@@ -31,7 +31,7 @@ const (
 )
 
 // receipt is the Secret that records an image. The registry cannot list images without tags, so a receipt is written
-// before the upload and deleted after the image.
+// before the upload and deleted after the image. The servers keep an image while it has a receipt.
 type receipt struct{ *corev1.Secret }
 
 func (r receipt) get(key string) string { return string(r.Data[key]) }
@@ -58,6 +58,8 @@ type Store struct {
 	Secrets []*corev1.Secret
 	// Connect is called only if the registry is needed.
 	Connect func() (Registry, error)
+	// ServersCollect reports whether the servers remove the unused images that have no receipt.
+	ServersCollect func() bool
 }
 
 func (s *Store) receipts() (receipts []receipt) {
