@@ -103,7 +103,6 @@ func TestReplaceOnlyServer(t *testing.T) {
 	second.Must(t, "cat /etc/muster/muster.yaml /etc/audit.yaml", "max-pods: 42", "kind: Policy")
 	first.Must(t, "! systemctl is-active muster && ! test -e /var/lib/muster/server")
 
-	first.Must(t, "sed -i /^audit-/d /etc/muster/muster.yaml") // A node has no such keys.
 	l.succeeds(t, "add first")
 	first.Must(t, "systemctl stop muster-agent")
 	first.ExpireNode(t, second)

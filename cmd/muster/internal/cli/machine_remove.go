@@ -29,8 +29,9 @@ func newMachineRemove() *cobra.Command {
 The command shows its plan and asks for confirmation. It moves local volumes and standbys
 to other nodes, drains the node, waits until the other servers have all images, and
 removes the server. It then runs muster uninstall over SSH, revokes the node's identity
-and deletes the Node. The package, /etc/muster and volume snapshots stay on the machine.
-A removal that would cause loss of quorum is rejected.` + aboutDeadMachines,
+and deletes the Node. The package and volume snapshots stay on the machine, and its
+configuration stays as /etc/muster/muster.yaml.removed. A removal that would cause loss
+of quorum is rejected.` + aboutDeadMachines,
 		Example: `  muster machine remove third --dry-run
   muster machine remove third pi@kitchen`,
 		Args: cmdline.MinArgs(1),

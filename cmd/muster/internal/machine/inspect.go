@@ -48,8 +48,6 @@ type facts struct {
 	running bool
 	// serving is true if the API's port is open.
 	serving bool
-	// succession is nil unless the machine takes the place of a dead machine.
-	succession *succession
 	// lostServer is true if a member with both roles has only its node's data, as during a recovery.
 	lostServer bool
 	// version is that of a member's package, or empty.
@@ -75,9 +73,6 @@ func (r *run) inspect(ctx context.Context, m *machine) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	if err := m.readInstallation(ctx, r.script); err != nil {
-		return err
-	}
-	if err := m.queryJSON(ctx, "read the succession", "print_succession", &m.succession); err != nil {
 		return err
 	}
 	return m.readAddresses(ctx, r.SSH, strings.Fields(string(connection)))

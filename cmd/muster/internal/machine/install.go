@@ -80,7 +80,11 @@ func (r *run) install(ctx context.Context, m *machine) error {
 	if m.running {
 		return nil
 	}
-	if err := m.session.Do(ctx, shell.Join("forget_other_roles", string(m.Role))); err != nil {
+	script := shell.Join("forget_other_roles", string(m.Role))
+	if m.member == nil {
+		script += " && forget_address"
+	}
+	if err := m.session.Do(ctx, script); err != nil {
 		return fmt.Errorf("update the configuration: %w", err)
 	}
 	return r.step(ctx, m, "installing", r.installCommand(m, "", "--no-start"))

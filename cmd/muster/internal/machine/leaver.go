@@ -12,6 +12,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/machine/departure"
 	"github.com/musterhq/muster/cmd/muster/internal/machine/login"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/text/shell"
 )
 
@@ -27,6 +28,17 @@ type leaver struct {
 }
 
 func (l *leaver) isInstalled() bool { return l.host != nil && l.host.member != nil }
+
+// disk says what SSH has shown of the machine's data.
+func (l *leaver) disk() departure.Disk {
+	switch {
+	case l.host == nil:
+		return departure.DiskUnknown
+	case l.isInstalled():
+		return departure.DiskIntact
+	}
+	return departure.DiskErased
+}
 
 func (r *run) closeLeavers() {
 	for _, l := range r.leavers {
@@ -57,17 +69,30 @@ func (r *run) findLeavers(ctx context.Context, arguments []string) error {
 		if slices.ContainsFunc(r.leavers, func(other *leaver) bool { return other != l && other.name == l.name }) {
 			return fmt.Errorf("machine %s is listed twice", l.name)
 		}
-		// The cluster notices a failure with a delay.
-		isBlank := l.host != nil && !l.isInstalled()
-		hasLostServer := l.host == nil && slices.ContainsFunc(r.cluster.peers, func(p peer) bool { return p.name == l.name && p.down })
-		if isBlank || hasLostServer {
-			if err := r.awaitDown(ctx, l.name); err != nil {
-				return err
-			}
+		if err := r.awaitVerdict(ctx, l); err != nil {
+			return err
 		}
-		if isBlank && r.cluster.isUp(l.name) {
-			return fmt.Errorf("%s has no data of the running machine %s: give that machine's SSH destination", l.host.Destination, l.name)
-		}
+	}
+	return nil
+}
+
+// awaitVerdict waits if the machine seems to have failed, because the cluster notices that with a delay.
+func (r *run) awaitVerdict(ctx context.Context, l *leaver) error {
+	hasLostServer := slices.ContainsFunc(r.cluster.peers, func(p peer) bool { return p.name == l.name && p.server && p.down })
+	switch {
+	case l.host == nil && hasLostServer && r.cluster.nodes[l.name] != nil && nodestate.Ready(r.cluster.nodes[l.name]):
+		return r.awaitDown(ctx, l.name, facts{})
+	case l.host == nil || l.isInstalled():
+		return nil
+	}
+	if err := l.host.readAddresses(ctx, r.SSH, nil); err != nil {
+		return err
+	}
+	if err := r.awaitDown(ctx, l.name, l.host.facts); err != nil {
+		return err
+	}
+	if r.cluster.isUp(l.name, l.host.facts) {
+		return fmt.Errorf("%s has no data of the running machine %s: give that machine's SSH destination", l.host.Destination, l.name)
 	}
 	return nil
 }
@@ -79,7 +104,7 @@ func (r *run) findLeaver(ctx context.Context, l *leaver, argument string) error 
 		l.name = argument
 	}
 	_, l.isKnown = login.Known(r.access)[l.name]
-	isNamed := l.isKnown || r.cluster.has(l.name)
+	isNamed := r.cluster.has(l.name) || (l.isKnown && l.name == argument)
 	at, err := login.Find(r.access, l.name, r.cluster.address(l.name))
 	if err != nil {
 		at = kubeconfig.Login{Destination: argument}

@@ -60,6 +60,8 @@ type machine struct {
 	opensFirewall bool
 	// hasDefaultRole is true if neither the user nor the machine has chosen the role.
 	hasDefaultRole bool
+	// succession is nil unless the machine takes the place of a dead machine.
+	succession *succession
 	// restarts is true if a running service must start again. wasRemoved is true if the cluster has removed the server.
 	restarts, wasRemoved bool
 }

@@ -11,6 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/musterhq/muster/internal/model/nodestate"
 )
 
 // maxClockOffset is how far certificates are backdated at least.
@@ -41,9 +43,13 @@ func (c clusterState) has(name string) bool {
 	return slices.ContainsFunc(c.peers, func(p peer) bool { return p.name == name })
 }
 
-// isUp reports whether a machine's server or node responds.
-func (c clusterState) isUp(name string) bool {
-	return slices.ContainsFunc(c.peers, func(p peer) bool { return p.name == name && !p.down })
+// isUp reports whether a machine's server or node may be running. blank has the facts of a machine without Muster. That
+// machine responds at its addresses, so the cluster reports a node there as NotReady, and not as unreachable.
+func (c clusterState) isUp(name string, blank facts) bool {
+	return slices.ContainsFunc(c.peers, func(p peer) bool {
+		isErased := !p.server && blank.has(p.address) && !nodestate.Ready(c.nodes[p.name])
+		return p.name == name && !p.down && !isErased
+	})
 }
 
 // roleOf returns the role of a machine, or "" if the cluster has no such machine.

@@ -172,9 +172,9 @@ func (r *run) loadPackages(ctx context.Context) (err error) {
 			return err
 		}
 		m.packageName = name
-		if !r.DryRun {
-			RememberRelease(packaged, r.release.location)
-		}
+	}
+	if !r.DryRun {
+		RememberRelease(r.release.location)
 	}
 	return nil
 }

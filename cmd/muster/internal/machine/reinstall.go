@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,18 +17,18 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/machine/inherit"
 	"github.com/musterhq/muster/cmd/muster/internal/machine/login"
 	"github.com/musterhq/muster/cmd/muster/internal/machine/lostvolume"
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/text/shell"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 )
 
-// succession says whom a reinstalled machine succeeds. The machine keeps it in a file until the succession is complete,
-// because the cluster must forget the predecessor before the name is free.
+// succession says whom a reinstalled machine succeeds. This computer keeps it in a file until the succession is
+// complete, because the cluster must forget the predecessor before the name is free.
 type succession struct {
-	ClusterID string         `json:"clusterID"`
-	Name      string         `json:"name"`
-	Role      Role           `json:"role"`
-	Traits    inherit.Traits `json:"traits"`
+	Name   string         `json:"name"`
+	Role   Role           `json:"role"`
+	Traits inherit.Traits `json:"traits"`
 
 	// isCertain is true if several facts identify the machine.
 	isCertain bool
@@ -34,10 +36,34 @@ type succession struct {
 	warnings  []string
 }
 
+func (r *run) saveSuccession(m *machine) error {
+	file := r.cacheFile("succession", m.Destination)
+	content, err := json.Marshal(m.succession)
+	if err != nil || file == "" {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	return durable.ReplaceFile(file, content, 0o600)
+}
+
+// savedSuccession returns the succession that an interrupted run has begun for a machine, or nil.
+func (r *run) savedSuccession(m *machine) (s *succession) {
+	content, _ := os.ReadFile(r.cacheFile("succession", m.Destination)) // Usually there is no file.
+	if json.Unmarshal(content, &s) != nil || s == nil {
+		return nil
+	}
+	if (m.Name != "" && m.Name != s.Name) || (m.member != nil && m.member.Name != s.Name) {
+		return nil
+	}
+	return s
+}
+
 // predecessorOf returns the name of the cluster's machine that a blank machine may be. A hostname alone can be a
 // distribution's default, and an address alone can be a reused lease.
 func (r *run) predecessorOf(m *machine) (name string, isCertain bool) {
-	if s := m.succession; s != nil && s.ClusterID == r.cluster.id && (m.Name == "" || m.Name == s.Name) {
+	if s := r.savedSuccession(m); s != nil {
 		return s.Name, true
 	}
 	if m.member != nil {
@@ -62,22 +88,21 @@ func (r *run) predecessorOf(m *machine) (name string, isCertain bool) {
 func (r *run) findSuccessions(ctx context.Context) error {
 	return each(r.machines, func(m *machine) error {
 		m.reviewServer(r.cluster)
-		name, isCertain := r.predecessorOf(m)
-		saved := m.succession
-		m.succession = nil
 		if r.client == nil || !r.repairs {
 			return nil
 		}
+		name, isCertain := r.predecessorOf(m)
+		saved := r.savedSuccession(m)
 		if m.member == nil && isCertain {
-			if err := r.awaitDown(ctx, name); err != nil {
+			if err := r.awaitDown(ctx, name, m.facts); err != nil {
 				return err
 			}
 		}
 		switch {
-		case saved != nil && saved.ClusterID == r.cluster.id && saved.Name == name:
+		case saved != nil:
 			m.succession = saved
-		case name != "" && !r.cluster.isUp(name):
-			m.succession = &succession{ClusterID: r.cluster.id, Name: name, Role: r.cluster.roleOf(name), Traits: inherit.Of(r.cluster.nodes[name])}
+		case name != "" && !r.cluster.isUp(name, m.facts):
+			m.succession = &succession{Name: name, Role: r.cluster.roleOf(name), Traits: inherit.Of(r.cluster.nodes[name])}
 		case m.member == nil && !r.cluster.has(cmp.Or(m.Name, m.hostname)):
 			return r.planOrphans(ctx, m)
 		default:
@@ -95,13 +120,13 @@ func (r *run) planOrphans(ctx context.Context, m *machine) error {
 	if err != nil || len(volumes) == 0 || m.Role == Server {
 		return err
 	}
-	m.succession = &succession{ClusterID: r.cluster.id, Name: name, Role: m.Role, isCertain: login.NameOf(r.access, m.Destination) == name}
+	m.succession = &succession{Name: name, Role: m.Role, isCertain: login.NameOf(r.access, m.Destination) == name}
 	return r.planSuccession(ctx, m)
 }
 
 func (r *run) planSuccession(ctx context.Context, m *machine) error {
 	s := m.succession
-	if m.member == nil && r.cluster.isUp(s.Name) {
+	if m.member == nil && r.cluster.isUp(s.Name, m.facts) {
 		return fmt.Errorf("another machine now runs as %s: choose a name with --name", s.Name)
 	}
 	m.Name = s.Name
@@ -189,12 +214,8 @@ func (r *run) freeName(ctx context.Context, m *machine) error {
 	if m.succession == nil || m.member != nil {
 		return nil
 	}
-	record, err := json.Marshal(m.succession)
-	if err != nil {
-		return err
-	}
-	if err := m.session.Do(ctx, shell.Join("save_succession", string(record))); err != nil {
-		return err
+	if err := r.saveSuccession(m); err != nil {
+		return fmt.Errorf("record the role and the labels of %s: %w", m.Name, err)
 	}
 	r.say(m, "removing the former machine from the cluster")
 	return departure.Forget(ctx, r.access, r.client, m.Name, r.Progress)
@@ -219,7 +240,8 @@ func (r *run) completeSuccession(ctx context.Context, m *machine) error {
 		return err
 	}
 	r.gather(ctx, s.lost, m.Name)
-	return m.session.Do(ctx, "forget_succession")
+	_ = os.Remove(r.cacheFile("succession", m.Destination)) // Another run would find nothing to do.
+	return nil
 }
 
 // gather moves recovered volumes to a node, unless to is empty.

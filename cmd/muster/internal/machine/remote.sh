@@ -81,11 +81,14 @@ print_membership() {
 	! systemctl --quiet is-enabled muster 2>/dev/null || echo role=both
 }
 
-# uninstall DATA_DIR also removes the keys that would tie the next installation to this cluster.
+# uninstall DATA_DIR also sets the configuration aside, because the next installation may have another role.
 uninstall() {
-	[ ! -f $config ] || sed -i -E '/^(join|join-file):/d' $config
-	muster uninstall --yes --data-dir "$1" >/dev/null && forget_succession
+	muster uninstall --yes --data-dir "$1" >/dev/null || return
+	[ ! -f $config ] || sed -i.removed -E '/^(#|$|data-dir:)/!d' $config
 }
+
+# forget_address removes the address that an earlier installation has configured.
+forget_address() { [ ! -f $config ] || sed -i '/^advertise-address:/d' $config; }
 
 # wake SERVICE
 wake() { systemctl --quiet enable "$1" && systemctl --no-block start "$1"; }
@@ -100,9 +103,3 @@ set_server_aside() {
 		-exec mv -t "$aside" {} + || return
 	find "$1" -mindepth 1 -maxdepth 1 \( -name membership.json -o -name kubeconfig \) -exec mv -t "$aside" {} +
 }
-
-# A reinstalled machine has this file until it has the labels and the volumes of its predecessor.
-succession_file=/var/lib/muster-succession.json
-save_succession() { printf '%s\n' "$1" >$succession_file.new && sync $succession_file.new && mv $succession_file.new $succession_file; }
-print_succession() { cat $succession_file 2>/dev/null || echo null; }
-forget_succession() { rm -f $succession_file; }

@@ -69,11 +69,11 @@ func (r *run) planDepartures(ctx context.Context, expect func(*departure.Cluster
 		return err
 	}
 	expect(cluster)
-	dead := slices.DeleteFunc(slices.Clone(r.leavers), func(l *leaver) bool { return !cluster.IsDead(l.name) })
-	alive := slices.DeleteFunc(slices.Clone(r.leavers), func(l *leaver) bool { return cluster.IsDead(l.name) })
+	dead := slices.DeleteFunc(slices.Clone(r.leavers), func(l *leaver) bool { return !cluster.IsDead(l.name, l.disk()) })
+	alive := slices.DeleteFunc(slices.Clone(r.leavers), func(l *leaver) bool { return cluster.IsDead(l.name, l.disk()) })
 	r.leavers = slices.Concat(dead, alive)
 	for _, l := range r.leavers {
-		l.Departure, err = cluster.Plan(ctx, departure.Request{Name: l.name, HasDisk: l.isInstalled(), AcceptLoss: r.AcceptLoss})
+		l.Departure, err = cluster.Plan(ctx, departure.Request{Name: l.name, Disk: l.disk(), AcceptLoss: r.AcceptLoss})
 		if err != nil {
 			return fmt.Errorf("%s: %w", l.name, err)
 		}

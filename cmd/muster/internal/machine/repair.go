@@ -16,7 +16,7 @@ import (
 
 const (
 	// downTimeout is how long the cluster may take to notice that a machine has failed.
-	downTimeout = time.Minute
+	downTimeout = 90 * time.Second
 	// readyGrace is how long a running member may take to become ready before it is restarted.
 	readyGrace = 10 * time.Second
 )
@@ -137,11 +137,11 @@ func (r *run) wakeFor(ctx context.Context, connect func(context.Context) error) 
 }
 
 // awaitDown gives the cluster time to notice that a machine has failed.
-func (r *run) awaitDown(ctx context.Context, name string) error {
-	if r.cluster.isUp(name) {
-		r.report(name, "waiting for the cluster to report the machine as unreachable")
+func (r *run) awaitDown(ctx context.Context, name string, blank facts) error {
+	if r.cluster.isUp(name, blank) {
+		r.report(name, "waiting for the cluster to notice that the machine has failed")
 	}
-	for end := time.Now().Add(downTimeout); r.cluster.isUp(name) && time.Now().Before(end); {
+	for end := time.Now().Add(downTimeout); r.cluster.isUp(name, blank) && time.Now().Before(end); {
 		if !wait.Sleep(ctx, time.Second) {
 			return context.Cause(ctx)
 		}

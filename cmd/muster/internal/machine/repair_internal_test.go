@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/internal/membership/join"
 )
@@ -28,6 +30,15 @@ func TestPredecessor(t *testing.T) {
 		if got := fmt.Sprint(name, " ", isCertain); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
+	}
+}
+
+// A reinstalled machine responds at its predecessor's address, so that node is never unreachable.
+func TestErasedNodeIsNotUp(t *testing.T) {
+	c := clusterState{peers: []peer{{name: "a", address: netip.MustParseAddr("10.0.0.1")}}, nodes: map[string]*corev1.Node{"a": {}}}
+	all := inspected(t, "a 10.0.0.1/24; a 10.0.0.2/24")
+	if c.isUp("a", all[0].facts) || !c.isUp("a", all[1].facts) {
+		t.Error("only a blank machine at the node's address shows that a NotReady node is gone")
 	}
 }
 

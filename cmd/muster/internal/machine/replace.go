@@ -67,8 +67,8 @@ func (r *run) prepareReplace(ctx context.Context, old string) (traits inherit.Tr
 		return traits, fmt.Errorf("%s is not in the cluster: to add a machine, run `muster machine add`", l.name)
 	}
 	r.printRepairs()
-	if files := traits.Files(); len(files) > 0 && m.member == nil {
-		r.printPlan(m.Name+" gets these files from "+l.name+", unless it has them:", files)
+	if files := traits.DescribeFiles(); len(files) > 0 && m.member == nil {
+		r.printPlan(m.Name+" gets the configuration of "+l.name+".", files)
 	}
 	return traits, r.confirmDepartures()
 }

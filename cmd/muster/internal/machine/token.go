@@ -24,12 +24,15 @@ const tokenTTL = 5 * time.Minute
 
 // tokenRecord returns the file with the ID of a machine's token, or "". The ID is not secret. It lets the next run
 // revoke the token of a command that was killed.
-func (r *run) tokenRecord(m *machine) string {
+func (r *run) tokenRecord(m *machine) string { return r.cacheFile("join", m.Name) }
+
+// cacheFile returns the path of a record about a machine of the cluster, or "".
+func (r *run) cacheFile(kind, key string) string {
 	dir, err := os.UserCacheDir()
 	if err != nil {
 		return ""
 	}
-	return filepath.Join(dir, "muster", fmt.Sprintf("join-%x", sha256.Sum256([]byte(r.cluster.id+"/"+m.Name))))
+	return filepath.Join(dir, "muster", fmt.Sprintf("%s-%x", kind, sha256.Sum256([]byte(r.cluster.id+"/"+key))))
 }
 
 // withToken calls use with a join token, which is revoked afterwards.

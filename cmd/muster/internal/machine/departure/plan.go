@@ -89,17 +89,28 @@ func IsUnreachable(m *clusterv1.Member) bool {
 	return m.GetState() == clusterv1.MemberState_MEMBER_STATE_UNREACHABLE
 }
 
-// IsDead reports whether neither the server nor the node of a machine responds.
-func (c *Cluster) IsDead(name string) bool {
+// Disk is what the caller has seen of a machine's data.
+type Disk int
+
+// The states of a disk.
+const (
+	DiskUnknown Disk = iota
+	DiskIntact
+	DiskErased
+)
+
+// IsDead reports whether neither the server nor the node of a machine responds. An erased machine still responds to
+// probes, so its node is only NotReady.
+func (c *Cluster) IsDead(name string, disk Disk) bool {
 	member, node := c.Member(name), c.Node(name)
-	return (member == nil || IsUnreachable(member)) && (node == nil || nodestate.Unreachable(node))
+	isNodeDown := node == nil || nodestate.Unreachable(node) || (disk == DiskErased && !nodestate.Ready(node))
+	return isNodeDown && (member == nil || IsUnreachable(member))
 }
 
 // Request describes a machine that leaves.
 type Request struct {
 	Name string
-	// HasDisk is true if the machine is known to exist with its data, whatever the cluster reports.
-	HasDisk bool
+	Disk Disk
 	// AcceptLoss allows giving up data. It is the flag lostvolume.AcceptFlag.
 	AcceptLoss bool
 }
@@ -127,8 +138,8 @@ func (d *Departure) IsEmpty() bool { return d.Member == nil && d.Node == nil && 
 // Plan checks a departure, and changes nothing in the cluster. Later plans assume that the machine has left.
 func (c *Cluster) Plan(ctx context.Context, request Request) (*Departure, error) {
 	d := c.departure(request)
-	if d.isDead && d.Node != nil {
-		d.say("The machine does not respond. By continuing, you confirm that it is powered off or erased.")
+	if d.isDead && d.Node != nil && d.Disk == DiskUnknown {
+		d.say("The machine does not respond. By continuing, you confirm that it is powered off.")
 	}
 	if err := c.planServer(d); err != nil {
 		return nil, err
@@ -145,7 +156,7 @@ func (c *Cluster) Plan(ctx context.Context, request Request) (*Departure, error)
 func (c *Cluster) departure(request Request) *Departure {
 	return &Departure{
 		Request: request, Member: c.Member(request.Name), Node: c.Node(request.Name),
-		isDead: c.IsDead(request.Name) && !request.HasDisk, revokes: c.level >= level.NodeRevocation,
+		isDead: c.IsDead(request.Name, request.Disk) && request.Disk != DiskIntact, revokes: c.level >= level.NodeRevocation,
 	}
 }
 

@@ -81,13 +81,13 @@ func (d *Departure) RetireNode(ctx context.Context, access kubeconfig.Access, cl
 	return nodeclient.Delete(ctx, client, d.Name, out)
 }
 
-// Forget frees the name of a dead machine. The machine's volumes wait for the next node with that name.
+// Forget frees the name of a dead or erased machine. The machine's volumes wait for the next node with that name.
 func Forget(ctx context.Context, access kubeconfig.Access, client *sdk.Client, name string, out io.Writer) error {
 	cluster, err := Survey(ctx, client)
 	if err != nil {
 		return err
 	}
-	if !cluster.IsDead(name) {
+	if !cluster.IsDead(name, DiskErased) {
 		return fmt.Errorf("another machine runs as %s: choose a name with --name", name)
 	}
 	if err := RemoveServer(ctx, client, name); err != nil {

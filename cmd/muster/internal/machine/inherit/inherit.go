@@ -36,6 +36,8 @@ type Traits struct {
 	// settings have YAML values on one line. files maps the paths in settings to their contents.
 	settings map[string]string
 	files    map[string][]byte
+	// skipped has the paths in settings that are not regular files.
+	skipped []string
 }
 
 // Of returns the labels and taints that an administrator has given a node, which may be nil.
@@ -111,6 +113,8 @@ func (t *Traits) ReadConfiguration(ctx context.Context, session *ssh.Session) er
 		}
 		if exists {
 			t.files[file] = content
+		} else if file != environmentFile {
+			t.skipped = append(t.skipped, file)
 		}
 	}
 	return nil
@@ -123,9 +127,10 @@ func isOwn(key string) bool {
 	}, key)
 }
 
-// namesInput reports whether a key names a file that the service reads.
+// namesInput reports whether a key names a file or a directory that the service reads.
 func namesInput(key string) bool {
-	return strings.HasSuffix(key, "-file") || strings.HasSuffix(key, "-config") || strings.HasSuffix(key, "-secrets")
+	hasSuffix := func(suffix string) bool { return strings.HasSuffix(key, suffix) }
+	return key != "data-dir" && slices.ContainsFunc([]string{"-file", "-config", "-secrets", "-dir", "manifests"}, hasSuffix)
 }
 
 func parse(content []byte) (settings map[string]string, paths []string, err error) {
@@ -192,15 +197,23 @@ printf :; base64 <"$file"`, shell.Quote(file), maxFileKiB<<10)
 	return content, exists, nil
 }
 
-// Files returns the paths that WriteFiles copies.
-func (t Traits) Files() []string { return slices.Sorted(maps.Keys(t.files)) }
+// DescribeFiles says which paths WriteFiles copies.
+func (t Traits) DescribeFiles() (sentences []string) {
+	for _, file := range slices.Sorted(maps.Keys(t.files)) {
+		sentences = append(sentences, file+" is copied, unless the new machine has that file.")
+	}
+	for _, skipped := range t.skipped {
+		sentences = append(sentences, "Warning: "+skipped+" is not copied, because it is not a regular file. Create it on the new machine first.")
+	}
+	return sentences
+}
 
 // WriteFiles creates the files that a machine lacks. Only root can read them, because they may contain secrets.
 func (t Traits) WriteFiles(ctx context.Context, session *ssh.Session) error {
-	for _, file := range t.Files() {
+	for file, content := range t.files {
 		script := fmt.Sprintf(`file=%s; [ ! -e "$file" ] || exit 0
 mkdir -p "${file%%/*}/" && umask 077 && printf %%s %s | base64 -d >"$file.new" && mv "$file.new" "$file"`,
-			shell.Quote(file), shell.Quote(base64.StdEncoding.EncodeToString(t.files[file])))
+			shell.Quote(file), shell.Quote(base64.StdEncoding.EncodeToString(content)))
 		if _, err := session.Query(ctx, script); err != nil {
 			return fmt.Errorf("copy %s: %w", file, err)
 		}
