@@ -138,7 +138,7 @@ func TestLostMachines(t *testing.T) {
 	l.laptop.Must(t, "kubectl label node first disk=ssd; muster backup key recovery.key")
 	l.deployStore(t, "unsaved", "first", "backup=false")
 	l.laptop.Wait(t, "muster backup now")
-	l.laptop.Wait(t, "muster volume list | grep mirrored", "Current")
+	l.laptop.Wait(t, "muster volume list | grep mirrored", "s old")
 
 	first = l.reinstall(t, first)
 	l.fails(t, repeated, "ssh-keygen -R")
