@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/release"
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/upgradeclient"
+	"github.com/musterhq/muster/cmd/muster/internal/machine"
 )
 
 const aboutUpgrade = `Perform a rolling upgrade of the cluster, one machine at a time: first the servers,
@@ -64,7 +65,11 @@ func newUpgrade() *cobra.Command {
 				return cmdline.UsageError(errors.New("--timeout: must be between 1s and 1h"))
 			}
 			o.Version, o.Skip = version, flags.skip
-			return flags.run(c, func(ctx context.Context, u *upgradeclient.Client) error { return u.Start(ctx, o, sources) })
+			err = flags.run(c, func(ctx context.Context, u *upgradeclient.Client) error { return u.Start(ctx, o, sources) })
+			if err == nil {
+				machine.RememberRelease(sources[0].Location)
+			}
+			return err
 		},
 	}
 	flags.addAll(c)
