@@ -9,11 +9,16 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
+	"github.com/musterhq/muster/internal/text/printable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 )
+
+const setupAdvice = "To use another destination or other credentials, run `muster backup setup DESTINATION`"
 
 // ensureDestination gives a cluster without a destination the bucket that it was restored from.
 func (r *Restore) ensureDestination(ctx context.Context, client *sdk.Client) error {
@@ -28,8 +33,25 @@ func (r *Restore) ensureDestination(ctx context.Context, client *sdk.Client) err
 	return r.storeDestination(ctx, client)
 }
 
+// storeDestination makes the bucket that the cluster was restored from its destination.
 func (r *Restore) storeDestination(ctx context.Context, client *sdk.Client) error {
-	return fmt.Errorf("the restored cluster needs a backup destination: run `muster backup setup %s`", r.data.Location)
+	if r.contents.Level < level.Operations { // The new machines have no earlier version to roll back to.
+		service := clusterv1.NewClusterServiceClient(client.Conn())
+		raised, err := backupclient.Call(ctx, "raise feature level", service.RaiseFeatureLevel, &clusterv1.RaiseFeatureLevelRequest{})
+		if err != nil {
+			return err
+		}
+		r.say("the cluster is at feature level %d", raised.GetLevel())
+	}
+	r.say("storing %s as the cluster's backup destination", r.data.Location)
+	response, err := backupclient.Configure(ctx, backupv1.NewBackupServiceClient(client.Conn()), r.data, false)
+	if err != nil {
+		return fmt.Errorf("the restored cluster has no working backup destination: %w\n%s", err, setupAdvice)
+	}
+	for _, warning := range response.GetWarnings() {
+		r.warn("%s", printable.Escape(warning))
+	}
+	return nil
 }
 
 // hasDestination reports whether an administrator or a server's file has chosen a destination.
@@ -69,7 +91,7 @@ func (r *Restore) backUp(ctx context.Context, client *sdk.Client) (usesSource bo
 		_, err = backupclient.Now(ctx, service, r.Out, r.Progress)
 	}
 	if err != nil {
-		return false, fmt.Errorf("the cluster is restored, but its first backup failed: %w\nTo change the destination, run `muster backup setup DESTINATION`", err)
+		return false, fmt.Errorf("the cluster is restored, but its first backup failed: %w\n%s", err, setupAdvice)
 	}
 	return usesSource && storage.IsS3(r.data.Location), nil
 }
