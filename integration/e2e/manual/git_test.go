@@ -80,7 +80,7 @@ func TestGitTutorialAndRebuild(t *testing.T) {
 
 	r.boot("second", "10.0.0.2")
 	r.save("recovery.key", key)
-	r.follow("how-to/disaster-recovery.md", "restore-a-cluster-onto-new-machines")
+	r.follow("how-to/restore-cluster.md", "restore-without-ssh")
 	r.run("muster kubeconfig --output ~/.kube/config")
 	r.follow("reference/git.md", "rebuild-a-lost-cluster")
 	r.run("kubectl logs -n shop deployment/muster-git-shop")

@@ -56,14 +56,14 @@ systemctl start muster`)
 	old.Must(t, "muster backup now")
 	old.Crash(t)
 
-	manual, err := page.Read(filepath.Join(harness.Root(), "docs/how-to/disaster-recovery.md"))
+	manual, err := page.Read(filepath.Join(harness.Root(), "docs/how-to/restore-cluster.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	fresh := site.Boot(t, "second", "10.0.0.2")
 	fresh.Must(t, credentials+"s3.credentials\ncat >recovery.key <<'END'\n"+key+"\nEND")
 	for _, block := range manual.Blocks {
-		if block.Section == "restore-a-cluster-onto-new-machines" {
+		if block.Section == "restore-without-ssh" {
 			fresh.Must(t, strings.ReplaceAll(block.Text.Text, "https://s3.example.com", endpoint), "PVC default/data-db-0: backed up")
 		}
 	}
