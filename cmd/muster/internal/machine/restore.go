@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/endpoints"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/departure"
 	"github.com/musterhq/muster/cmd/muster/internal/machine/restore"
 )
 
@@ -25,12 +27,12 @@ func Restore(ctx context.Context, config Config, source restore.Config) error {
 	}
 	// Until it has started, a restored machine looks like a server without a node.
 	config.Targets[0].Role = cmp.Or(config.Targets[0].Role, Both)
-	r := &run{Config: config}
+	r := &run{Config: config, kubeconfigPath: source.Kubeconfig}
 	defer r.close()
 	if err := r.prepareRestore(ctx, backup); err != nil || r.DryRun {
-		return unchanged(err)
+		return r.unplanned(err)
 	}
-	return resumable(r.restore(ctx, backup, source.Kubeconfig))
+	return resumable(r.restore(ctx, backup))
 }
 
 func (r *run) prepareRestore(ctx context.Context, backup *restore.Restore) error {
@@ -43,7 +45,7 @@ func (r *run) prepareRestore(ctx context.Context, backup *restore.Restore) error
 	return backup.Check(ctx, r.restoreMachines())
 }
 
-func (r *run) restore(ctx context.Context, backup *restore.Restore, kubeconfigPath string) error {
+func (r *run) restore(ctx context.Context, backup *restore.Restore) error {
 	for _, m := range r.machines {
 		if m.Role != Server && !m.running {
 			restore.Hold(m.Settings)
@@ -60,16 +62,32 @@ func (r *run) restore(ctx context.Context, backup *restore.Restore, kubeconfigPa
 		return err
 	}
 	r.revokeLeftovers(ctx)
-	advice, err := r.mergeKubeconfig(ctx, kubeconfigPath)
+	advice, err := r.mergeKubeconfig(ctx, r.kubeconfigPath)
 	if err != nil {
 		return err
 	}
 	defer func() { _, _ = fmt.Fprint(r.Out, advice) }()
-	if err := r.joinAll(ctx); err != nil {
+	if err := r.join(ctx); err != nil {
 		return fmt.Errorf("%w\nNo pod starts until all machines have joined. To continue without this machine, omit it", err)
 	}
-	r.updateKubeconfig(ctx)
+	r.spreadImages(ctx)
 	return backup.Finish(ctx, r.client, r.restoreMachines())
+}
+
+// spreadImages copies the restored images to the other servers, which would otherwise fetch them in the background.
+func (r *run) spreadImages(ctx context.Context) {
+	hasOtherServer := slices.ContainsFunc(r.machines, func(m *machine) bool { return m != r.first && m.Role != Node })
+	if !hasOtherServer || r.tunnel != nil {
+		return
+	}
+	r.say(r.first, "copying the images to the other servers")
+	access, err := r.access.Reload()
+	if err == nil {
+		err = departure.CopyImages(ctx, access)
+	}
+	if err != nil {
+		r.warn(fmt.Sprintf("only %s may have all images of the built-in registry so far: %v", r.first.Name, err))
+	}
 }
 
 // startRestored starts the first server only with a restored data directory, because it would otherwise create a cluster.

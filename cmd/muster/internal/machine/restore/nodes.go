@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/cmd/muster/internal/machine/inherit"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -70,24 +71,19 @@ func released(node *corev1.Node, before []*corev1.Node) *corev1.Node {
 	if at < 0 {
 		return node
 	}
-	for key, value := range before[at].Labels {
-		if !isAutomatic(key) && !metav1.HasLabel(node.ObjectMeta, key) {
+	traits := inherit.Of(before[at])
+	for key, value := range traits.Labels {
+		if !metav1.HasLabel(node.ObjectMeta, key) {
 			metav1.SetMetaDataLabel(&node.ObjectMeta, key, value)
 		}
 	}
-	for _, taint := range before[at].Spec.Taints {
+	for _, taint := range traits.Taints {
 		present := slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.MatchTaint(&taint) })
-		if !isAutomatic(taint.Key) && !present {
+		if !present {
 			node.Spec.Taints = append(node.Spec.Taints, taint)
 		}
 	}
 	return node
-}
-
-// isAutomatic reports whether a label or a taint describes a machine or its state, and so is no administrator's choice.
-func isAutomatic(key string) bool {
-	domain, _, _ := strings.Cut(key, "/")
-	return key == holdKey || slices.Contains([]string{"kubernetes.io", "beta.kubernetes.io", "node.kubernetes.io", "node.cloudprovider.kubernetes.io"}, domain)
 }
 
 // warnOfLostLabels names the labels that pods may select, and that no new node will have.
@@ -97,9 +93,11 @@ func (r *Restore) warnOfLostLabels(machines []Machine) {
 			continue
 		}
 		var lost []string
+		pods := r.podsOn(node.Name)
 		for _, key := range slices.Sorted(maps.Keys(node.Labels)) {
 			selects := func(pod *corev1.Pod) bool { return selectsLabel(pod, key) }
-			if (key == corev1.LabelHostname || !isAutomatic(key)) && slices.ContainsFunc(r.podsOn(node.Name), selects) {
+			isPlatform := strings.HasSuffix(key, corev1.LabelOSStable) || strings.HasSuffix(key, corev1.LabelArchStable)
+			if !isPlatform && slices.ContainsFunc(pods, selects) {
 				lost = append(lost, key+"="+node.Labels[key])
 			}
 		}
