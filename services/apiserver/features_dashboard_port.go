@@ -99,7 +99,8 @@ func (s *Server) logDashboardFailure(err error, logged string) string {
 		return ""
 	}
 	if err.Error() != logged {
-		s.logger.Error("dashboard could not listen on its port; choose another port with `muster settings set dashboard-port=PORT`", "error", err)
+		s.logger.Error("dashboard could not listen on its port; choose another port with `muster settings set dashboard-port=PORT`",
+			"server", s.config.Name, "error", err)
 	}
 	return err.Error()
 }

@@ -59,7 +59,7 @@ func (w *settingsWatcher) resolve() {
 	files, _ := w.files.Get(settings.Namespace, settings.FilesName)
 	overrides, invalid := settings.Read(settings.Objects{ConfigMap: set}, settings.Objects{ConfigMap: files}).Overrides(w.flags)
 	for key, err := range invalid {
-		w.logger.Warn("a cluster setting is invalid and is ignored", "key", key, "error", err)
+		w.logger.Warn("a cluster setting is invalid and is ignored", "name", key, "error", err)
 	}
 	w.live.Set(overrides)
 }

@@ -139,7 +139,7 @@ func (s *Supervisor) awaitChange(ctx context.Context, live *settings.Live, runni
 			retry = poolRetry
 		}
 		if err != nil && err.Error() != logged {
-			s.cfg.Logger.Error("applying the load balancer pool failed; keeping the previous pool", "error", err)
+			s.cfg.Logger.Error("applying the load balancer pool failed; keeping the previous pool", "identity", s.cfg.Identity, "error", err)
 		}
 		logged = fmt.Sprint(err)
 		if !wait.For(ctx, changed, retry) {
