@@ -256,7 +256,7 @@ func (r *run) awaitReady(ctx context.Context, m *machine) error {
 			return ssh.ErrClosed
 		}
 		if !wait.Sleep(limited, pollInterval) {
-			return errors.New("the cluster does not report the machine as Ready: run `muster status`, and `muster doctor` on the machine")
+			return fmt.Errorf("the cluster does not report the machine as Ready: run `muster status` and `muster machine doctor %s`", m.Destination)
 		}
 	}
 	r.say(m, "Ready")

@@ -10,7 +10,12 @@ import (
 	"github.com/musterhq/muster/internal/model/nodefault"
 )
 
-const agentFailedNext = "Fix the cause on the node, where `muster doctor` may say more. The agent retries automatically."
+// doctorFor returns the quoted command that checks a node's machine.
+func doctorFor(node *corev1.Node) string { return "`muster machine doctor " + node.Name + "`" }
+
+func agentFailedNext(node *corev1.Node) string {
+	return "Fix the cause on the node; " + doctorFor(node) + " may say more. The agent retries automatically."
+}
 
 func agentFailed(f nodefault.Fault) string {
 	return "The node's agent has failed: " + sentence(f.Message)
@@ -26,14 +31,14 @@ func (s *nodeRules) nodeFault(node *corev1.Node) *problem {
 		}
 		c := node.Status.Conditions[slices.IndexFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == kind })]
 		p := &problem{subject: nodes.of(node), since: c.LastTransitionTime.Time, explanation: sentence(f.Message),
-			next: "Run `muster doctor` on the node.", command: nodes.of(node).describe()}
+			next: "Run " + doctorFor(node) + ".", command: nodes.of(node).describe()}
 		switch {
 		case kind == nodefault.AgentFailed:
 			p.cause = finding.AgentFailed
 			p.health = failing
 			p.title = "The agent of node " + node.Name + " has failed"
 			p.explanation = agentFailed(f)
-			p.next = agentFailedNext
+			p.next = agentFailedNext(node)
 		case kind == nodefault.HostProblem:
 			p.cause = finding.HostProblem
 			p.title = "Node " + node.Name + " cannot run all pods"

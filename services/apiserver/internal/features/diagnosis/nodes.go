@@ -98,16 +98,16 @@ func (s *nodeRules) nodeProblem(node *corev1.Node) (found *problem) {
 			p.cause = finding.NodeNotReady
 			p.health = failing
 			p.title = "Node " + node.Name + " is not ready"
-			p.explanation, p.next = "The node cannot run pods: "+quote(c.Message), "Run `muster doctor` on the node."
+			p.explanation, p.next = "The node cannot run pods: "+quote(c.Message), "Run "+doctorFor(node)+"."
 			if c.Reason == "NetworkNotReady" && node.Spec.PodCIDR == "" {
 				p.next = "The node has no pod CIDR. If it has the event CIDRNotAvailable, delete the Nodes of permanently removed machines."
 			}
 			if c.Status == corev1.ConditionUnknown {
 				p.title, p.explanation = "Node "+node.Name+" is unreachable", "The node's agent has stopped responding, so its pods receive no traffic."
-				p.next = "Check the machine and its network, and run `muster doctor` on it. If the machine is gone permanently, delete the Node."
+				p.next = "Check the machine and its network, and run " + doctorFor(node) + ". If the machine is gone permanently, run `muster machine remove " + node.Name + "`."
 			}
 			if f := nodefault.Of(node, nodefault.AgentFailed); f.Reason != "" && c.Status == corev1.ConditionFalse {
-				p.explanation, p.next = agentFailed(f), agentFailedNext
+				p.explanation, p.next = agentFailed(f), agentFailedNext(node)
 			}
 			return p
 		case c.Status == corev1.ConditionTrue && scarce[c.Type] != "" && found == nil && !lingers(&c):
