@@ -72,7 +72,9 @@ func (r *run) takeSharedSettings() (err error) {
 	for _, m := range r.machines {
 		maps.DeleteFunc(m.Settings, func(key, value string) bool {
 			_, isShared := r.shared[key]
-			return isShared && slices.Contains(r.Set, key+"="+value)
+			// The first server creates the default StorageClass before the cluster can store a setting.
+			neededAtStart := r.client == nil && key == "disable" && strings.Contains(value, settings.LocalStorage)
+			return isShared && !neededAtStart && slices.Contains(r.Set, key+"="+value)
 		})
 	}
 	return err
