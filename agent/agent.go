@@ -31,6 +31,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/snapshot"
 	"github.com/musterhq/muster/agent/volume/transfer"
 	"github.com/musterhq/muster/agent/volume/trash"
+	"github.com/musterhq/muster/internal/linux/diskhealth"
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/process/metrics"
@@ -57,6 +58,7 @@ type Agent struct {
 	nodes    *informer.Informer[*corev1.Node]
 	recorder *events.Recorder
 	monitor  *pressure.Monitor
+	disks    *diskhealth.Monitor
 	network  *network.Manager
 	uplink   *uplink.Uplink
 	// dialer reaches the agents of other nodes.
@@ -94,6 +96,8 @@ func New(cfg Config) (*Agent, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, fmt.Errorf("new agent: %w", err)
 	}
+	disks := newDiskMonitor(&cfg)
+	cfg.Logger = diskhealth.Observe(cfg.Logger, disks.Suspect)
 	monitor, err := pressure.NewMonitor(cfg.Eviction, cfg.Observe)
 	if err != nil {
 		return nil, fmt.Errorf("new agent: %w", err)
@@ -111,7 +115,7 @@ func New(cfg Config) (*Agent, error) {
 		}
 	}
 	a := &Agent{
-		cfg: cfg, client: client, monitor: monitor,
+		cfg: cfg, client: client, monitor: monitor, disks: disks,
 		pods:     informer.New[*corev1.Pod](client, informer.Options{FieldSelector: "spec.nodeName=" + cfg.NodeName, Logger: cfg.Logger}),
 		services: informer.New[*corev1.Service](client, informer.Options{Logger: cfg.Logger}),
 		slices:   informer.New[*discoveryv1.EndpointSlice](client, informer.Options{Logger: cfg.Logger}),
@@ -191,6 +195,7 @@ func (a *Agent) Run(ctx context.Context) (err error) {
 	group.Go(func() error { return a.start(ctx, group) })
 	group.Go(func() error { return a.scraper.Run(ctx) })
 	group.Go(func() error { return a.recoverCommands(ctx) })
+	group.Go(func() error { return a.testDisks(ctx) })
 	group.Go(func() error { return a.stats.Run(ctx) })
 	group.Go(func() error { return a.snapshots.Run(ctx) })
 	group.Go(func() error { return a.trash.Run(ctx) })

@@ -26,6 +26,7 @@ import (
 	"github.com/musterhq/muster/agent/podports"
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/linux/diskhealth"
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -151,6 +152,8 @@ type Config struct {
 	Eviction pressure.Settings
 	// Observe reports the node's available resources; nil measures the host.
 	Observe func(ctx context.Context) (pressure.Observations, error)
+	// DiskTester tests the node's disks. Nil means the host's, or no tests if Connect is set.
+	DiskTester diskhealth.Tester
 	// MetricsHistoryBytes limits the metrics history on disk; 0 disables and deletes it.
 	MetricsHistoryBytes int64
 	// TrashDays is how long the data of deleted volumes stays; 0 disables and empties the trash.
@@ -213,6 +216,9 @@ func (c *Config) complete() error {
 	}
 	if c.Announce == nil && c.Connect == nil {
 		c.Announce = new(announce.Networks)
+	}
+	if c.DiskTester == nil && c.Connect == nil {
+		c.DiskTester = new(diskhealth.Host)
 	}
 	if c.OwnImage == nil {
 		c.OwnImage = image.WriteOwn

@@ -33,6 +33,9 @@ func (h *hostInspector) inspect(ctx context.Context) {
 		return
 	}
 	found := h.check(ctx)
+	if ctx.Err() != nil {
+		return
+	}
 	if found != h.fault() && found.Reason != "" {
 		h.logger.Error("the host cannot run ordinary pods", "reason", found.Reason, "error", found.Message)
 	}
@@ -72,15 +75,21 @@ func (a *Agent) reportFaults(ctx context.Context, registrar *node.Registrar) err
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-			a.host.inspect(ctx) // A new default runtime changes the Node's runtime handlers.
+			a.inspectHost(ctx) // A new default runtime changes the Node's runtime handlers.
 		case <-a.network.HealthChanged():
+		case <-a.monitor.WarningChanged():
+		case <-a.disks.Changed():
+			a.replicas.DiskChanged()
 		case <-retry:
 			retry = nil
-			a.host.inspect(ctx)
+			a.inspectHost(ctx)
 		}
 		var err error
 		if self, ok := a.nodes.Get("", a.cfg.NodeName); ok {
-			err = registrar.SetFaults(ctx, self, wantedFaults(self, a.host.fault(), a.network.Health()))
+			want := wantedFaults(self, a.host.fault(), a.network.Health())
+			want[nodefault.DiskFailed] = diskFault(a.disks)
+			want[nodefault.DiskLow] = a.monitor.Warning()
+			err = registrar.SetFaults(ctx, self, want)
 		}
 		if err != nil && ctx.Err() == nil {
 			a.cfg.Logger.Warn("node status update failed", "error", err)
@@ -91,9 +100,19 @@ func (a *Agent) reportFaults(ctx context.Context, registrar *node.Registrar) err
 	}
 }
 
-// wantedFaults returns the conditions of a running agent's Node.
+// inspectHost skips the inspection on a failed disk, where containerd would hang or report a second cause.
+func (a *Agent) inspectHost(ctx context.Context) {
+	if len(a.disks.Failures()) > 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, faultRetry)
+	defer cancel()
+	a.host.inspect(ctx)
+}
+
+// wantedFaults returns the conditions of a running agent's Node, as if its disks were healthy.
 func wantedFaults(self *corev1.Node, host nodefault.Fault, network network.Health) node.Faults {
-	want := node.Faults{nodefault.AgentFailed: {}, nodefault.HostProblem: host}
+	want := node.Faults{nodefault.AgentFailed: {}, nodefault.HostProblem: host, nodefault.DiskFailed: {}, nodefault.DiskLow: {}}
 	if !network.Known {
 		return want
 	}

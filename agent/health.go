@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/snapshot"
+	"github.com/musterhq/muster/internal/linux/diskhealth"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -58,6 +59,7 @@ type healthChecker struct {
 	network       *network.Manager
 	uplink        *uplink.Uplink
 	monitor       *pressure.Monitor
+	disks         *diskhealth.Monitor
 	snapshots     *snapshot.Manager
 	host          *hostInspector
 }
@@ -67,7 +69,7 @@ func (a *Agent) newHealthChecker() *healthChecker {
 	return &healthChecker{
 		nodeName: c.NodeName, dataDir: c.DataDir, clusterDomain: c.ClusterDomain, clusterDNS: c.ClusterDNS, servers: c.CurrentServers,
 		client: a.client, services: a.services, runtime: c.Runtime, network: a.network, uplink: a.uplink,
-		monitor: a.monitor, snapshots: a.snapshots, host: a.host,
+		monitor: a.monitor, disks: a.disks, snapshots: a.snapshots, host: a.host,
 	}
 }
 
@@ -211,18 +213,26 @@ func (h *healthChecker) checkDNS(ctx context.Context) (string, error) {
 }
 
 func (h *healthChecker) checkDisk(context.Context) (string, error) {
+	if fault := diskFault(h.disks); fault.Reason != "" {
+		return "", errors.New(fault.Message)
+	}
 	pressure, err := h.monitor.Measure()
 	switch {
 	case err != nil:
 		return "", err
 	case pressure.Disk:
 		return "", warning{errors.New(pressure.FullDisk)}
+	case h.monitor.Warning().Reason != "":
+		return "", warning{errors.New(h.monitor.Warning().Message)}
 	}
 	return "no disk pressure", nil
 }
 
 // checkVolumes describes how volumes are captured, and warns while a volume cannot be.
 func (h *healthChecker) checkVolumes(context.Context) (string, error) {
+	if err := h.disks.Err(holdsVolumes); err != nil {
+		return "", err
+	}
 	local := localVolumes(h.dataDir)
 	if handles, err := local.Volumes(); err != nil || len(handles) == 0 {
 		return "no local volumes", err

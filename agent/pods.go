@@ -60,6 +60,7 @@ func (a *Agent) runPods(ctx context.Context, net pod.Network, registrar *node.Re
 	group.Go(func() error { return a.watchPlugins(ctx, plugins) })
 	images := image.NewCollector(a.cfg.Runtime, volumes.Images, config.Pulled, a.localNode.recordEvent, a.cfg.Logger.With("component", "images"))
 	images.Archives = config.Archives
+	images.Threshold = a.evictionReserve
 	group.Go(func() error { return images.Run(ctx) })
 	group.Go(func() error { return config.Archives.Run(ctx) })
 	group.Go(func() error { return a.runEvictor(ctx, manager, images, registrar) })

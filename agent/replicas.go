@@ -30,11 +30,13 @@ type replicas struct {
 
 func (a *Agent) newReplicas() replicas {
 	local := localVolumes(a.cfg.DataDir)
-	copies := disk.Disk{Local: local, Snapshots: a.snapshots, Space: a.snapshots.Space()}
+	failure := func() error { return a.disks.Err(holdsVolumes) }
+	copies := disk.Disk{Local: local, Snapshots: a.snapshots, Space: a.snapshots.Space(), Failure: failure}
 	r := replicas{fence: fence.New(a.cfg.Runtime.Pod), peers: &replica.Peers{KeyPair: a.cfg.KeyPair, Dialer: a.dialer.Dial, Find: a.findAgent}}
 	r.Node = replica.New(replica.Config{
 		Host: access.HostLabel(a.cfg.NodeName), Node: a.localNode.current, Pods: a.pods.List, Peer: r.peers.Client, API: replica.NewAPI(a.client),
 		Mounts: volumeMounts{a}, Store: copies, Disk: copies, Fence: r.fence, Logger: a.cfg.Logger.With("component", "replica"),
+		DiskFailure: failure,
 		Volumes: func() []*corev1.PersistentVolume {
 			if own := a.ownVolumes.Load(); own != nil {
 				return own.List()

@@ -29,11 +29,12 @@ type Node interface {
 	ImageDisk(ctx context.Context) (runtime.Disk, error)
 }
 
-// Collector is the image garbage collector. When the image filesystem is 85% full, it removes unused images
-// until it is 80% full.
+// Collector is the image garbage collector. It removes unused images between the limits of diskpolicy.ImageGC.
 type Collector struct {
 	// Archives has the images that are never removed. It may be nil, and is set before first use.
 	Archives *Directory
+	// Threshold returns a disk's eviction threshold in bytes. It may be nil, and is set before first use.
+	Threshold func(context.Context, runtime.Disk) int64
 
 	node    Node
 	volumes func() []string
@@ -100,18 +101,26 @@ func (c *Collector) collect(ctx context.Context) error {
 	if disk.Capacity <= 0 {
 		return errors.New("invalid capacity 0 on image filesystem")
 	}
-	if excess(disk, diskpolicy.ImageGCHighPercent) <= 0 {
+	var threshold int64
+	if c.Threshold != nil {
+		threshold = c.Threshold(ctx, disk)
+	}
+	start, stop := diskpolicy.ImageGC(disk.Capacity, threshold)
+	if disk.Available >= start {
 		return nil
 	}
-	c.logger.Info("image filesystem usage is above the high threshold; removing unused images", "capacity", disk.Capacity, "available", disk.Available)
+	c.logger.Debug("image filesystem usage is above the high threshold; removing unused images", "capacity", disk.Capacity, "available", disk.Available)
 	var failed []string
 	var errs []error
-	for excess(disk, diskpolicy.ImageGCLowPercent) > 0 {
+	for disk.Available < stop {
 		unused := slices.DeleteFunc(c.usageTable.removable(now), func(digest string) bool { return slices.Contains(failed, digest) })
+		if len(unused) == 0 && threshold > 0 && disk.Available >= threshold {
+			break // The condition DiskLow reports that.
+		}
 		if len(unused) == 0 {
 			return errors.Join(append(errs, fmt.Errorf("cannot free %d more bytes on the image filesystem, "+
 				"because the remaining images are in use, too recent or in --images-dir: delete other data or enlarge the filesystem",
-				excess(disk, diskpolicy.ImageGCLowPercent)))...)
+				stop-disk.Available))...)
 		}
 		if err := c.remove(ctx, unused[0]); err != nil {
 			failed, errs = append(failed, unused[0]), append(errs, err)

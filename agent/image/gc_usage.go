@@ -12,11 +12,6 @@ import (
 // minAge is how long a new image is safe from garbage collection, as in Kubernetes.
 const minAge = 2 * time.Minute
 
-// excess returns how many bytes must be freed to bring disk usage down to percent; 0 or less if none.
-func excess(d runtime.Disk, percent int64) int64 {
-	return d.Capacity/100*(100-percent) - d.Available
-}
-
 // usageTable records when each image was first seen and last used, by manifest digest. It is not persisted.
 type usageTable map[string]entry
 

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -20,15 +21,16 @@ const observeTimeout = time.Second
 
 // Monitor tracks the node's pressure conditions. It is safe for concurrent use.
 type Monitor struct {
-	settings Settings
-	observe  func(context.Context) (Observations, error)
-	changed  chan struct{}
+	settings                Settings
+	observe                 func(context.Context) (Observations, error)
+	changed, warningChanged chan struct{}
 	// podMemory is set by LimitPods.
 	podMemory atomic.Pointer[func() (left int64, err error)]
 
 	mu      sync.Mutex
 	tracker tracker
 	state   node.Pressure
+	warning nodefault.Fault
 }
 
 // NewMonitor validates the settings. observe is called for each sample.
@@ -37,7 +39,7 @@ func NewMonitor(settings Settings, observe func(context.Context) (Observations, 
 	if err != nil {
 		return nil, err
 	}
-	return &Monitor{settings: settings, observe: observe, changed: make(chan struct{}, 1), tracker: tracker{
+	return &Monitor{settings: settings, observe: observe, changed: make(chan struct{}, 1), warningChanged: make(chan struct{}, 1), tracker: tracker{
 		thresholds: thresholds, transition: cmp.Or(settings.TransitionPeriod, DefaultTransitionPeriod),
 	}}, nil
 }
@@ -93,12 +95,26 @@ func (m *Monitor) sample(ctx context.Context) (state node.Pressure, due []Thresh
 		wait.Notify(m.changed)
 	}
 	m.state = state
+	if now := warning(m.tracker.thresholds, observed, m.warning); now != m.warning {
+		m.warning = now
+		wait.Notify(m.warningChanged)
+	}
 	return state, due, observed, nil
 }
 
 // Changed is signalled when a sample changes the conditions. It has one receiver, which must update the Node
 // promptly, because the node rejects pods from that sample on.
 func (m *Monitor) Changed() <-chan struct{} { return m.changed }
+
+// Warning returns the condition DiskLow as of the last sample.
+func (m *Monitor) Warning() nodefault.Fault {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.warning
+}
+
+// WarningChanged is signalled when the result of Warning changes. It has one receiver.
+func (m *Monitor) WarningChanged() <-chan struct{} { return m.warningChanged }
 
 // RejectReason returns kubelet's message for rejecting a new pod under pressure, or "". Under memory pressure
 // alone, only BestEffort pods without a toleration are rejected.

@@ -31,7 +31,7 @@ type signalInfo struct {
 	condition corev1.NodeConditionType
 	// resource is the name in eviction messages.
 	resource corev1.ResourceName
-	// defaultThreshold is kubelet's default, except for the memory of the smallest machines. Kubelet has none for PIDs.
+	// defaultThreshold is kubelet's default, except for large disks and the memory of the smallest machines. Kubelet has none for PIDs.
 	defaultThreshold Amount
 	// what describes the resource in messages.
 	what string
@@ -40,9 +40,9 @@ type signalInfo struct {
 // signalTable is ordered by urgency, memory first.
 var signalTable = []signalInfo{
 	{Memory, corev1.NodeMemoryPressure, corev1.ResourceMemory, Amount{Number: 100 << 20, maxPercent: 25}, "memory"},
-	{NodeDisk, corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, Amount{Percent: diskpolicy.DefaultNodePercent},
+	{NodeDisk, corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, Amount{Percent: diskpolicy.DefaultNodePercent, capped: true},
 		"space on the data directory's filesystem (pod volumes and logs)"},
-	{ImageDisk, corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, Amount{Percent: diskpolicy.DefaultImagePercent},
+	{ImageDisk, corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, Amount{Percent: diskpolicy.DefaultImagePercent, capped: true},
 		"space on containerd's image filesystem"},
 	{NodeInodes, corev1.NodeDiskPressure, "inodes", Amount{Percent: 5}, "inodes on the data directory's filesystem (pod volumes and logs)"},
 	{ImageInodes, corev1.NodeDiskPressure, "inodes", Amount{Percent: 5}, "inodes on containerd's image filesystem"},

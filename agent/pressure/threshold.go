@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/musterhq/muster/internal/bounded"
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 )
 
 // Amount is a quantity, or a percentage of the capacity.
@@ -17,10 +18,15 @@ type Amount struct {
 	Percent float64
 	// maxPercent limits Number to a percentage of the capacity, unless it is 0.
 	maxPercent int64
+	// capped makes Percent a diskpolicy.Share.
+	capped bool
 }
 
 // Of returns the amount for a given capacity.
 func (a Amount) Of(capacity int64) int64 {
+	if a.capped {
+		return diskpolicy.Share(capacity, int64(a.Percent))
+	}
 	if a.Percent > 0 {
 		return int64(float64(capacity) * a.Percent / 100)
 	}
@@ -36,6 +42,14 @@ func (a Amount) String() string {
 		return strconv.FormatFloat(a.Percent, 'f', -1, 64) + "%"
 	}
 	return resource.NewQuantity(a.Number, resource.BinarySI).String()
+}
+
+// on returns the amount that applies to a capacity, for messages.
+func (a Amount) on(capacity int64) Amount {
+	if a.capped && capacity > diskpolicy.LargeDisk {
+		return Amount{Number: a.Of(capacity)}
+	}
+	return a
 }
 
 func parseAmount(text string) (Amount, error) {

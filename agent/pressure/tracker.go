@@ -59,6 +59,7 @@ func (t *tracker) evaluate(observed Observations, now time.Time) (state node.Pre
 	for i, threshold := range t.thresholds {
 		first, before := t.since[i]
 		o, known := observed.Signals[threshold.Signal]
+		threshold.Below = threshold.Below.on(o.Capacity)
 		if !known || !threshold.met(o, before) {
 			if at, ever := t.last[i]; ever && now.Sub(at) < t.transition {
 				last[i], lately = at, append(lately, threshold)

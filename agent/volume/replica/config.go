@@ -32,6 +32,9 @@ type Config struct {
 	Store  Store
 	Disk   Disk
 	Fence  Fence
+	// DiskFailure returns an error, without blocking, while tests of the disk fail. Disk.Inspect must then return
+	// ErrDiskFailed without blocking too. It may be nil.
+	DiskFailure func() error
 	// Node returns this node, or nil if it cannot be read. It must not use a cache. The field may be nil.
 	Node func() *corev1.Node
 	// Describe returns the annotations that a volume gets when it is activated on this node. It may be nil.
@@ -97,7 +100,7 @@ type Directory struct {
 	ID string
 }
 
-// ErrDiskFailed means that a file system returns I/O errors, or has become read-only.
+// ErrDiskFailed means that a file system returns I/O errors, has become read-only, or hangs.
 var ErrDiskFailed = errors.New("the disk has failed")
 
 // ErrFull means that a transfer does not fit on the disk.

@@ -27,31 +27,51 @@ const (
 func (n *Node) runInspections(ctx context.Context) error {
 	examined := map[string]bool{}
 	for {
-		interval := idleInspectInterval
-		own := map[string]bool{}
-		for _, pv := range n.cfg.Volumes() {
-			v := decodeVolume(pv)
-			if v.primary != n.cfg.Host {
-				continue
-			}
-			own[v.Handle] = true
-			n.inspect(ctx, v)
-			if v.Standby != "" {
-				interval = inspectInterval
-			}
-		}
-		for handle, r := range n.records.all() {
-			if r.complete() {
-				interval = inspectInterval
-				n.reporter.inspectCopy(ctx, handle, r)
-			}
-		}
+		own, interval := n.inspectAll(ctx)
 		examined = n.examineStrays(ctx, own, examined)
 		// The wakeup is shared with idle groups.
 		if err := n.reinspect.wait(ctx, untilNextMultiple(interval)); err != nil {
 			return err
 		}
 	}
+}
+
+// runFailureReports inspects while the disk has failed, because runInspections may be blocked by that disk.
+func (n *Node) runFailureReports(ctx context.Context) error {
+	for {
+		var retry time.Duration
+		if n.cfg.DiskFailure != nil && n.cfg.DiskFailure() != nil {
+			n.inspectAll(ctx)
+			retry = inspectInterval
+		}
+		if err := n.diskChanged.wait(ctx, retry); err != nil {
+			return err
+		}
+	}
+}
+
+// inspectAll inspects the volumes and the copies. It returns the volumes' handles, and when to inspect again.
+func (n *Node) inspectAll(ctx context.Context) (own map[string]bool, interval time.Duration) {
+	interval = idleInspectInterval
+	own = map[string]bool{}
+	for _, pv := range n.cfg.Volumes() {
+		v := decodeVolume(pv)
+		if v.primary != n.cfg.Host {
+			continue
+		}
+		own[v.Handle] = true
+		n.inspect(ctx, v)
+		if v.Standby != "" {
+			interval = inspectInterval
+		}
+	}
+	for handle, r := range n.records.all() {
+		if r.complete() {
+			interval = inspectInterval
+			n.reporter.inspectCopy(ctx, handle, r)
+		}
+	}
+	return own, interval
 }
 
 // inspect keeps a volume's annotation AnnotationDataLost true. v may be stale.

@@ -165,3 +165,48 @@ func TestAnEmptyVolumeMayGetAnotherDirectory(t *testing.T) {
 		}
 	})
 }
+
+// hangingDisk is a disk whose inspections block until its tests have failed.
+type hangingDisk struct {
+	replica.Disk
+	node *node
+}
+
+func (d hangingDisk) Inspect(v replica.Volume, at replica.Place) (replica.Directory, error) {
+	if err := d.node.diskFailure(); err != nil {
+		return replica.Directory{}, err
+	}
+	var hang chan struct{}
+	d.node.rig.locked(func() { hang = d.node.hang })
+	if hang != nil {
+		<-hang
+	}
+	return d.Disk.Inspect(v, at)
+}
+
+func (n *node) diskFailure() (err error) {
+	n.rig.locked(func() { err = n.diskErr })
+	return err
+}
+
+func TestHungDiskIsReportedUntilItRecovers(t *testing.T) {
+	runWithCopy(t, "with a blocked inspection", func(t *testing.T, r *rig, a, _ *node) {
+		r.locked(func() { a.hang = make(chan struct{}) })
+		time.Sleep(35 * time.Second)
+		r.locked(func() { a.diskErr = replica.ErrDiskFailed })
+		a.agent().DiskChanged()
+		time.Sleep(time.Second)
+		if r.loss() == "" {
+			t.Error("the loss is not reported")
+		}
+		r.locked(func() {
+			a.diskErr = nil
+			close(a.hang)
+		})
+		a.agent().DiskChanged()
+		time.Sleep(time.Second)
+		if err := a.mount("pod"); err != nil || r.loss() != "" {
+			t.Errorf("the loss is %q, and the mount returned %v", r.loss(), err)
+		}
+	})
+}

@@ -39,6 +39,7 @@ type Node struct {
 	// hours, delays no update.
 	firstCopies, updates       *fair.Slots
 	replan, resweep, reinspect signal
+	diskChanged                signal
 	// sent holds the last sent of each route.
 	sent sync.Map
 	// reads and renewals measure the links to the servers and to the standbys.
@@ -55,6 +56,7 @@ func New(cfg Config) *Node {
 		replan:      make(signal, 1),
 		resweep:     make(signal, 1),
 		reinspect:   make(signal, 1),
+		diskChanged: make(signal, 1),
 		firstCopies: fair.NewSlots(2, 1),
 		updates:     fair.NewSlots(3, 1),
 	}
@@ -78,6 +80,12 @@ func (n *Node) Changed() {
 	n.leases.wake.notify()
 }
 
+// DiskChanged must be called when the result of Config.DiskFailure has changed.
+func (n *Node) DiskChanged() {
+	n.diskChanged.notify()
+	n.reinspect.notify()
+}
+
 // Run sends generations, renews leases, reports lost data and removes obsolete copies until ctx ends. Fences stay in place.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.copies.drain()
@@ -86,6 +94,7 @@ func (n *Node) Run(ctx context.Context) error {
 	group.Go(func() error { return n.leases.run(ctx) })
 	group.Go(func() error { return n.runSweeps(ctx) })
 	group.Go(func() error { return n.runInspections(ctx) })
+	group.Go(func() error { return n.runFailureReports(ctx) })
 	return group.Wait()
 }
 

@@ -55,7 +55,10 @@ type node struct {
 	stall             time.Duration // of the next capture
 	captureTime       time.Duration // of every capture
 	object            corev1.Node
-	findings          []finding.Finding // of the warning events
+	// hang, if not nil, blocks inspections until it is closed. diskErr is the result of the disk's tests.
+	hang     chan struct{}
+	diskErr  error
+	findings []finding.Finding // of the warning events
 }
 
 type process struct {
@@ -241,6 +244,7 @@ func (n *node) restart() {
 		})
 		return err
 	})
+	cfg.Disk, cfg.DiskFailure = hangingDisk{cfg.Disk, n}, n.diskFailure
 	p, listener, server := &process{Node: replica.New(cfg)}, bufconn.Listen(4096), grpc.NewServer()
 	volumev1.RegisterReplicaServiceServer(server, p.Node)
 	conn, err := grpc.NewClient("passthrough:///"+n.host, grpc.WithTransportCredentials(insecure.NewCredentials()),

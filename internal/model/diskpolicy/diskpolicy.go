@@ -8,18 +8,32 @@
 // before everything: the fixed floors protect it on a disk whose eviction threshold is small or disabled.
 package diskpolicy
 
-// Kubelet's default eviction thresholds, in percent of the filesystem that must stay free.
+// LargeDisk is the capacity beyond which the defaults stop growing. Kubelet's 15% would keep 150 GB of 1 TB unused.
+const LargeDisk = 100 << 30
+
+// Share returns a default percentage of a disk in bytes. Percentages that a user has set are never capped.
+func Share(capacity, percent int64) int64 { return min(capacity, LargeDisk) * percent / 100 }
+
+// Kubelet's default eviction thresholds, as the Share of the filesystem that must stay free.
 const (
 	DefaultNodePercent  = 10 // nodefs.available
 	DefaultImagePercent = 15 // imagefs.available
 )
 
-// Image garbage collection starts and stops at these percentages of used space. As in Kubernetes, they do not depend
-// on the eviction thresholds.
-const (
-	ImageGCHighPercent = 85
-	ImageGCLowPercent  = 80
-)
+// ImageGC returns the free space below which image garbage collection starts, and at which it stops. threshold is the
+// disk's eviction threshold in bytes. These are Kubernetes' 15% and 20%, raised so that unused images cause no warning.
+func ImageGC(capacity, threshold int64) (start, stop int64) {
+	start = max(Share(capacity, DefaultImagePercent), WarningFloor(capacity, threshold)+Share(capacity, marginPercent))
+	return start, max(start, Share(capacity, 20))
+}
+
+// WarningFloor returns the free space below which a node warns that it will soon reject pods.
+func WarningFloor(capacity, threshold int64) int64 {
+	return threshold + max(Share(capacity, 4), threshold/4)
+}
+
+// WarningInodeFloor is WarningFloor for inodes.
+func WarningInodeFloor(inodes, threshold int64) int64 { return threshold + inodes/20 }
 
 // The fixed floors, in the order in which a filling disk reaches them.
 const (
@@ -41,7 +55,7 @@ const (
 	VolumeBackupMargin = 512 << 20
 	// LogArchiveMargin is where the log archive stops growing.
 	LogArchiveMargin = 256 << 20
-	// marginPercent is for the change history and for buffered request bodies.
+	// marginPercent is for the histories, buffered request bodies and unused images.
 	marginPercent = 1
 )
 
@@ -52,7 +66,7 @@ type Threshold func(capacity int64) int64
 // Floor returns the threshold in bytes. A server's metrics history shrinks there, because no agent can delete it.
 func (t Threshold) Floor(capacity int64) int64 {
 	if t == nil {
-		return capacity / 100 * max(DefaultNodePercent, DefaultImagePercent)
+		return Share(capacity, max(DefaultNodePercent, DefaultImagePercent))
 	}
 	return t(capacity)
 }
@@ -61,16 +75,24 @@ func (t Threshold) Floor(capacity int64) int64 {
 // It keeps 16 MiB when it gives way to pods, and 1 MiB when it gives way to the Raft log.
 func (t Threshold) ChangeHistoryLimit(size, free, capacity int64) int64 {
 	usable := size + free
-	floor := t.Floor(capacity) + capacity/100*marginPercent
+	floor := t.Floor(capacity) + Share(capacity, marginPercent)
 	besidePods := max(usable-floor, 16<<20)
 	besideRaft := max(usable-changeHistoryFloor, 1<<20)
 	return min(besidePods, besideRaft)
 }
 
+// AuditFilesKept is how many rotated audit log files never give way, so that filling a disk erases no recent evidence.
+const AuditFilesKept = 10
+
+// AuditFloor returns where an audit log without limits deletes its oldest files. The warning comes first.
+func (t Threshold) AuditFloor(capacity int64) int64 {
+	return max(t.Floor(capacity)+Share(capacity, marginPercent), changeHistoryFloor)
+}
+
 // RequestBufferFloor returns where an ingress proxy stops buffering request bodies. The proxy is an unprivileged pod
 // that cannot read its node's configuration, so it assumes the default threshold.
 func RequestBufferFloor(capacity int64) int64 {
-	return capacity / 100 * (DefaultNodePercent + marginPercent)
+	return Share(capacity, DefaultNodePercent+marginPercent)
 }
 
 // VolumeCopyFloor returns what a copy of a volume leaves free even without an eviction threshold, so that pods can
@@ -80,7 +102,7 @@ func VolumeCopyFloor(capacity int64) int64 { return min(capacity/20, 1<<30) }
 // TrashFloor returns where a node deletes volumes from its trash. threshold is the disk's eviction threshold in bytes.
 // The margin exceeds all other margins, except on a disk so small that this would leave no trash.
 func TrashFloor(capacity, threshold int64) int64 {
-	return threshold + capacity/100*marginPercent + min(capacity/10, 1<<30)
+	return threshold + Share(capacity, marginPercent) + min(capacity/10, 1<<30)
 }
 
 // SpareFloor returns what a new copy for the trash leaves free. It exceeds TrashFloor, so that a copy that is still being

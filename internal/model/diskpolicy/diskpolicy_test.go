@@ -18,11 +18,14 @@ func fixed(bytes int64) diskpolicy.Threshold {
 
 func TestFloors(t *testing.T) {
 	for name, test := range map[string]struct{ got, want int64 }{
-		"default threshold":           {diskpolicy.Threshold(nil).Floor(capacity), 15 * gi},
-		"configured threshold":        {fixed(2 * gi).Floor(capacity), 2 * gi},
-		"request buffer":              {diskpolicy.RequestBufferFloor(capacity), 11 * gi},
-		"volume copy":                 {diskpolicy.VolumeCopyFloor(capacity), gi},
-		"volume copy on a small disk": {diskpolicy.VolumeCopyFloor(2000 * mi), 100 * mi},
+		"default threshold":              {diskpolicy.Threshold(nil).Floor(capacity), 15 * gi},
+		"large disk":                     {diskpolicy.Threshold(nil).Floor(10 * capacity), 15 * gi},
+		"request buffer on a large disk": {diskpolicy.RequestBufferFloor(10 * capacity), 11 * gi},
+		"trash on a large disk":          {diskpolicy.TrashFloor(10*capacity, 15*gi), 17 * gi},
+		"configured threshold":           {fixed(2 * gi).Floor(capacity), 2 * gi},
+		"request buffer":                 {diskpolicy.RequestBufferFloor(capacity), 11 * gi},
+		"volume copy":                    {diskpolicy.VolumeCopyFloor(capacity), gi},
+		"volume copy on a small disk":    {diskpolicy.VolumeCopyFloor(2000 * mi), 100 * mi},
 	} {
 		if test.got != test.want {
 			t.Errorf("%s: %d bytes, want %d", name, test.got, test.want)
@@ -47,6 +50,20 @@ func TestChangeHistoryGivesWayBeforePodsAndRaft(t *testing.T) {
 		if got := test.threshold.ChangeHistoryLimit(size, test.free, test.capacity); got != test.want {
 			t.Errorf("%s: limit %d MiB, want %d", name, got/mi, test.want/mi)
 		}
+	}
+}
+
+func TestUnusedImagesGiveWayBeforeTheWarning(t *testing.T) {
+	for _, capacity := range []int64{4 * gi, capacity, 4000 * gi} {
+		for _, threshold := range []int64{gi, diskpolicy.Threshold(nil).Floor(capacity), capacity / 4} {
+			start, stop := diskpolicy.ImageGC(capacity, threshold)
+			if warning := diskpolicy.WarningFloor(capacity, threshold); stop < start || start <= warning || warning <= threshold {
+				t.Errorf("%d GiB: collection from %d to %d, warning at %d, eviction at %d", capacity/gi, start, stop, warning, threshold)
+			}
+		}
+	}
+	if start, stop := diskpolicy.ImageGC(4000*gi, 15*gi); start != 20*gi || stop != 20*gi {
+		t.Errorf("a large disk is collected from %d to %d bytes, want 20 GiB", start, stop)
 	}
 }
 

@@ -131,6 +131,8 @@ const (
 const (
 	AgentFailed          Code = "AgentFailed"
 	BackupFailing        Code = "BackupFailing"
+	DiskFailed           Code = "DiskFailed"
+	DiskLow              Code = "DiskLow"
 	HostProblem          Code = "HostProblem"
 	IngressProxyOutdated Code = "IngressProxyOutdated"
 	ManifestFailed       Code = "ManifestFailed"

@@ -10,6 +10,10 @@ import (
 const (
 	// AgentFailed has the error with which the agent last stopped.
 	AgentFailed corev1.NodeConditionType = "AgentFailed"
+	// DiskFailed means that a disk of the node is read-only, returns errors or hangs. The node gets no new pods.
+	DiskFailed corev1.NodeConditionType = "DiskFailed"
+	// DiskLow means that a disk is close to an eviction threshold for its space or its inodes.
+	DiskLow corev1.NodeConditionType = "DiskLow"
 	// HostProblem means that the kernel or containerd lacks something that ordinary pods need.
 	HostProblem corev1.NodeConditionType = "HostProblem"
 	// PodNetworkProblem means that a test pod's packets are lost.

@@ -39,6 +39,8 @@ type Disk struct {
 	Local     directory.Driver
 	Snapshots Snapshots
 	Space     *space.Keeper
+	// Failure is replica.Config.DiskFailure. It may be nil.
+	Failure func() error
 }
 
 type recordsFile struct {

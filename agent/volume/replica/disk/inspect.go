@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/replica"
+	"github.com/musterhq/muster/internal/linux/diskhealth"
 )
 
 // List implements replica.Disk.
@@ -22,6 +23,11 @@ func (d Disk) Inspect(v replica.Volume, at replica.Place) (replica.Directory, er
 		return replica.Directory{}, err
 	}
 	dir := replica.Directory{Path: d.path(v, at)}
+	if d.Failure != nil {
+		if err := d.Failure(); err != nil { // A system call could hang.
+			return dir, fmt.Errorf("%w: %w", replica.ErrDiskFailed, err)
+		}
+	}
 	err := inspect(&dir)
 	if errors.Is(err, unix.ENOENT) { // A failed disk can still tell that a name is missing.
 		err = directory.Probe(d.Local.Dir)
@@ -30,10 +36,10 @@ func (d Disk) Inspect(v replica.Volume, at replica.Place) (replica.Directory, er
 	if !errors.As(err, &errno) {
 		return dir, err
 	}
-	switch errno {
-	case unix.ENOENT, unix.ENOTDIR:
+	switch {
+	case errno == unix.ENOENT || errno == unix.ENOTDIR:
 		return replica.Directory{Path: dir.Path}, nil
-	case unix.EIO, unix.EROFS, unix.EUCLEAN, unix.EBADMSG, unix.ESTALE, unix.ENOTCONN, unix.ENODEV, unix.ENXIO:
+	case diskhealth.IsFailure(errno):
 		return dir, fmt.Errorf("%w: %s: %w", replica.ErrDiskFailed, dir.Path, errno)
 	}
 	return dir, err
