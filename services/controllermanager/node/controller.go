@@ -140,7 +140,8 @@ func (c *Controller) syncTaints(ctx context.Context, node *corev1.Node) (control
 		return controller.Result{}, err
 	}
 	if readiness(node) == corev1.ConditionTrue && !evicts(node) {
-		return controller.Result{}, nil
+		wait, err := c.evictStranded(ctx, node, now)
+		return controller.Result{RequeueAfter: wait}, err
 	}
 	pods := c.pods.On(node.Name)
 	marked := c.markNotReady(ctx, node, pods)

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/nodestate"
 )
 
@@ -47,7 +48,9 @@ func wanted(n *corev1.Node) []corev1.Taint {
 	var out []corev1.Taint
 	add := func(key string, effects ...corev1.TaintEffect) {
 		for _, e := range effects {
-			out = append(out, corev1.Taint{Key: key, Effect: e})
+			if taint := (corev1.Taint{Key: key, Effect: e}); !slices.Contains(out, taint) {
+				out = append(out, taint)
+			}
 		}
 	}
 	switch readiness(n) {
@@ -72,7 +75,7 @@ func pressure(kind corev1.NodeConditionType) string {
 	switch kind {
 	case corev1.NodeMemoryPressure:
 		return corev1.TaintNodeMemoryPressure
-	case corev1.NodeDiskPressure:
+	case corev1.NodeDiskPressure, nodefault.DiskFailed: // After a rollback, nothing would remove a new taint.
 		return corev1.TaintNodeDiskPressure
 	case corev1.NodePIDPressure:
 		return corev1.TaintNodePIDPressure

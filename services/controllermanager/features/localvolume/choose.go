@@ -14,6 +14,7 @@ import (
 	"k8s.io/klog/v2"
 
 	model "github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -84,7 +85,8 @@ func (d *decision) unfit(host string) string {
 		return "is not Ready"
 	case node.Spec.Unschedulable:
 		return "is cordoned"
-	case host == d.standbyHost() && slices.Contains(d.MissingCopies, model.ReasonDiskFailed):
+	case nodefault.Of(node, nodefault.DiskFailed).Reason != "",
+		host == d.standbyHost() && slices.Contains(d.MissingCopies, model.ReasonDiskFailed):
 		return "has a failed disk"
 	case !slices.Contains(node.Status.DeclaredFeatures, nodefeatures.VolumeData):
 		return "needs a newer version of Muster"
