@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
 
+	"github.com/musterhq/muster/internal/model/diskpolicy"
 	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
@@ -29,6 +30,8 @@ type Config struct {
 	// MaxAge is the number of days and MaxBackups the number of rotated files to keep; 0 disables the limit.
 	// MaxSize is the size in MiB at which the file is rotated; 0 means 100.
 	MaxAge, MaxBackups, MaxSize int
+	// Eviction is the threshold above which a log with neither limit gives way.
+	Eviction diskpolicy.Threshold
 }
 
 // Log writes audit events. A nil Log discards them. It is safe for concurrent use.
@@ -58,6 +61,8 @@ func Open(c Config, authorizer *auth.Authorizer, logger *slog.Logger) (*Log, err
 			Logger: &lumberjack.Logger{Filename: c.Path, MaxBackups: c.MaxBackups, MaxSize: c.MaxSize},
 			maxAge: time.Duration(min(c.MaxAge, maxDays)) * 24 * time.Hour, clock: retention.New(nil), logger: logger.With("component", "audit"),
 		}
+		file.unlimited = c.MaxAge == 0 && c.MaxBackups == 0
+		file.eviction = c.Eviction
 		if _, err := file.Write(nil); err != nil {
 			return nil, badflag.Errorf("audit-log-path", "open audit log: %w", err)
 		}
