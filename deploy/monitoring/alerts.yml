@@ -14,13 +14,18 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations: {summary: 'Node {{ $labels.node }} has {{ $labels.condition }}, and may evict pods.'}
+  - alert: MusterNodeDisk
+    expr: kube_node_status_condition{condition=~"DiskFailed|DiskLow", status="true"} == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations: {summary: 'Node {{ $labels.node }} has {{ $labels.condition }}. Run muster status.'}
   - alert: NodeMemoryHighUtilization
     expr: 1 - node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes > 0.9
     for: 15m
     labels: {severity: warning}
     annotations: {summary: 'Node {{ $labels.node }} uses {{ $value | humanizePercentage }} of its memory.'}
   - alert: NodeFilesystemAlmostOutOfSpace
-    expr: node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.1
+    expr: node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.1 and node_filesystem_avail_bytes < 10 * 2^30
     for: 15m
     labels: {severity: critical}
     annotations: {summary: '{{ $labels.mountpoint }} on node {{ $labels.node }} has {{ $value | humanizePercentage }} free space.'}

@@ -19,6 +19,7 @@ import (
 var alertCases = map[string]struct{ series, firing, quiet string }{
 	"KubeNodeNotReady":                 {`kube_node_status_condition{node="n", condition="Ready", status="true"} ?; kube_node_status_condition{node="n", condition="Ready", status="false"} 0x60`, "1x50 0x9", "1x57 0x2"},
 	"KubeNodePressure":                 {`kube_node_status_condition{node="n", condition="DiskPressure", status="true"} ?; kube_node_status_condition{node="n", condition="Ready", status="true"} 1x60`, "1x60", "0x60"},
+	"MusterNodeDisk":                   {`kube_node_status_condition{node="n", condition="DiskLow", status="true"} ?`, "1x60", "0x60"},
 	"NodeMemoryHighUtilization":        {`node_memory_MemAvailable_bytes{node="n"} ?; node_memory_MemTotal_bytes{node="n"} 100x60`, "9x60", "11x60"},
 	"NodeFilesystemAlmostOutOfSpace":   {`node_filesystem_avail_bytes{node="n", mountpoint="/"} ?; node_filesystem_size_bytes{node="n", mountpoint="/"} 100x60`, "9x60", "11x60"},
 	"KubePodCrashLooping":              {`kube_pod_container_status_restarts_total{NS, pod="p", container="c"} ?`, "0x35 1x5 2x5 3x5 4x5 5x5", "0x50 1x9"},

@@ -13,7 +13,7 @@ groups:
       description: The node uses {{ $value | humanizePercentage }} of its memory.
       next_step: Find the largest pods with `muster top pods`, and limit or move them.
   - alert: NodeFilesystemAlmostOutOfSpace
-    expr: node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.1
+    expr: node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.1 and node_filesystem_avail_bytes < 10 * 2^30
     for: 15m
     labels: {severity: critical}
     annotations:
