@@ -25,6 +25,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/server"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/supervise"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
+	"github.com/musterhq/muster/internal/linux/diskhealth"
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -200,10 +201,11 @@ func (c *Config) serve(ctx context.Context, ready func()) error {
 
 // restartServer reports whether the process keeps running after its server has failed. The first failure ends
 // the process, which fails `systemctl start` and gives the server a clean start. If the server fails again, a node
-// that can use other servers must not go down with it.
+// that can use other servers must not go down with it. On a failed disk, the node could not start again to report it.
 func (c *Config) restartServer(err error, repeated bool, backoff time.Duration) bool {
 	m, failed := join.LoadMembership(c.Server.DataDir)
-	if !repeated || failed != nil || len(m.APIAddresses) < 2 || !c.enrolled() {
+	persistent := repeated || diskhealth.IsFailure(err)
+	if !persistent || failed != nil || len(m.APIAddresses) < 2 || !c.enrolled() {
 		return false
 	}
 	c.Logger.Error("the server failed; restarting it while the node keeps running", "server", m.Name, "error", err, "after", backoff)

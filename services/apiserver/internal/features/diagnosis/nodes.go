@@ -34,7 +34,14 @@ type nodeRules struct {
 
 func (s *nodeRules) run() {
 	for node := range each[corev1.Node](s.scan, nodes, "", healthy) {
+		if p := failedDisk(node); p != nil {
+			s.troubled[node.Name], s.lost = s.report(p), append(s.lost, node)
+			continue
+		}
 		p := s.nodeProblem(node)
+		if low := lowDisk(node); low != nil {
+			s.report(low)
+		}
 		if fault := s.nodeFault(node); fault != nil && p == nil {
 			p = fault
 		} else if fault != nil && p.cause != finding.NodeNotReady {

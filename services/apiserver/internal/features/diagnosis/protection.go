@@ -50,7 +50,7 @@ func (s *volumeRules) standbys() {
 
 // reportStandby attributes a stale or missing standby to the failure of its node, if that node has failed.
 func (s *volumeRules) reportStandby(p *problem, standby string) {
-	node := s.nodes.hostProblem(standby)
+	node := cmp.Or(s.nodes.hostProblem(standby), s.nodes.diskProblem(standby))
 	if node == nil || p.cause == finding.VolumeAwaitsPromotion {
 		s.report(p)
 		return
@@ -115,6 +115,13 @@ func (s *volumeRules) dataLost(pv *corev1.PersistentVolume) {
 		p.explanation += fmt.Sprintf(" The standby on node %s has a copy as of %s.", standby, copied.UTC().Format(copyTime))
 		p.next = "Mount the disk or restore the directory, which loses no writes. Or promote the standby, which loses the writes after that time."
 		p.command = promote(claim)
+	}
+	if disk := s.nodes.diskProblem(volumebinding.LocalHost(pv)); disk != nil {
+		disk.note("volumes", "The local volumes on the disk are DataLost until it works again. "+
+			"If it cannot be repaired, use `muster volume promote` for those with a standby, and `muster restore` for the others.")
+		disk.command = forAdmin("muster volume list -A")
+		s.blame(disk, p.subject)
+		return
 	}
 	s.report(p)
 }

@@ -108,6 +108,17 @@ func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
 		p.explanation = "The server has too little free disk space to store writes."
 		p.next = "Free space on the filesystem of the server's data directory, by default /var/lib/muster. " +
 			"Do not restart the server first: writes resume automatically."
+	case clusterv1.MemberState_MEMBER_STATE_DISK_FAILED:
+		p.cause = finding.DiskFailed
+		p.health = failing
+		p.since = time.Time{}
+		p.title = "The disk of server " + m.GetId() + " has failed"
+		p.explanation = "The server cannot store writes: " + sentence(m.GetDiskFailure())
+		p.next = repairDisk(m.GetId())
+		if node := s.nodes.troubled[m.GetId()]; node != nil && node.cause == finding.DiskFailed {
+			node.explanation += " The machine is also a server, which cannot store writes."
+			return
+		}
 	case clusterv1.MemberState_MEMBER_STATE_UNREACHABLE, clusterv1.MemberState_MEMBER_STATE_LEADERLESS:
 		starting := voters == 1 && m.GetVoter() && m.GetState() == clusterv1.MemberState_MEMBER_STATE_LEADERLESS && p.since.IsZero()
 		if starting || !s.past(p.since, restartGrace) { // The only server elects itself after each start.
@@ -123,7 +134,7 @@ func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
 		if up <= voters/2 {
 			p.health = failing
 		}
-		if node := s.nodes.troubled[m.GetId()]; node != nil && node.cause == finding.NodeNotReady { // One machine has failed.
+		if node := s.nodes.troubled[m.GetId()]; node != nil && (node.cause == finding.NodeNotReady || node.cause == finding.DiskFailed) { // One machine has failed.
 			node.explanation += " The machine is also a server: " + p.explanation
 			node.next += " A permanently lost server also needs `muster member replace`."
 			return

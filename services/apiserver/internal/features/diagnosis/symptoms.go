@@ -17,6 +17,7 @@ func (s *podRules) externalCause(pod *corev1.Pod) *problem {
 	node := s.nodes.troubled[pod.Spec.NodeName]
 	switch {
 	case node != nil && node.cause == finding.NodeNotReady && pod.Status.Phase != corev1.PodFailed,
+		node != nil && node.cause == finding.DiskFailed && (!podstate.Ready(pod) || pod.DeletionTimestamp != nil),
 		node != nil && (node.cause == finding.NodeNotReady || node.cause == finding.NodePressure) && pod.Status.Reason == "Evicted",
 		node != nil && node.cause == finding.PodNetworkBroken && pod.Status.Phase == corev1.PodRunning && !pod.Spec.HostNetwork && !podstate.Ready(pod):
 		return node

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/linux/diskhealth"
 	"github.com/musterhq/muster/internal/model/diskpolicy"
 	"github.com/musterhq/muster/internal/process/tick"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -27,20 +29,23 @@ const (
 	// maxFillRate, in bytes per second.
 	maxCheckInterval = 5 * time.Second
 	maxFillRate      = 2 << 30
+	holdsLog         = "the Raft log"
 )
 
 // diskReserve keeps writes from filling the log's disk. On a full disk Raft could not elect a leader, and
 // reads would fail too. A leader that is low on space transfers leadership to a voter with space, or else
-// rejects writes. It also rejects writes if no quorum has space.
+// rejects writes. It also rejects writes if no quorum has space. A failed disk counts as one without space.
 type diskReserve struct {
 	replica *Replica
 	free    func() (uint64, error) // free bytes; nil in memory
 	full    atomic.Bool            // the local disk is below the reserve
 	reason  atomic.Pointer[string] // why this leader rejects writes
+	health  *diskhealth.Monitor
 }
 
 func newDiskReserve(r *Replica) *diskReserve {
 	m := &diskReserve{replica: r}
+	m.health = diskhealth.New(new(diskhealth.Host), r.config.Logger, diskhealth.At(r.config.Dir, holdsLog))
 	if !r.config.InMemory {
 		m.free = func() (uint64, error) { return freeBytes(r.config.Dir) }
 	}
@@ -75,14 +80,31 @@ func (m *diskReserve) rejection() error {
 	return nil
 }
 
+// failure describes how the local disk has failed, or is empty.
+func (m *diskReserve) failure() string {
+	if err := m.health.Err(holdsLog); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
 func (m *diskReserve) run(ctx context.Context) error {
-	for m.free != nil && ctx.Err() == nil {
+	if m.free == nil {
+		return nil
+	}
+	var testing sync.WaitGroup
+	defer testing.Wait()
+	if !m.replica.config.InMemory {
+		testing.Go(func() { m.health.Run(ctx) })
+	}
+	for ctx.Err() == nil {
 		changed, membersChanged := m.replica.leaders.change(), m.replica.membersChanged.Changed()
 		again := time.NewTimer(tick.Until(nextCheck(m.check(ctx), len(m.replica.Members()))))
 		select {
 		case <-again.C:
 		case <-changed: // this member may be the leader now
 		case <-membersChanged:
+		case <-m.health.Changed():
 		case <-ctx.Done():
 		}
 		again.Stop()
@@ -102,6 +124,10 @@ func nextCheck(free uint64, members int) time.Duration {
 // check measures the local disk and, on the leader, queries the voters. It returns the free bytes, or 0.
 func (m *diskReserve) check(ctx context.Context) uint64 {
 	log := m.replica.config.Logger
+	if m.failure() != "" {
+		m.updateAdmission(ctx)
+		return 0
+	}
 	bytes, err := m.free()
 	if err != nil {
 		log.Warn("checking free disk space failed", "error", err)
@@ -127,7 +153,8 @@ func (m *diskReserve) updateAdmission(ctx context.Context) {
 		return
 	}
 	voters := r.voters()
-	fullVoters, target := assessDisks(r.config.ID, voters, r.fetchStatuses(ctx, voters))
+	found := r.fetchStatuses(ctx, voters)
+	fullVoters, target := assessDisks(r.config.ID, voters, found)
 	if target != "" {
 		err := r.transferLeadership(ctx, target)
 		if err == nil {
@@ -139,9 +166,17 @@ func (m *diskReserve) updateAdmission(ctx context.Context) {
 		m.reason.Store(nil)
 		return
 	}
-	reason := fmt.Sprintf("less than %d MiB are left on the Raft log's disk of %s; free space there, and writes resume automatically",
+	m.reason.Store(new(rejectionReason(fullVoters, found)))
+}
+
+func rejectionReason(fullVoters []string, found map[string]*clusterv1.StatusResponse) string {
+	for _, id := range fullVoters {
+		if failure := found[id].GetDiskFailure(); failure != "" {
+			return fmt.Sprintf("server %s cannot store writes, because %s", id, failure)
+		}
+	}
+	return fmt.Sprintf("less than %d MiB are left on the Raft log's disk of %s; free space there, and writes resume automatically",
 		reserveBytes>>20, strings.Join(fullVoters, ", "))
-	m.reason.Store(&reason)
 }
 
 // assessDisks returns the voters whose full disks block writes, and a voter to transfer leadership to. A nil

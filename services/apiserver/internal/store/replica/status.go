@@ -77,6 +77,9 @@ func memberStatuses(members []Member, found map[string]*clusterv1.StatusResponse
 		case status == nil:
 			s.State = clusterv1.MemberState_MEMBER_STATE_UNREACHABLE
 			s.LastContact = leader.GetSilent()[m.ID]
+		case status.GetDiskFailure() != "":
+			s.State = clusterv1.MemberState_MEMBER_STATE_DISK_FAILED
+			s.DiskFailure = status.GetDiskFailure()
 		case status.GetDiskFull():
 			s.State = clusterv1.MemberState_MEMBER_STATE_DISK_FULL
 		case status.GetLeads():
@@ -143,6 +146,10 @@ func (r *Replica) status(request *clusterv1.StatusRequest) *clusterv1.StatusResp
 		Term: r.raft.CurrentTerm(), LastIndex: r.raft.LastIndex(), CommitIndex: r.raft.CommitIndex(), AppliedIndex: r.raft.AppliedIndex(),
 		Leads: r.IsLeader(), NonVoter: r.config.NonVoter, Waits: true, DiskFull: r.diskReserve.full.Load(),
 		Level: r.config.Store.Supports(), Version: r.config.Version, HashIndex: view.Index(),
+	}
+	if failure := r.diskReserve.failure(); failure != "" {
+		s.DiskFailure = failure
+		s.DiskFull = true
 	}
 	if at := request.GetHashIndex(); at == 0 || at == view.Index() {
 		s.StateHash = proto.Uint64(view.Hash())

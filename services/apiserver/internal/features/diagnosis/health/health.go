@@ -73,10 +73,12 @@ func ofNode(node *corev1.Node) (viewv1.Health, string) {
 		return progressing, "Joining"
 	case ready.status != "True":
 		return failing, "NotReady"
+	case all["DiskFailed"].status == "True":
+		return failing, "DiskFailed"
 	}
 	problems := []string{
 		"NetworkUnavailable", "DiskPressure", "MemoryPressure", "PIDPressure",
-		"PodNetworkProblem", "HostProblem", "AgentFailed",
+		"PodNetworkProblem", "HostProblem", "AgentFailed", "DiskLow",
 	}
 	for _, bad := range problems {
 		if all[bad].status == "True" {
