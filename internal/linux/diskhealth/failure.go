@@ -48,7 +48,15 @@ func (f Failure) Error() string {
 		state = "is read-only"
 	}
 	disk := strings.TrimSpace("the disk " + f.Device)
-	return fmt.Sprintf("%s of %s %s; it holds %s", disk, f.Path, state, strings.Join(f.Holds, " and "))
+	return fmt.Sprintf("%s of %s %s; it holds %s", disk, f.Path, state, enumerate(f.Holds))
+}
+
+func enumerate(names []string) string {
+	last := len(names) - 1
+	if last < 1 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
 func (f Failure) Unwrap() error { return f.Cause }

@@ -122,9 +122,15 @@ func mountSource(dir string) (source string) {
 
 // Activity implements Tester. The kernel documents the fields in block/stat.rst.
 func (*Host) Activity(disk Disk) (a Activity) {
-	content, _ := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(disk.ID), unix.Minor(disk.ID)))
-	var skip uint64
-	_, _ = fmt.Sscan(string(content), &a.Reads, &skip, &skip, &skip, &a.Writes, &skip, &skip, &skip, &a.InFlight)
+	scan := func(file string, fields ...any) {
+		content, _ := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/%s", unix.Major(disk.ID), unix.Minor(disk.ID), file))
+		_, _ = fmt.Sscan(string(content), fields...)
+	}
+	var skip, pending uint64
+	scan("stat", &a.Reads, &skip, &skip, &skip, &a.Writes, &skip, &skip, &skip, &pending)
+	if pending > 0 {
+		scan("inflight", &a.PendingReads, &a.PendingWrites)
+	}
 	return a
 }
 

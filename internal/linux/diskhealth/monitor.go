@@ -139,11 +139,16 @@ func (m *Monitor) round(ctx context.Context) {
 		if suspected {
 			w.suspected = true
 		}
+		owner := m.owner(w) == w
+		var activity Activity
+		if owner || w.running {
+			activity = m.tester.Activity(w.disk)
+		}
 		if w.running {
-			m.setCause(w, w.stillRunning(m.tester.Activity(w.disk)))
+			m.setCause(w, w.stillRunning(activity))
 			continue
 		}
-		depth := w.begin(m.owner(w) == w)
+		depth := w.begin(owner, activity)
 		go m.test(ctx, w, depth)
 	}
 }

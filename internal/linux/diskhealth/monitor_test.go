@@ -20,8 +20,10 @@ type disks struct {
 	mu                sync.Mutex
 	readErr, writeErr error
 	// gate blocks the tests while it is open, and busy makes the disk complete other requests meanwhile.
-	gate                    chan struct{}
-	busy                    bool
+	gate chan struct{}
+	busy bool
+	// pendingWrites are other programs' writes that hang. Reads then pass the gate.
+	pendingWrites           uint64
 	writes, blocked, others int
 }
 
@@ -41,7 +43,7 @@ func (d *disks) Test(dir string, depth diskhealth.Depth) (diskhealth.Disk, error
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if gate := d.gate; gate != nil {
+	if gate := d.gate; gate != nil && (depth == diskhealth.Write || d.pendingWrites == 0) {
 		d.blocked++
 		d.mu.Unlock()
 		<-gate
@@ -60,7 +62,7 @@ func (d *disks) Activity(diskhealth.Disk) diskhealth.Activity {
 	if d.busy {
 		d.others++
 	}
-	return diskhealth.Activity{Writes: uint64(d.others)}
+	return diskhealth.Activity{Writes: uint64(d.others), PendingWrites: d.pendingWrites}
 }
 
 func (*disks) Clean(string) {}
@@ -142,6 +144,14 @@ func TestHungDiskBlocksOneTest(t *testing.T) {
 			close(d.gate)
 		})
 		expect(t, m, time.Second, "")
+	})
+}
+
+func TestDiskWhoseWritesHang(t *testing.T) {
+	run(t, func(t *testing.T, d *disks, m *diskhealth.Monitor) {
+		d.set(func() { d.gate, d.pendingWrites = make(chan struct{}), 1 })
+		defer close(d.gate)
+		expect(t, m, 40*time.Second, "DiskHung")
 	})
 }
 

@@ -8,7 +8,7 @@ import (
 
 // The schedule, in rounds.
 const (
-	// A test hangs once its disk has completed no request for idleRounds, or in any case after maxRounds.
+	// A test hangs once its disk has made no progress for idleRounds, or in any case after maxRounds.
 	idleRounds = int(30 * time.Second / interval)
 	maxRounds  = int(5 * time.Minute / interval)
 	// writeRounds is the time between two writes to a healthy disk.
@@ -39,7 +39,7 @@ type Disk struct {
 }
 
 // Activity has a block device's numbers of completed and outstanding requests.
-type Activity struct{ Reads, Writes, InFlight uint64 }
+type Activity struct{ Reads, Writes, PendingReads, PendingWrites uint64 }
 
 // watch is the state of one directory. It has no clock and does no I/O.
 type watch struct {
@@ -65,7 +65,12 @@ type watch struct {
 }
 
 // begin returns the depth of the next test. owner is true for the first directory on a disk.
-func (w *watch) begin(owner bool) Depth {
+func (w *watch) begin(owner bool, now Activity) Depth {
+	// A device can serve reads from a cache while its writes hang.
+	if w.activity.PendingWrites > 0 && now.PendingWrites > 0 && now.Writes == w.activity.Writes {
+		w.suspected = true
+	}
+	w.activity = now
 	w.running = true
 	w.sinceWrite++
 	rounds := writeRounds
@@ -115,9 +120,9 @@ func (w *watch) end(depth Depth, disk Disk, err error) (cause error) {
 
 // stillRunning records a round in which the test has not returned, and returns why the disk counts as failed, or nil.
 func (w *watch) stillRunning(now Activity) (cause error) {
-	// A frozen file system can still be read, but then its device has no queue.
-	busyReading := now.Reads != w.activity.Reads && now.InFlight > 0
-	progress := w.waited > 0 && (now.Writes != w.activity.Writes || busyReading)
+	// Reads explain the wait only if they queue, and no write is stuck. A frozen file system can still be read.
+	busyReading := now.Reads != w.activity.Reads && now.PendingReads > 0 && now.PendingWrites == 0
+	progress := now.Writes != w.activity.Writes || busyReading
 	w.activity = now
 	w.waited++
 	w.idle++
