@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/agent/runtime/containerd"
 	"github.com/musterhq/muster/cmd/muster/internal/host/diagnose/distro"
 	"github.com/musterhq/muster/cmd/muster/internal/reexec"
+	"github.com/musterhq/muster/internal/linux/diskhealth"
 )
 
 const containerdTimeout = 5 * time.Second
@@ -86,34 +87,60 @@ func evaluatePressure(p node.Pressure) Finding {
 }
 
 const (
-	syncs     = 5
-	syncBytes = 4096
-	slowSync  = 20 * time.Millisecond
-	maxSync   = 200 * time.Millisecond
+	syncs       = 5
+	syncBytes   = 4096
+	slowSync    = 20 * time.Millisecond
+	maxSync     = 200 * time.Millisecond
+	syncTimeout = 30 * time.Second
 )
 
-// readSync measures the median latency of a small write and fsync.
+// readSync measures the median latency of a small write and fsync. It abandons a disk that hangs.
 func readSync(dir string) Reading[time.Duration] {
-	return func(context.Context) (time.Duration, error) {
-		f, err := os.CreateTemp(dir, ".muster-doctor-*")
-		if err != nil {
+	type result struct {
+		took time.Duration
+		err  error
+	}
+	return func(ctx context.Context) (time.Duration, error) {
+		done := make(chan result, 1)
+		go func() {
+			took, err := measureSync(dir)
+			done <- result{took, err}
+		}()
+		var r result
+		select {
+		case r = <-done:
+		case <-ctx.Done():
+			r.err = ctx.Err()
+		case <-time.After(syncTimeout):
+			r.err = diskhealth.ErrHung
+		}
+		if diskhealth.IsFailure(r.err) {
+			return 0, &Fault{Detail: fmt.Sprintf("A write to %s fails: %v.", dir, r.err),
+				Remedy: "Look for the cause with `dmesg`. Repair or replace the disk, and reboot."}
+		}
+		return r.took, r.err
+	}
+}
+
+func measureSync(dir string) (time.Duration, error) {
+	f, err := os.CreateTemp(dir, ".muster-doctor-*")
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _, _ = f.Close(), os.Remove(f.Name()) }()
+	took := make([]time.Duration, syncs)
+	for i := range took {
+		start := time.Now()
+		if _, err := f.Write(make([]byte, syncBytes)); err != nil {
 			return 0, err
 		}
-		defer func() { _, _ = f.Close(), os.Remove(f.Name()) }()
-		took := make([]time.Duration, syncs)
-		for i := range took {
-			start := time.Now()
-			if _, err := f.Write(make([]byte, syncBytes)); err != nil {
-				return 0, err
-			}
-			if err := f.Sync(); err != nil {
-				return 0, err
-			}
-			took[i] = time.Since(start)
+		if err := f.Sync(); err != nil {
+			return 0, err
 		}
-		slices.Sort(took)
-		return took[syncs/2], nil
+		took[i] = time.Since(start)
 	}
+	slices.Sort(took)
+	return took[syncs/2], nil
 }
 
 func evaluateSync(took time.Duration) Finding {
