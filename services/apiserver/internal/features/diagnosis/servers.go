@@ -113,7 +113,7 @@ func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
 		p.health = failing
 		p.since = time.Time{}
 		p.title = "The disk of server " + m.GetId() + " has failed"
-		p.explanation = "The server cannot store writes: " + sentence(m.GetDiskFailure())
+		p.explanation = sentence(m.GetDiskFailure()) + " The server cannot store writes."
 		p.next = repairDisk(m.GetId())
 		if node := s.nodes.troubled[m.GetId()]; node != nil && node.cause == finding.DiskFailed {
 			node.explanation += " The machine is also a server, which cannot store writes."
@@ -136,7 +136,9 @@ func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
 		}
 		if node := s.nodes.troubled[m.GetId()]; node != nil && (node.cause == finding.NodeNotReady || node.cause == finding.DiskFailed) { // One machine has failed.
 			node.explanation += " The machine is also a server: " + p.explanation
-			node.next += " A permanently lost server also needs `muster member replace`."
+			if node.cause == finding.NodeNotReady {
+				node.next += " A permanently lost server also needs `muster member replace`."
+			}
 			return
 		}
 	default:

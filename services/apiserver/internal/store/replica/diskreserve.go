@@ -36,11 +36,12 @@ const (
 // reads would fail too. A leader that is low on space transfers leadership to a voter with space, or else
 // rejects writes. It also rejects writes if no quorum has space. A failed disk counts as one without space.
 type diskReserve struct {
-	replica *Replica
-	free    func() (uint64, error) // free bytes; nil in memory
-	full    atomic.Bool            // the local disk is below the reserve
-	reason  atomic.Pointer[string] // why this leader rejects writes
-	health  *diskhealth.Monitor
+	replica   *Replica
+	free      func() (uint64, error) // free bytes; nil in memory
+	full      atomic.Bool            // the local disk is below the reserve
+	reason    atomic.Pointer[string] // why this leader rejects writes
+	health    *diskhealth.Monitor
+	sidelined atomic.Bool
 }
 
 func newDiskReserve(r *Replica) *diskReserve {
@@ -126,8 +127,10 @@ func (m *diskReserve) check(ctx context.Context) uint64 {
 	log := m.replica.config.Logger
 	if m.failure() != "" {
 		m.updateAdmission(ctx)
+		m.sidelined.Store(m.anotherLeads(ctx))
 		return 0
 	}
+	m.sidelined.Store(false)
 	bytes, err := m.free()
 	if err != nil {
 		log.Warn("checking free disk space failed", "error", err)
@@ -143,6 +146,18 @@ func (m *diskReserve) check(ctx context.Context) uint64 {
 	}
 	m.updateAdmission(ctx)
 	return bytes
+}
+
+// Sidelined reports whether this member's disk has failed, and a member with a working disk leads.
+func (r *Replica) Sidelined() bool { return r.diskReserve.sidelined.Load() }
+
+func (m *diskReserve) anotherLeads(ctx context.Context) bool {
+	for _, status := range m.replica.fetchStatuses(ctx, m.replica.voters()) {
+		if status.GetLeads() && status.GetDiskFailure() == "" {
+			return true
+		}
+	}
+	return false
 }
 
 // updateAdmission decides whether the leader accepts writes.

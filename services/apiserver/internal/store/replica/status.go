@@ -59,16 +59,12 @@ func commonHashIndex(found map[string]*clusterv1.StatusResponse) (index uint64) 
 
 // memberStatuses builds the member list from status responses. A nil status means no response.
 func memberStatuses(members []Member, found map[string]*clusterv1.StatusResponse, maxSilence time.Duration) []*clusterv1.Member {
-	var leader *clusterv1.StatusResponse
-	for _, m := range members {
-		if m.Leader {
-			leader = found[m.ID]
-		}
-	}
+	leaderID := leaderOf(members, found)
+	leader := found[leaderID]
 	var out []*clusterv1.Member
 	for _, m := range members {
 		status := found[m.ID]
-		s := &clusterv1.Member{Id: m.ID, RaftAddress: m.Address, Leader: m.Leader, Voter: m.Voter, LastContact: status.GetLastContact(),
+		s := &clusterv1.Member{Id: m.ID, RaftAddress: m.Address, Leader: m.ID == leaderID, Voter: m.Voter, LastContact: status.GetLastContact(),
 			AwaitsThird: slices.Contains(leader.GetAwaiting(), m.ID)}
 		if status != nil && leader != nil {
 			s.Lag = proto.Uint64(leader.GetCommitIndex() - min(leader.GetCommitIndex(), status.GetAppliedIndex()))
@@ -94,6 +90,19 @@ func memberStatuses(members []Member, found map[string]*clusterv1.StatusResponse
 		out = append(out, s)
 	}
 	return out
+}
+
+// leaderOf returns the leader's ID, or "". A member whose disk hangs knows no leader, but can still ask the others.
+func leaderOf(members []Member, found map[string]*clusterv1.StatusResponse) (id string) {
+	for _, m := range members {
+		if m.Leader {
+			return m.ID
+		}
+		if found[m.ID].GetLeads() && found[m.ID].GetTerm() >= found[id].GetTerm() {
+			id = m.ID
+		}
+	}
+	return id
 }
 
 // fetchStatuses returns the status of each member, or nil if it does not respond.
