@@ -21,6 +21,7 @@ import (
 func (s *Server) wireAccess() (err error) {
 	s.tokens = auth.NewTokens(s.replica).WithSessions(s.config.KeyPair)
 	s.authorizer = auth.NewAuthorizer(s.replica.Store())
+	s.config.Audit.Eviction = s.config.Eviction
 	if s.audit, err = audit.Open(s.config.Audit, s.authorizer, s.config.Logger); err != nil {
 		return err
 	}

@@ -128,10 +128,10 @@ func (s *Server) Run(ctx context.Context) error {
 		if ready := s.config.TestCluster.Ready; ready != nil {
 			wait.For(open, ready, wait.Forever)
 		}
-		return serve.HTTP(open, s.logger, s.config.RESTListener, s.rest)
+		return serve.HTTP(open, s.logger, s.unlessSidelined(s.config.RESTListener), s.rest)
 	})
 	group.Go(func() error {
-		return serve.GRPC(open, s.logger, s.readers.Listen(s.config.GRPCListener), s.grpc.Server)
+		return serve.GRPC(open, s.logger, s.readers.Listen(s.unlessSidelined(s.config.GRPCListener)), s.grpc.Server)
 	})
 	group.Go(func() error {
 		// serve.GRPC above stops the server on both listeners.
