@@ -68,7 +68,7 @@ func (u *upgrader) finishTrial(ctx context.Context) error {
 	} else if err != nil {
 		detail += fmt.Sprintf(", which is not healthy either (%v)", err)
 	}
-	return u.end(upgradestatus.Failed, detail)
+	return errors.Join(u.end(upgradestatus.Failed, detail), u.Layout.Prune(t.From, t.To, u.record.Previous, u.Layout.Wanted()))
 }
 
 func (u *upgrader) try(ctx context.Context, t *trial) error {

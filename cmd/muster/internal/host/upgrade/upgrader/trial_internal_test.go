@@ -122,6 +122,9 @@ func TestTrialEndsWithAHealthyVersion(t *testing.T) {
 				if r.Trial != nil || r.Last.State != state || !strings.Contains(r.Last.Detail, want) || link != version || m.running != version {
 					t.Errorf("%s, cut at call %d: %s runs, the link names %s, and the record is %+v", to, calls, m.running, link, r)
 				}
+				if kept := m.layout.Versions(); slices.Contains(kept, "older") {
+					t.Errorf("%s: versions %q are kept", to, kept)
+				}
 				if kept := m.layout.Versions(); want == "" && (!slices.Equal(kept, []string{"good", "old"}) || r.Previous != "old") {
 					t.Errorf("versions %q are kept, and %q is the one before", kept, r.Previous)
 				}
