@@ -15,6 +15,7 @@ const states: Record<cluster.MemberState, [view.Health, string]> = {
   MEMBER_STATE_LEADERLESS: ['HEALTH_DEGRADED', 'No leader'],
   MEMBER_STATE_UNREACHABLE: ['HEALTH_FAILING', 'Unreachable'],
   MEMBER_STATE_DISK_FULL: ['HEALTH_FAILING', 'Disk full'],
+  MEMBER_STATE_DISK_FAILED: ['HEALTH_FAILING', 'Disk failed'],
 }
 
 function role({ leader, voter, awaitsThird }: cluster.Member) {
