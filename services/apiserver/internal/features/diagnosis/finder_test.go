@@ -89,6 +89,7 @@ func TestControlPlane(t *testing.T) {
 		"only server": {state: `"raft": {"members": [{"id": "a", "voter": true, "state": "MEMBER_STATE_LEADERLESS"}]}`},
 		"no quorum":   {state: leaderless(`"MEMBER_STATE_UNREACHABLE"`), want: list{"FAILING QuorumLost … Server a cannot reach b and c, and a quorum is 2 of 3"}},
 		"also a node": {state: raft(unreachable + `"60s"`), objects: list{node("n1", nodeDown)}, want: list{"FAILING NodeNotReady … also a server"}},
+		"disk failed": {state: raft(`"state": "MEMBER_STATE_DISK_FAILED"`), want: list{"FAILING DiskFailed"}},
 		"disk full":   {state: raft(`"state": "MEMBER_STATE_DISK_FULL"`), want: list{"FAILING ServerDiskFull"}},
 		"backups":     {state: `"backups": {"places": [{"name": "s3://b", "problem": "access denied"}]}`, want: list{"DEGRADED BackupFailing … Access denied."}},
 		"certificate": {state: `"certificates": [{"name": "Cluster CA", "notAfter": "2030-01-20T00:00:00Z"}]`, want: list{"DEGRADED CertificateExpiring … expires soon"}},
