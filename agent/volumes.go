@@ -33,7 +33,7 @@ const volumesRetry = 30 * time.Second
 
 // localVolumes are the volumes that are directories below the data directory.
 func localVolumes(dataDir string) directory.Driver {
-	return directory.Driver{Dir: filepath.Join(dataDir, "volumes")}
+	return directory.New(filepath.Join(dataDir, "volumes"))
 }
 
 // VolumesDir returns the directory of the local persistent volumes of the node with this DataDir.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -30,7 +31,14 @@ const (
 
 // Driver creates a directory under Dir for each volume, named after its handle. The data is kept until
 // Delete.
-type Driver struct{ Dir string }
+type Driver struct {
+	Dir string
+	// sharing is the last result of SharesBlocks. It is nil unless the Driver is from New.
+	sharing *atomic.Pointer[sharing]
+}
+
+// New returns a Driver for a caller that uses it repeatedly.
+func New(dir string) Driver { return Driver{Dir: dir, sharing: new(atomic.Pointer[sharing])} }
 
 // Path is where the volume is on this node.
 func (d Driver) Path(handle string) string { return filepath.Join(d.Dir, handle) }

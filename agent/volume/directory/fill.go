@@ -130,17 +130,3 @@ func (d Driver) Discard(dir string) error {
 	}
 	return nil
 }
-
-// SharesBlocks reports whether copies on the volumes' file system share their blocks. d.Dir must exist.
-func (d Driver) SharesBlocks() bool {
-	var files [2]int
-	for i := range files {
-		fd, err := unix.Open(d.Dir, unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, 0o600)
-		if err != nil {
-			return btrfs.Holds(d.Dir)
-		}
-		defer func() { _ = unix.Close(fd) }()
-		files[i] = fd
-	}
-	return unix.IoctlFileClone(files[0], files[1]) == nil
-}
