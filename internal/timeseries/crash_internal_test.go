@@ -11,7 +11,12 @@ import (
 
 // A damaged file loses only its own samples, never silently, and never yields a wrong sample.
 func TestDamageAtEveryByte(t *testing.T) {
-	s := open(t, Config{})
+	damageEveryByte(t, open(t, Config{}))
+	damageEveryByte(t, open(t, Config{Compress: always}))
+}
+
+func damageEveryByte(t *testing.T, s *Store) {
+	t.Helper()
 	batch, a, b := s.NewBatch(), named("a"), named("b", "namespace", "n")
 	for i := range int64(2) {
 		commitRange(t, batch, epoch+i*minute, epoch+(i+1)*minute, constant(float64(i)), a, b)
@@ -78,7 +83,7 @@ func TestCrashDuringMerge(t *testing.T) {
 
 func TestNewerFormatIsKept(t *testing.T) {
 	dir, l := t.TempDir(), named("up")
-	path, content := filepath.Join(dir, "0000000000000001-0.seg"), []byte(magic+"\x00\x00\x00\x02 from a newer version")
+	path, content := filepath.Join(dir, "0000000000000001-0.seg"), []byte(magic+"\x00\x00\x00\x03 from a newer version")
 	must(t, os.WriteFile(path, content, 0o600))
 	s := open(t, Config{Dir: dir})
 	must(t, commit(s.NewBatch(), epoch, 1, l))

@@ -44,7 +44,15 @@ func loadSegment(path string) (*segment, error) {
 	if string(header[:4]) != magic {
 		return g, errDamaged
 	}
-	if version := binary.BigEndian.Uint32(header[4:]); version != formatVersion {
+	switch version := binary.BigEndian.Uint32(header[4:]); version {
+	case formatVersion:
+	case compressedVersion:
+		g.compressed = true
+		if err := r.decompress(); err != nil {
+			return g, err
+		}
+		header = r.buffer
+	default:
 		return g, fmt.Errorf("format %d is not supported by this version", version)
 	}
 	footer := r.frame(int64(binary.BigEndian.Uint32(header[8:])))
@@ -64,6 +72,7 @@ type segmentReader struct {
 	file    *os.File
 	buffer  []byte
 	start   int64 // of the buffer in the file
+	end     int64 // of the content, after any decompression
 	builder labels.ScratchBuilder
 }
 
@@ -72,12 +81,19 @@ func (g *segment) open() (*segmentReader, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		err = fmt.Errorf("%w: %w", errDamaged, err)
 	}
-	return &segmentReader{segment: g, file: file}, err
+	r := &segmentReader{segment: g, file: file, end: g.size}
+	if err != nil || !g.compressed {
+		return r, err
+	}
+	if err := r.decompress(); err != nil {
+		return r, errors.Join(err, file.Close())
+	}
+	return r, nil
 }
 
 // read returns bytes that are valid until the next read.
 func (r *segmentReader) read(offset, n int64) ([]byte, error) {
-	if offset < 0 || offset > r.size-n {
+	if offset < 0 || offset > r.end-n {
 		return nil, errDamaged
 	}
 	if offset < r.start || offset+n > r.start+int64(len(r.buffer)) {

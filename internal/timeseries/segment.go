@@ -23,6 +23,8 @@ const (
 
 	magic         = "MTSS"
 	formatVersion = 1
+	// compressedVersion marks a file that contains a whole file of formatVersion.
+	compressedVersion = 2
 	// headerSize covers the magic, the version and the footer's offset.
 	headerSize = 12
 	// frameOverhead covers a frame's length and checksum.
@@ -47,6 +49,7 @@ type segment struct {
 	mint, maxt int64
 	recordsEnd int64
 	pages      []indexPage
+	compressed bool
 	unreadable bool // such as a newer format; maxt is then the modification time
 }
 
@@ -89,6 +92,8 @@ type segmentWriter struct {
 	out      *bufio.Writer
 	postings []uint64 // a label pair's hash in the upper half, and a record's offset in the lower half
 	scratch  [2][]byte
+	// compress lets finish compress a small file.
+	compress bool
 }
 
 // writeSegment creates a segment atomically. produce adds the series, sorted by labels.
@@ -96,7 +101,7 @@ func writeSegment(dir string, order uint64, level int, produce func(*segmentWrit
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	file, err := os.OpenFile(filepath.Join(dir, temporaryName), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	file, err := os.OpenFile(filepath.Join(dir, temporaryName), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -169,6 +174,11 @@ func (w *segmentWriter) finish(file *os.File) error {
 	}
 	if _, err := file.WriteAt(header, 0); err != nil {
 		return err
+	}
+	if w.compress && w.size <= maxCompressed {
+		if err := w.compressFile(file); err != nil {
+			return err
+		}
 	}
 	return file.Sync()
 }
