@@ -150,7 +150,7 @@ bench-install: setup-machines images ## Measure the time from the install script
 bench-writes: setup-machines images released ## Compare what an idle machine writes to its disk with the latest release, for DURATION=1h; ARGS='-servers 3'; needs root
 	go test -tags e2e,long -run '^$$' -bench Writes -benchtime 1x -timeout 0 ./integration/e2e/idle -duration $(or $(DURATION),1h) $(ARGS)
 
-bench-failover: setup-machines images released ## Compare the time from a server's failure until a pod is scheduled with the latest release; ARGS='-rounds 1'; needs root
+bench-failover: setup-machines images released ## Compare the time from a server's failure until new leaders are elected with the latest release; ARGS='-rounds 1'; needs root
 	go test -tags e2e,long -run '^$$' -bench Failover -benchtime 1x -timeout 60m ./integration/e2e/idle $(ARGS)
 
 bench-dashboard: images browser ## Measure the dashboard in Chromium, with 20,000 pods and 1,000 changes a second; needs root

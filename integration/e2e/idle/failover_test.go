@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/integration/bench/report"
+	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
@@ -20,15 +21,31 @@ var rounds = flag.Int("rounds", 5, "how often BenchmarkFailover repeats each fau
 // scheduled creates a Deployment and waits until its pod is bound, which needs the controller manager and the
 // scheduler. The pod then waits for its image.
 const scheduled = machines.Admin + `
-until kubectl get deployment probe --request-timeout=1s || kubectl create deployment probe --image=missing --request-timeout=1s; do sleep 0.05; done
-until [ -n "$(kubectl get pods -l app=probe -o 'jsonpath={..nodeName}' --request-timeout=1s)" ]; do sleep 0.05; done`
+until kubectl get deployment probe --request-timeout=1s || kubectl create deployment probe --image=missing --request-timeout=1s; do sleep 0.5; done
+until [ -n "$(kubectl get pods -l app=probe -o 'jsonpath={..nodeName}' --request-timeout=1s)" ]; do sleep 0.5; done`
 
-const killServer = "systemctl kill --signal=KILL --kill-whom=main muster"
+// elected prints when a scheduler or controller manager of a machine last became the leader.
+const elected = `journalctl --quiet --output=short-unix --unit=muster | awk '/ msg=leading / { at = $1 } END { print at ? at : 0 }'`
 
-// A fault breaks the leaders of a cluster. It returns a machine that still responds, and the repair.
-type fault func(b *testing.B, c *cluster) (survivor *machines.Machine, repair func())
+// A fault breaks the leaders of a cluster. It returns when it did so, a machine that still responds, and the repair.
+type fault func(b *testing.B, c *cluster) (at time.Time, survivor *machines.Machine, repair func())
 
-// BenchmarkFailover measures the time from a fault until a new Deployment's pod is scheduled. (make bench-failover)
+// inject runs a script that has the main process of a unit in $pid, and returns when the script began.
+func inject(b *testing.B, m *machines.Machine, unit, script string) time.Time {
+	b.Helper()
+	return parseTime(b, m.Must(b, "pid=$(systemctl show --value --property=MainPID "+unit+"); echo $EPOCHREALTIME; "+script))
+}
+
+func parseTime(b *testing.B, unix string) time.Time {
+	b.Helper()
+	var seconds float64
+	_, err := fmt.Sscan(unix, &seconds)
+	harness.Must(b, err)
+	return time.UnixMicro(int64(seconds * 1e6))
+}
+
+// BenchmarkFailover measures the time from a fault until the scheduler and the controller manager have leaders again,
+// and checks that they work. (make bench-failover)
 func BenchmarkFailover(b *testing.B) {
 	var rows []report.Row
 	for _, scenario := range []struct {
@@ -37,7 +54,7 @@ func BenchmarkFailover(b *testing.B) {
 		fault   fault
 	}{
 		{"only-server/restart", 1, onOnlyServer("systemctl restart --no-block muster")},
-		{"only-server/kill", 1, onOnlyServer(killServer)},
+		{"only-server/kill", 1, onOnlyServer("kill -9 $pid")},
 		{"standalone-scheduler/kill", 1, killStandaloneScheduler},
 		{"three-servers/kill", 3, killLeader},
 		{"three-servers/power-cut", 3, cutPower},
@@ -64,19 +81,22 @@ func (c *cluster) failover(b *testing.B, f fault) time.Duration {
 	b.Helper()
 	// Leaders resume their heartbeats 10 s after the last fault. The fault then occurs at a random point between renewals.
 	time.Sleep(12*time.Second + rand.N(3*time.Second))
-	survivor, repair := f(b, c)
-	start := time.Now()
+	start, survivor, repair := f(b, c)
 	survivor.Must(b, scheduled)
-	took := time.Since(start)
+	var took time.Duration
+	for _, m := range c.servers {
+		if _, err := m.Run(b.Context(), "true"); err == nil { // The machine is on.
+			took = max(took, parseTime(b, m.Must(b, elected)).Sub(start))
+		}
+	}
 	repair()
 	survivor.Wait(b, machines.Admin+"kubectl delete deployment probe --ignore-not-found; kubectl delete pods -l app=probe --force; kubectl get pods", "No resources")
 	return took
 }
 
 func onOnlyServer(script string) fault {
-	return func(b *testing.B, c *cluster) (*machines.Machine, func()) {
-		c.servers[0].Must(b, "pid=$(systemctl show --value --property=MainPID muster); "+script+"; while [ -e /proc/$pid ]; do sleep 0.01; done")
-		return c.servers[0], func() {}
+	return func(b *testing.B, c *cluster) (time.Time, *machines.Machine, func()) {
+		return inject(b, c.servers[0], "muster", script+"; while [ -e /proc/$pid ]; do sleep 0.05; done"), c.servers[0], func() {}
 	}
 }
 
@@ -98,23 +118,24 @@ func (c *cluster) leader(b *testing.B) (leader, other *machines.Machine) {
 	return c.servers[i], c.servers[(i+1)%len(c.servers)]
 }
 
-func killLeader(b *testing.B, c *cluster) (*machines.Machine, func()) {
+func killLeader(b *testing.B, c *cluster) (time.Time, *machines.Machine, func()) {
 	leader, other := c.leader(b)
-	leader.Must(b, killServer+"; systemctl stop --no-block muster")
-	return other, func() { leader.Must(b, "systemctl start muster") }
+	at := inject(b, leader, "muster", "kill -9 $pid; systemctl stop --no-block muster")
+	return at, other, func() { leader.Must(b, "systemctl start muster") }
 }
 
-func cutPower(b *testing.B, c *cluster) (*machines.Machine, func()) {
+func cutPower(b *testing.B, c *cluster) (time.Time, *machines.Machine, func()) {
 	leader, other := c.leader(b)
+	at := inject(b, leader, "muster", "ip link set eth0 down")
 	leader.Crash(b)
-	return other, func() {
+	return at, other, func() {
 		leader.PowerOn(b)
 		leader.Wait(b, "systemctl is-active muster")
 	}
 }
 
 // killStandaloneScheduler lets a standalone scheduler take over, and then kills it.
-func killStandaloneScheduler(b *testing.B, c *cluster) (*machines.Machine, func()) {
+func killStandaloneScheduler(b *testing.B, c *cluster) (time.Time, *machines.Machine, func()) {
 	server, m := c.servers[0], c.site.BootBare(b, fmt.Sprint("scheduler", c.schedulers), fmt.Sprint("10.0.0.", 100+c.schedulers))
 	c.schedulers++
 	token := strings.TrimSpace(server.Must(b, "muster token create --role scheduler 2>/dev/null"))
@@ -124,6 +145,5 @@ func killStandaloneScheduler(b *testing.B, c *cluster) (*machines.Machine, func(
 		time.Sleep(3 * time.Second)
 	}
 	time.Sleep(12*time.Second + rand.N(time.Second))
-	m.Must(b, "systemctl kill --signal=KILL scheduler")
-	return server, func() { m.Crash(b) }
+	return inject(b, m, "scheduler", "kill -9 $pid"), server, func() { m.Crash(b) }
 }
