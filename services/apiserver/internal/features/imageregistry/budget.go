@@ -16,13 +16,19 @@ const upgradesRepository = "muster.invalid/upgrade"
 type budgetError struct {
 	server      string
 	free, floor int64
+	// needed is 0 if the size is unknown.
+	needed int64
 }
 
 // Error implements error.
 func (e budgetError) Error() string {
-	return fmt.Sprintf("the disk of server %s is too full for the image: %s are free, and %s must stay free so that pods are not evicted. "+
+	what := "the image"
+	if e.needed > 0 {
+		what = "another " + bytesize.Format(e.needed)
+	}
+	return fmt.Sprintf("the disk of server %s is too full for %s: %s are free, and %s must stay free so that pods are not evicted. "+
 		"Run `muster image prune`, remove images with `muster image remove`, or free space there",
-		e.server, bytesize.Format(e.free), bytesize.Format(e.floor))
+		e.server, what, bytesize.Format(e.free), bytesize.Format(e.floor))
 }
 
 // Is makes the error a replica.ErrDiskFull.
@@ -40,7 +46,7 @@ func (r *Registry) checkBudget(bytes int64) error {
 	free := int64(stat.Bavail * uint64(stat.Bsize))
 	floor := r.config.Floor(int64(stat.Blocks * uint64(stat.Bsize)))
 	if free-max(bytes, 0) < floor {
-		return budgetError{r.config.Name, free, floor}
+		return budgetError{r.config.Name, free, floor, bytes}
 	}
 	return nil
 }

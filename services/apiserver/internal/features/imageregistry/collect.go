@@ -108,7 +108,7 @@ func (r *Registry) collect(ctx context.Context) error {
 	}
 	result, err := r.sweep(ctx, o, nil) // A full disk rejects the removal, and needs the sweep all the more.
 	if len(plan.Remove) > 0 || result.Freed > 0 {
-		r.logger.Info("removed unused images", "images", len(plan.Remove), "bytes", result.Freed)
+		r.logger.Info("removed unused images", "path", r.store.dir, "images", len(plan.Remove), "bytes", result.Freed)
 	}
 	if errors.Is(err, errHeld) {
 		return failure
