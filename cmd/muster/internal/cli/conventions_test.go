@@ -28,8 +28,9 @@ func TestCommandNames(t *testing.T) {
 		if hasOtherVerb || (len(c.Aliases) > 0 && c.Parent().Name() != "explain") {
 			t.Errorf("%s: use the verbs list, status and remove, and put other names in aliases", path)
 		}
-		// "alerts" names a feature: its commands add and remove receivers, not an alert.
-		if c.HasSubCommands() && strings.HasSuffix(name, "s") && !strings.HasSuffix(name, "ss") && name != "alerts" {
+		// "alerts" names a feature: its commands add and remove receivers, not an alert. The commands of "settings" change
+		// several keys together.
+		if c.HasSubCommands() && strings.HasSuffix(name, "s") && !strings.HasSuffix(name, "ss") && name != "alerts" && name != "settings" {
 			t.Errorf("%s: use a singular noun", path)
 		}
 		if strings.Contains(strings.ToLower(name+c.Short), "rotate") && !strings.HasPrefix(path, "muster rotate") {

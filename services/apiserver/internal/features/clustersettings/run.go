@@ -97,7 +97,7 @@ func (s *Service) reconcile(ctx context.Context) time.Duration {
 	flags, err := s.config.Flags()
 	stored := s.follow(view, flags)
 	if err != nil { // The component that uses the file reports that. An empty value must not be copied.
-		s.config.Logger.Debug("reading a setting's file failed", "error", err)
+		s.config.Logger.Debug("reading a setting's file failed", "server", s.config.Name, "error", err)
 		return checkInterval
 	}
 	err = s.publish(ctx, view, stored, flags)
@@ -105,7 +105,7 @@ func (s *Service) reconcile(ctx context.Context) time.Duration {
 		return checkInterval
 	}
 	if !isConcurrent(err) && ctx.Err() == nil {
-		s.config.Logger.Debug("recording the server's settings failed; will retry", "error", err)
+		s.config.Logger.Debug("recording the server's settings failed; will retry", "server", s.config.Name, "error", err)
 	}
 	return wait.Spread(retryInterval)
 }
