@@ -54,7 +54,7 @@ func TestRemoveData(t *testing.T) {
 	if err := (join.Membership{Name: "s", ClusterID: "c", GossipKey: []byte("k")}).Save(member); err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range []string{"server/raft/log/1", "server/pki/ca.key", "server/server-metrics/1", "server/last-error", "server/crashes", "server/monday.snap", "agent/images/mine", "notes"} {
+	for _, file := range []string{"server/raft/log/1", "server/pki/ca.key", "server/server-metrics/1", "server/last-error", "server/installation", "server/removed.a1B2c3/pki/ca.key", "server/crashes", "server/monday.snap", "agent/images/mine", "notes"} {
 		path := filepath.Join(dir, file)
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
