@@ -196,7 +196,7 @@ func (r *run) confirmRepairs(always bool) error {
 	if isDoubtful {
 		_, _ = fmt.Fprintln(r.Out, "If the former machine may still return with its data, give the new machine another name with --name instead.")
 	}
-	if r.DryRun || !(isDoubtful || always) {
+	if r.DryRun || (!isDoubtful && !always) {
 		return nil
 	}
 	return r.Confirm()

@@ -84,6 +84,7 @@ print_membership() {
 # uninstall DATA_DIR also sets the configuration aside, because the next installation may have another role.
 uninstall() {
 	muster uninstall --yes --data-dir "$1" >/dev/null || return
+	[ ! -d "$1" ] || echo "kept $1, which has volume data, files that Muster did not create, or a separate disk"
 	[ ! -f $config ] || sed -i.removed -E '/^(#|$|data-dir:)/!d' $config
 }
 

@@ -4,7 +4,6 @@ package lostvolume
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
+	"github.com/musterhq/muster/internal/text/printable"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -105,6 +105,9 @@ func findSources(ctx context.Context, client *sdk.Client, pv *corev1.PersistentV
 	if standby := access.HostOwner(localvolume.PlacementOf(pv).Standby, nodes); standby != nil && nodestate.Ready(standby) {
 		v.standby = localvolume.StandbyTime(v.claim)
 	}
+	if v.claim.DeletionTimestamp != nil {
+		return v, nil // A deleted PVC cannot be restored in place.
+	}
 	listed, err := volumeclient.ListPoints(ctx, client, &recoveryv1.ListPointsRequest{Namespace: v.claim.Namespace, Claim: v.claim.Name})
 	if err != nil {
 		return v, err
@@ -118,7 +121,7 @@ func findSources(ctx context.Context, client *sdk.Client, pv *corev1.PersistentV
 	for _, gap := range listed.GetGaps() {
 		mayHideBackup := gap.GetSource() == recoveryv1.Source_SOURCE_BACKUP && gap.GetCause() != recoveryv1.Cause_CAUSE_NOT_INSTALLED
 		if mayHideBackup && v.standby.IsZero() {
-			return v, errors.New(gap.GetMessage())
+			return v, fmt.Errorf("%s\nRepair the backup destination. To give up the volume instead, delete its PVC", printable.Escape(gap.GetMessage()))
 		}
 	}
 	return v, nil
