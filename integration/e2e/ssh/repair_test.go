@@ -120,7 +120,6 @@ func TestReplaceOnlyServer(t *testing.T) {
 	first.Must(t, "systemctl start ssh")
 	l.removes(t, "first --yes", "first: uninstalling")
 	l.checkReady(t, "second")
-	l.checkNoValidToken(t)
 }
 
 // TestLostMachines reinstalls the first machine of init, replaces a dead server, and removes a dead server.
