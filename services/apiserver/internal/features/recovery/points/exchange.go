@@ -137,6 +137,9 @@ func (s *step) release(keeps func(*corev1.PersistentVolume) bool) {
 		}
 		if !p.KeepFormer && isRemovable(p.copied) && goesToTrash(p.staged) && keeps(p.staged) {
 			s.trash(p)
+		} else if !canKeep(s.view, p.staged) { // The data may return, but its backups would fail until then.
+			metav1.SetMetaDataAnnotation(&p.staged.ObjectMeta, localvolume.AnnotationBackup, "false")
+			s.write(volumes, p.staged)
 		}
 	}
 	s.endUnlessStopped()

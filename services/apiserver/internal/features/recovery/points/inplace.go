@@ -142,15 +142,21 @@ func (j *job) describeFormer(ctx context.Context) {
 	}
 	j.keepFormer = false
 	j.trashDays = days
+	if localvolume.DataLost(pv) != "" {
+		j.effect("The lost volume is removed with PVC %q. Any files that its node can still find go to the trash.", j.response.GetTarget())
+		return
+	}
 	j.effect("The replaced data goes to the trash until %s, unless the node needs the disk space. "+
 		"PVC %q is removed, or keeps that data if the disk is already too full for the trash.",
 		time.Now().UTC().AddDate(0, 0, days).Format(time.DateOnly), j.response.GetTarget())
 }
 
-// goesToTrash reports whether a volume's own settings let the trash have its data.
+// goesToTrash reports whether a volume's own settings let the trash have its data. The data of a lost volume may survive
+// only in a standby, which the trash would not keep.
 func goesToTrash(pv *corev1.PersistentVolume) bool {
 	kept := localvolume.TrashDays(pv.Annotations, localvolume.DefaultTrashDays) > 0
-	return kept && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete && localvolume.DataLost(pv) == ""
+	onlyElsewhere := localvolume.DataLost(pv) != "" && localvolume.PlacementOf(pv).HasCopies()
+	return kept && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete && !onlyElsewhere
 }
 
 // requestReplacement hands the restore over to the leader. It completes r with the jobs' parts.
