@@ -75,7 +75,9 @@ on standard input. The URL is stored in a Secret in kube-system, and is never sh
 				return err
 			}
 			return flags.call(c, "add receiver", deliveryTimeout, func(ctx context.Context, service alertsv1.AlertServiceClient) error {
-				return addReceiver(ctx, c, service, request)
+				added, err := addReceiver(ctx, c, service, request)
+				recommendHeartbeat(c, added)
+				return err
 			})
 		},
 	}
@@ -93,17 +95,19 @@ on standard input. The URL is stored in a Secret in kube-system, and is never sh
 }
 
 // addReceiver tests and adds a receiver, and prints the result.
-func addReceiver(ctx context.Context, c *cobra.Command, service alertsv1.AlertServiceClient, request *alertsv1.AddReceiverRequest) error {
+func addReceiver(
+	ctx context.Context, c *cobra.Command, service alertsv1.AlertServiceClient, request *alertsv1.AddReceiverRequest,
+) (*alertsv1.AddReceiverResponse, error) {
 	added, err := service.AddReceiver(ctx, request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	printAdded(c, added, request.GetSkipTest())
 	if request.GetIncludeLog() && !added.GetReceiver().GetIncludeLog() {
 		_, _ = fmt.Fprintln(c.ErrOrStderr(), "Warning: the server has an older version, and has ignored --include-log.")
 	}
 	warnOfMissingNamespaces(ctx, c.ErrOrStderr(), service, request.GetNamespaces())
-	return nil
+	return added, nil
 }
 
 func completeReceiver(c *cobra.Command, request *alertsv1.AddReceiverRequest, args []string, caFile string) error {
@@ -144,6 +148,9 @@ func printAdded(c *cobra.Command, added *alertsv1.AddReceiverResponse, untested 
 	}
 	r := added.GetReceiver()
 	_, _ = fmt.Fprintf(c.OutOrStdout(), "Added the %s receiver %s. %s\n", r.GetType(), r.GetName(), test)
+}
+
+func recommendHeartbeat(c *cobra.Command, added *alertsv1.AddReceiverResponse) {
 	if added.GetRecommendHeartbeat() {
 		_, _ = fmt.Fprint(cmdline.Progress(c), "\nA cluster that is down sends no alerts. To find out about that too, add the URL of a\n"+
 			"service such as Healthchecks or Uptime Kuma:\n\n  muster alerts add watchdog URL --type heartbeat\n")

@@ -108,7 +108,8 @@ func (s *backupSetup) run(c *cobra.Command, client backupv1.BackupServiceClient,
 		return err
 	}
 	_, _ = fmt.Fprintf(c.OutOrStdout(), "Saved the recovery key in %s.\n", s.keyFile)
-	if err := s.addReceiver(c); err != nil {
+	added, err := s.addReceiver(c)
+	if err != nil {
 		return fmt.Errorf("%w\nThe destination was not stored. For a receiver that needs options, omit --alerts, and use `muster alerts add`", err)
 	}
 	if err := s.store(c, client); err != nil {
@@ -118,6 +119,7 @@ func (s *backupSetup) run(c *cobra.Command, client backupv1.BackupServiceClient,
 		return fmt.Errorf("%w\nThe destination is stored. Fix the cause, and run `muster backup now`", err)
 	}
 	_, _ = fmt.Fprintf(c.OutOrStdout(), "\nBackups are set up. Store %s in a password manager: a restore needs that key.\n", s.keyFile)
+	recommendHeartbeat(c, added)
 	return nil
 }
 
@@ -137,14 +139,15 @@ func defaultKeyFile(cluster string, keys *backupv1.GetKeyResponse) string {
 	return name + suffix
 }
 
-func (s *backupSetup) addReceiver(c *cobra.Command) error {
-	if s.receiver == nil {
-		return nil
+func (s *backupSetup) addReceiver(c *cobra.Command) (added *alertsv1.AddReceiverResponse, err error) {
+	if s.receiver != nil {
+		flags := alertsFlags{access: s.access}
+		err = flags.call(c, "add receiver", deliveryTimeout, func(ctx context.Context, service alertsv1.AlertServiceClient) (err error) {
+			added, err = addReceiver(ctx, c, service, s.receiver)
+			return err
+		})
 	}
-	flags := alertsFlags{access: s.access}
-	return flags.call(c, "add receiver", deliveryTimeout, func(ctx context.Context, service alertsv1.AlertServiceClient) error {
-		return addReceiver(ctx, c, service, s.receiver)
-	})
+	return added, err
 }
 
 func (s *backupSetup) store(c *cobra.Command, client backupv1.BackupServiceClient) error {
