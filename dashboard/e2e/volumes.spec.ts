@@ -48,7 +48,7 @@ test('says that a volume is unprotected until it has a standby', async ({ page, 
   const row = page.getByRole('row', { name: `${namespace}/data-notes-0` })
   await expect(row).toContainText(nodeOf(namespace))
   await expect(row).toContainText('Not backed up')
-  await expect(page.getByText('1 volume is unprotected')).toContainText('set backup-to')
+  await expect(page.getByText('1 volume is unprotected')).toContainText('muster backup setup')
   await expectAccessible(page)
 
   const pv = kubectl(['get', 'pvc', 'data-notes-0', '-n', namespace, '-o', 'jsonpath={.spec.volumeName}'])

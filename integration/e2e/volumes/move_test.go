@@ -59,7 +59,7 @@ func TestMoveAndPromoteCommands(t *testing.T) {
 	kubectl.Do(t, harness.Step{Args: "rollout status statefulset/notes --timeout=2m"})
 	kubectl.Do(t, harness.Step{Args: "exec notes-0 -- sh -c 'echo precious >/data/file'"})
 	first := locate()
-	muster(false, "set backup-to", "volume", "ls")
+	muster(false, "muster backup setup", "volume", "ls")
 	muster(true, "has no standby", "volume", "promote", "data-notes-0")
 	muster(true, "node missing does not exist", "volume", "move", "data-notes-0", "--to", "missing", "--timeout=1m")
 

@@ -13,24 +13,14 @@ import { AdminDialog } from './AdminDialog'
 
 const shownFiles = 5
 
-const example = `backup-every: 12h
-backup-to: s3://BUCKET/PREFIX
-backup-s3-endpoint: https://ENDPOINT
-backup-s3-credentials-file: /etc/muster/s3.credentials`
-
 const Configure = () => (
   <Dialog title="Configure backups">
     <p>
-      A backup contains all API objects and the cluster’s keys. It includes the data of local volumes once you set
-      backup-to. To survive the loss of all servers, send backups to an S3 bucket or to a directory on a network share.
-      Set these keys in <code>/etc/muster/muster.yaml</code> on each server:
+      A backup contains all API objects and the cluster’s keys. With a destination, it also includes the data of local
+      volumes. To survive the loss of all servers, send backups to an S3 bucket or to a directory on a network share:
     </p>
-    <Command>{example}</Command>
-    <p>
-      The credentials file needs <code>aws_access_key_id</code> and <code>aws_secret_access_key</code>. Restart the
-      servers one at a time, and check the destination:
-    </p>
-    <Command>{'systemctl restart muster\nmuster backup now'}</Command>
+    <Command>muster backup setup s3://BUCKET/PREFIX --backup-s3-endpoint https://ENDPOINT</Command>
+    <p>The command asks for the credentials, tests the destination, saves the recovery key and takes a backup.</p>
   </Dialog>
 )
 
