@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -248,6 +249,32 @@ func TestReplacedDataStaysWithoutATrash(t *testing.T) {
 		s.restore("pvc", "--in-place")
 		s.expect("second", 3)
 	})
+}
+
+func TestRestoreOfALostVolumeLeavesNoProblem(t *testing.T) {
+	for trashDays, claims := range map[int]int{7: 1, 0: 2} {
+		withShop(t, trashDays, func(s *shop) {
+			s.run("", "backup", "now")
+			s.check(os.RemoveAll(s.volume().Annotations[localvolume.AnnotationPath]))
+			s.Eventually(5*time.Minute, func(ctx context.Context) error {
+				_, _, err := s.user.Run(ctx, "", "backup")
+				if err == nil || !strings.Contains(err.Error(), "shop/"+shopClaim) {
+					return fmt.Errorf("muster backup does not fail for the lost volume: %w", err)
+				}
+				return nil
+			})
+			s.restore("backup", "--in-place")
+			s.expect("first", claims)
+			time.Sleep(3 * time.Minute)
+			s.run("", "backup", "now")
+			ctx, cancel := context.WithCancel(s.ctx)
+			defer cancel()
+			stream := must(viewv1.NewViewServiceClient(s.Client.Conn()).WatchProblems(ctx, &viewv1.WatchProblemsRequest{}))
+			if problems := must(stream.Recv()).String(); strings.Contains(problems, "-swap") {
+				s.t.Errorf("with %d days in the trash: %s", trashDays, problems)
+			}
+		})
+	}
 }
 
 func TestRestoreWarnsOfPodsThatCannotReturn(t *testing.T) {

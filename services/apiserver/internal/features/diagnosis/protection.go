@@ -104,7 +104,7 @@ func (s *volumeRules) releasedStandby(pv *corev1.PersistentVolume) {
 
 func (s *volumeRules) dataLost(pv *corev1.PersistentVolume) {
 	claim, _ := get[corev1.PersistentVolumeClaim](s.scan, ref{claims, pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name})
-	if claim == nil {
+	if claim == nil || isReplaced(pv, claim) {
 		return
 	}
 	p := &problem{cause: finding.VolumeDataLost, subject: claims.of(claim), health: failing, title: claim.Name + " has lost its data",

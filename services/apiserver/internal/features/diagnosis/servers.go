@@ -29,7 +29,8 @@ func (s *serverRules) run(c *viewv1.GetControlPlaneResponse) {
 	for _, place := range c.GetBackups().GetPlaces() {
 		if place.GetProblem() != "" {
 			p := s.report(&problem{id: identify(finding.BackupFailing, place.GetName()), cause: finding.BackupFailing, title: "Backups to " + place.GetName() + " are failing",
-				explanation: sentence(place.GetProblem()), next: "Check the destination, and then run `muster backup now`.", command: forAdmin("muster backup status")})
+				explanation: sentence(place.GetProblem()), next: "Check the destination, and then run `muster backup now`. " +
+					"To change the destination or its credentials, run `muster backup setup`.", command: forAdmin("muster backup status")})
 			p.tentative = s.retriesAfterRestart(place)
 			s.blameVolumes(p, place.GetName(), c.GetBackups().GetVolumes())
 		}
