@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/settings"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -35,6 +36,9 @@ func detach(view state.View) (operations []*storev1.Operation) {
 			maps.DeleteFunc(configMap.Data, isDestination)
 			operations = append(operations, rewrite(entry, &configMap))
 		}
+	}
+	for entry := range view.List(cluster.BackupDestinationsTable, "") {
+		operations = append(operations, &storev1.Operation{Key: keyOf(entry), Action: storev1.Action_ACTION_DELETE})
 	}
 	return operations
 }
