@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/internal/userfile"
@@ -34,27 +33,8 @@ func sudoPassword(c *cobra.Command, file string) (source func(destination string
 
 // promptSudoPassword asks for each machine, so that no machine learns another's password.
 func promptSudoPassword(c *cobra.Command, destination string) (string, error) {
-	in, isFile := c.InOrStdin().(*os.File)
-	if !isFile || !cmdline.IsTerminal(in) {
+	if !cmdline.IsTerminal(c.InOrStdin()) {
 		return "", errors.New("sudo needs a password, but there is no terminal: use --sudo-password-file, or log in as root")
 	}
-	state, err := term.GetState(int(in.Fd()))
-	if err != nil {
-		return "", err
-	}
-	c.Root().PrintErrf("sudo password for %s: ", destination)
-	defer c.Root().PrintErrln()
-	var password []byte
-	done := make(chan error, 1)
-	go func() { // Ctrl-C does not end the read.
-		typed, err := term.ReadPassword(int(in.Fd()))
-		password = typed
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return string(password), err
-	case <-c.Context().Done():
-		return "", errors.Join(c.Context().Err(), term.Restore(int(in.Fd()), state))
-	}
+	return cmdline.ReadSecret(c, "sudo password for "+destination+": ")
 }
