@@ -18,6 +18,9 @@ import (
 
 var rounds = flag.Int("rounds", 5, "how often BenchmarkFailover repeats each fault")
 
+// heartbeatsResume is how long after a fault the leaders send heartbeats again.
+const heartbeatsResume = 12 * time.Second
+
 // scheduled creates a Deployment and waits until its pod is bound, which needs the controller manager and the
 // scheduler. The pod then waits for its image.
 const scheduled = machines.Admin + `
@@ -61,13 +64,14 @@ func BenchmarkFailover(b *testing.B) {
 	} {
 		b.Run(scenario.name, func(b *testing.B) {
 			var took [2][]time.Duration
+			var clusters [2]*cluster
 			for i, v := range versions(b) {
-				c := newCluster(b, v, scenario.servers)
-				for range *rounds {
+				clusters[i] = newCluster(b, v, scenario.servers)
+			}
+			// The versions take turns, so that other load on the host affects both alike.
+			for range *rounds {
+				for i, c := range clusters {
 					took[i] = append(took[i], c.failover(b, scenario.fault))
-				}
-				for _, m := range c.servers {
-					m.Crash(b)
 				}
 			}
 			b.Log(took)
@@ -79,8 +83,8 @@ func BenchmarkFailover(b *testing.B) {
 
 func (c *cluster) failover(b *testing.B, f fault) time.Duration {
 	b.Helper()
-	// Leaders resume their heartbeats 10 s after the last fault. The fault then occurs at a random point between renewals.
-	time.Sleep(12*time.Second + rand.N(3*time.Second))
+	// The fault occurs at a random point between renewals.
+	time.Sleep(max(time.Until(c.repaired.Add(heartbeatsResume)), 0) + rand.N(3*time.Second))
 	start, survivor, repair := f(b, c)
 	survivor.Must(b, scheduled)
 	var took time.Duration
@@ -90,6 +94,7 @@ func (c *cluster) failover(b *testing.B, f fault) time.Duration {
 		}
 	}
 	repair()
+	c.repaired = time.Now()
 	survivor.Wait(b, machines.Admin+"kubectl delete deployment probe --ignore-not-found; kubectl delete pods -l app=probe --force; kubectl get pods", "No resources")
 	return took
 }
@@ -144,6 +149,6 @@ func killStandaloneScheduler(b *testing.B, c *cluster) (time.Time, *machines.Mac
 		server.Must(b, machines.Admin+`kubectl patch lease -n kube-system kube-scheduler -p '{"spec": {"holderIdentity": "nobody", "leaseDurationSeconds": 1}}'`)
 		time.Sleep(3 * time.Second)
 	}
-	time.Sleep(12*time.Second + rand.N(time.Second))
+	time.Sleep(heartbeatsResume + rand.N(time.Second))
 	return inject(b, m, "scheduler", "kill -9 $pid"), server, func() { m.Crash(b) }
 }

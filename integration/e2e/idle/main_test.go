@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/musterhq/muster/integration/bench/report"
 	"github.com/musterhq/muster/integration/framework/harness"
@@ -45,6 +46,8 @@ type cluster struct {
 	disks   []machines.Disk
 	// schedulers counts the machines of standalone schedulers.
 	schedulers int
+	// repaired is when the last server joined or was repaired.
+	repaired time.Time
 }
 
 func newCluster(t testing.TB, v version, servers int) *cluster {
@@ -67,6 +70,7 @@ func (c *cluster) addServer(t testing.TB) {
 	m.Must(t, "systemctl enable --now muster")
 	m.Wait(t, machines.Admin+"kubectl wait --for=condition=Ready --timeout=5s node/"+m.Name)
 	c.servers, c.disks = append(c.servers, m), append(c.disks, disk)
+	c.repaired = time.Now()
 }
 
 func writeReport(b *testing.B, suite string, rows []report.Row) {
