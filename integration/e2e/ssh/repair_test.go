@@ -4,7 +4,6 @@ package ssh_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
@@ -35,7 +34,11 @@ spec:
       volumes: [{name: data, persistentVolumeClaim: {claimName: %[1]s}}]
 `
 
-const withBackups = ",backup-to=/var/backups/muster"
+const (
+	withBackups = ",backup-to=/var/backups/muster"
+	// repeated creates three servers, and later repairs them.
+	repeated = "init first" + withBackups + " second" + withBackups + " third" + withBackups
+)
 
 // deployStore creates a volume on a node, and writes the volume's name into it.
 func (l *lab) deployStore(t *testing.T, name, node string, annotations ...string) {
@@ -122,18 +125,16 @@ func TestReplaceOnlyServer(t *testing.T) {
 	l.checkReady(t, "second")
 }
 
-// TestLostMachines reinstalls the first machine of init, replaces a dead server, and removes a dead server.
-func TestLostMachines(t *testing.T) {
-	repeated := "init " + strings.Join([]string{"first", "second", "third"}, withBackups+" ") + withBackups
+// TestReinstalledMachine reinstalls the first machine of init, and repeats that command.
+func TestReinstalledMachine(t *testing.T) {
 	l := newLAN(t)
 	first := l.boot(t, "first")
-	second := l.boot(t, "second")
-	third := l.boot(t, "third")
+	l.boot(t, "second")
+	l.boot(t, "third")
 	l.succeeds(t, repeated)
 	l.loadBusybox(t)
 	l.deployStore(t, "mirrored", "first", "standby=true", "standby-interval=10s")
 	l.deployStore(t, "saved", "first")
-	l.deployStore(t, "other", "second")
 	l.laptop.Must(t, "kubectl label node first disk=ssd; muster backup key recovery.key")
 	l.deployStore(t, "unsaved", "first", "backup=false")
 	l.laptop.Wait(t, "muster backup now")
@@ -152,24 +153,42 @@ func TestLostMachines(t *testing.T) {
 	l.laptop.Wait(t, "kubectl exec deploy/unsaved -- test ! -e /data/row")
 	l.laptop.Must(t, "kubectl describe node first", "disk=ssd")
 	l.laptop.Wait(t, "muster backup now")
+}
+
+// TestDeadServers replaces a dead server, removes another, and lets that server return.
+func TestDeadServers(t *testing.T) {
+	l := newLAN(t)
+	l.boot(t, "first")
+	second := l.boot(t, "second")
+	third := l.boot(t, "third")
+	l.succeeds(t, repeated)
+	l.loadBusybox(t)
+	l.deployStore(t, "other", "second")
+	l.deployStore(t, "mirrored", "second", "standby=true", "standby-interval=10s")
+	l.laptop.Must(t, "muster backup key recovery.key")
+	l.laptop.Wait(t, "muster backup now")
+	l.deployStore(t, "unsaved", "third", "backup=false")
+	l.laptop.Wait(t, "muster volume list | grep mirrored", "s old")
 
 	second.Crash(t)
 	l.boot(t, "fourth")
 	l.succeeds(t, "replace second fourth --yes", "from its newest backup")
 	l.checkReady(t, "first", "third", "fourth")
 	l.checkVoters(t, 3)
-	l.checkStores(t, "fourth", "other")
+	l.checkStores(t, "fourth", "other", "mirrored")
 
 	third.Crash(t)
 	l.removeFails(t, "first --yes", "quorum")
-	l.removes(t, "third --yes", "powered off")
+	l.removeFails(t, "third --yes", "default/unsaved")
+	l.removes(t, "third --yes --accept-data-loss", "powered off")
+	l.laptop.Wait(t, "kubectl exec deploy/unsaved -- test ! -e /data/row")
 	l.checkReady(t, "first", "fourth")
 	third.PowerOn(t)
 	l.laptop.Wait(t, "ssh third true")
 	l.succeeds(t, "add third")
 	l.checkReady(t, "first", "third", "fourth")
 	l.checkVoters(t, 3)
-	l.laptop.Wait(t, "kubectl get pv,pvc; test $(kubectl get pv --no-headers | wc -l) = 4")
+	l.laptop.Wait(t, "kubectl get pv,pvc; test $(kubectl get pv --no-headers | wc -l) = 3")
 }
 
 func (l *lab) removes(t *testing.T, arguments string, want ...string) {
