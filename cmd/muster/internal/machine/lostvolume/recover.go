@@ -94,7 +94,7 @@ func (p Plan) Restore(ctx context.Context, o volumeclient.Operator) error {
 		if err != nil {
 			return err
 		}
-		return v.deleteUnbound(ctx, o.Client)
+		return v.deleteLost(ctx, o.Client)
 	})
 }
 
@@ -176,13 +176,33 @@ func withoutVolume(old *corev1.PersistentVolumeClaim) *corev1.PersistentVolumeCl
 	return claim
 }
 
-// deleteUnbound deletes the lost volume, which would otherwise fail every backup.
-func (v volume) deleteUnbound(ctx context.Context, client *sdk.Client) error {
-	err := sdk.Delete[*corev1.PersistentVolume](ctx, client, "", v.pv.Name, sdk.DeleteOptions{UID: v.pv.UID})
-	if isGone(err) {
+// deleteLost deletes the lost volume, with the PVC to which a restore has bound it. A standby may have writes that the
+// backup lacks, so such a volume stays.
+func (v volume) deleteLost(ctx context.Context, client *sdk.Client) error {
+	pv, err := sdk.Get[*corev1.PersistentVolume](ctx, client, "", v.pv.Name)
+	if apierrors.IsNotFound(err) || (err == nil && v.backup != nil && localvolume.PlacementOf(pv).HasCopies()) {
 		return nil
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	holder, err := claimOf(ctx, client, pv)
+	if err != nil {
+		return err
+	}
+	if holder != nil {
+		if v.backup == nil || holder.UID == v.claim.UID {
+			return fmt.Errorf("PVC %s still uses the lost volume", holder.Name)
+		}
+		err := sdk.Delete[*corev1.PersistentVolumeClaim](ctx, client, holder.Namespace, holder.Name, sdk.DeleteOptions{UID: holder.UID})
+		if err != nil && !isGone(err) {
+			return err
+		}
+	}
+	if err := sdk.Delete[*corev1.PersistentVolume](ctx, client, "", pv.Name, sdk.DeleteOptions{UID: pv.UID}); !isGone(err) {
+		return err
+	}
+	return nil
 }
 
 // Gather moves the recovered volumes to a node. Their data is safe wherever it is.
