@@ -6,6 +6,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,13 +15,19 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/v1/random"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
 var (
-	builds = flag.Int("builds", 60, "how often TestManyBuilds builds and uploads its image")
-	every  = flag.Int("every", 3, "how many builds TestManyBuilds uploads for each that it deploys; it needs ten deployments")
+	builds = flag.Int("builds", 300, "how often TestManyBuilds builds and uploads its image")
+	every  = flag.Int("every", 25, "how many builds TestManyBuilds uploads for each that Compose deploys; it needs ten deployments")
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
@@ -44,10 +51,21 @@ END`)
 	return shell
 }
 
-// build runs a Compose command that builds a new version.
-func build(t *testing.T, shell harness.Shell, version int, command string) {
+func deploy(t *testing.T, shell harness.Shell, version int) {
 	t.Helper()
-	shell.Must(t, fmt.Sprintf("echo v%d. >version; head -c %d /dev/urandom >payload; muster compose %s --builder podman", version, payload, command))
+	shell.Must(t, fmt.Sprintf("echo v%d. >version; head -c %d /dev/urandom >payload; muster compose up -d --build --builder podman", version, payload))
+}
+
+// upload pushes a build that is never deployed to one server, with another client than Muster's.
+func upload(t *testing.T, transport http.RoundTripper, server string) {
+	t.Helper()
+	image, err := random.Image(payload, 1)
+	harness.Must(t, err)
+	id, err := image.ConfigName()
+	harness.Must(t, err)
+	tag, err := name.NewTag(server + ":6443/muster.internal/shop/web:" + id.Hex)
+	harness.Must(t, err)
+	harness.Must(t, remote.Write(tag, image, remote.WithContext(t.Context()), remote.WithTransport(transport)))
 }
 
 // stored returns the size of each file in a server's registry, by the digits of its digest.
@@ -98,20 +116,27 @@ muster image pack --image other:1 --file file:/file --output other.tar; muster i
 	servers := strings.Fields(shell.Must(t, kubectl+` get endpointslice kubernetes -o jsonpath='{.endpoints[*].addresses[0]}'`))
 	prunes := repeat(t, c.Shell(t), fmt.Sprintf(`set -e; muster image prune
 for server in %s; do %s --server https://$server:6443 delete --raw /v2/_unused; sleep 2; done`, strings.Join(servers, " "), kubectl))
+	config, err := clientcmd.BuildConfigFromFlags("", c.Kubeconfig())
+	harness.Must(t, err)
+	transport, err := rest.TransportFor(config)
+	harness.Must(t, err)
 	var peak int64
 	for version := 1; version <= *builds; version++ {
 		if version%*every == 0 {
-			build(t, shell, version, "up -d --build")
+			deploy(t, shell, version)
 		} else {
-			build(t, shell, version, "build")
+			upload(t, transport, servers[version%len(servers)])
 		}
 		_, total := stored(t, c, 1+version%3)
 		peak = max(peak, total)
 	}
 	t.Logf("%d builds, %d loads, %d rounds of prunes; at most %d MiB", *builds, loads(), prunes(), peak>>20)
 	t.Log(shell.Must(t, "muster image prune"))
-	if limit := int64(40 * payload); peak > limit {
-		t.Errorf("a server had %d bytes of images, want at most %d", peak, limit)
+	for server := 1; server <= len(servers); server++ {
+		// Eleven ReplicaSets, the ten newest builds, the base image and the loaded image, with a margin.
+		if _, total := stored(t, c, server); total > 28*payload {
+			t.Errorf("server %d has %d MiB of images", server, total>>20)
+		}
 	}
 	record := shell.Must(t, kubectl+` -n shop get configmap muster-application.compose.shop -o jsonpath='{.data.record\.json}'`)
 	revisions := digests.FindAllStringSubmatch(strings.Join(regexp.MustCompile(`"images":\[[^]]*`).FindAllString(record, -1), ""), -1)
@@ -137,15 +162,15 @@ for server in %s; do %s --server https://$server:6443 delete --raw /v2/_unused; 
 // TestRestoreAfterACollection restores a deleted project. Its image stays for a backup without images, and otherwise
 // returns from the backup.
 func TestRestoreAfterACollection(t *testing.T) {
-	for name, withImages := range map[string]bool{"state": false, "images": true} {
-		t.Run(name, func(t *testing.T) {
+	for kind, withImages := range map[string]bool{"state": false, "images": true} {
+		t.Run(kind, func(t *testing.T) {
 			flags := []string{"--extra-server-flag=--history-days=0"}
 			if withImages {
 				flags = append(flags, "--extra-server-flag=--backup-to="+t.TempDir())
 			}
 			c := harness.NewCluster(t, 1, 1, flags...)
 			shell := project(t, c)
-			build(t, shell, 1, "up -d --build")
+			deploy(t, shell, 1)
 			before, _ := stored(t, c, 1)
 			shell.Must(t, "muster backup now; "+harness.OwnKubectl()+" delete namespace shop")
 			t.Log(shell.Must(t, "muster image prune --all --yes"))

@@ -98,7 +98,8 @@ func (r *Registry) collect(ctx context.Context) error {
 		return nil
 	}
 	var o options
-	if r.rejected.Swap(false) || r.isShort() {
+	hasRejected := r.rejected.Swap(false)
+	if hasRejected || r.isShort() {
 		o.mode = unused.Prune
 	}
 	var plan unused.Plan
