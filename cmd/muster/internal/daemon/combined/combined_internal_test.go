@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -120,6 +121,9 @@ func TestServiceStartsAlthoughItsServerKeepsFailing(t *testing.T) {
 	for _, repeated := range []bool{false, true} {
 		if restarts := c.restartServer(io.EOF, repeated, time.Second); restarts != repeated || ready != repeated {
 			t.Errorf("repeated %t: restarts %t, ready %t", repeated, restarts, ready)
+		}
+		if !c.restartServer(syscall.EROFS, repeated, time.Second) {
+			t.Errorf("repeated %t: a read-only disk stops the node", repeated)
 		}
 	}
 }
