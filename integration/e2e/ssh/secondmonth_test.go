@@ -94,7 +94,7 @@ func TestSecondMonth(t *testing.T) {
 
 	o.types(t, "muster machine init first second third --from release")
 	o.laptop.Must(t, "muster image load "+harness.Root()+"/build/images/busybox.tar") // The lab has no Docker Hub.
-	o.types(t, "muster compose up -d --domain web="+domain)
+	o.types(t, "muster compose up --domain web="+domain)
 	o.types(t, "muster backup setup "+destination+s3Flags+" --alerts https://alerts.example.com/hook")
 	if o.providers.alerts.Load() == 0 {
 		t.Error("the receiver got no test alert")

@@ -59,9 +59,13 @@ func TestRehearsalHasNoDestinationAndNoReceivers(t *testing.T) {
 		putValue("configmaps", settings.Namespace, settings.Name, must(values.Marshal())),
 		putValue("secrets", settings.Namespace, settings.FilesName, must(credentials.Marshal())),
 		putValue("secrets", settings.Namespace, "alert-receiver-a", must(receiver.Marshal())),
+		put(cluster.BackupDestinationsTable, "used"),
 	))
 	file.Rehearsal = true
 	check := func(_ state.View, store *state.Store, _ *backup.Summary) error {
+		if store.View().Count(cluster.BackupDestinationsTable, "") > 0 {
+			t.Error("the copy remembers the original's destinations")
+		}
 		var left corev1.ConfigMap
 		for entry := range store.View().List("configmaps", settings.Namespace) {
 			if err := left.Unmarshal(entry.Value()); err != nil || len(left.Data) != 1 || left.Data["backup-keep"] != "3" {
