@@ -119,13 +119,28 @@ func writeSegment(dir string, order uint64, level int, produce func(*segmentWrit
 	if err := w.finish(file); err != nil {
 		return nil, err
 	}
-	if err := durable.RenameNoSync(file.Name(), g.path); err != nil {
+	if err := g.publish(file); err != nil {
 		return nil, err
 	}
-	if err := durable.SyncDir(dir); err != nil {
-		return nil, errors.Join(err, os.Remove(g.path))
-	}
 	return g, nil
+}
+
+// publish gives a finished file the segment's name, and makes both durable. A merged file must be durable before it has
+// that name, because Open then deletes its inputs. A flush replaces nothing, and saves a commit of the file system's
+// journal by syncing only afterwards.
+func (g *segment) publish(file *os.File) error {
+	if g.level != levelFlushed {
+		if err := file.Sync(); err != nil {
+			return err
+		}
+	}
+	if err := durable.RenameNoSync(file.Name(), g.path); err != nil {
+		return err
+	}
+	if err := errors.Join(file.Sync(), durable.SyncDir(filepath.Dir(g.path))); err != nil {
+		return errors.Join(err, os.Remove(g.path))
+	}
+	return nil
 }
 
 // frame writes a checksummed frame and returns its offset.
@@ -176,11 +191,9 @@ func (w *segmentWriter) finish(file *os.File) error {
 		return err
 	}
 	if w.compress && w.size <= maxCompressed {
-		if err := w.compressFile(file); err != nil {
-			return err
-		}
+		return w.compressFile(file)
 	}
-	return file.Sync()
+	return nil
 }
 
 // writeIndex writes a frame of record offsets for each label pair, and the pages that locate those frames.
