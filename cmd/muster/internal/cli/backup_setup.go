@@ -8,9 +8,12 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	"github.com/musterhq/muster/internal/text/printable"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -61,7 +64,7 @@ in a former destination stay there.
 				return err
 			}
 			defer client.Close()
-			return s.run(c, backupv1.NewBackupServiceClient(client.Conn()), access.Cluster)
+			return s.run(c, client.Conn(), access.Cluster)
 		},
 	}
 	s.access.Add(c)
@@ -89,7 +92,8 @@ func (s *backupSetup) readInput(c *cobra.Command, location string) (err error) {
 }
 
 // run stores the destination last, so that no backup goes there before its key is saved.
-func (s *backupSetup) run(c *cobra.Command, client backupv1.BackupServiceClient, cluster string) error {
+func (s *backupSetup) run(c *cobra.Command, conn grpc.ClientConnInterface, cluster string) error {
+	client := backupv1.NewBackupServiceClient(conn)
 	keys, err := backupclient.Call(c.Context(), "fetch recovery key", client.GetKey, &backupv1.GetKeyRequest{})
 	if err != nil {
 		return err
@@ -108,7 +112,7 @@ func (s *backupSetup) run(c *cobra.Command, client backupv1.BackupServiceClient,
 		return err
 	}
 	_, _ = fmt.Fprintf(c.OutOrStdout(), "Saved the recovery key in %s.\n", s.keyFile)
-	added, err := s.addReceiver(c)
+	added, err := s.addReceiver(c, alertsv1.NewAlertServiceClient(conn))
 	if err != nil {
 		return fmt.Errorf("%w\nThe destination was not stored. For a receiver that needs options, omit --alerts, and use `muster alerts add`", err)
 	}
@@ -139,15 +143,16 @@ func defaultKeyFile(cluster string, keys *backupv1.GetKeyResponse) string {
 	return name + suffix
 }
 
-func (s *backupSetup) addReceiver(c *cobra.Command) (added *alertsv1.AddReceiverResponse, err error) {
+func (s *backupSetup) addReceiver(c *cobra.Command, service alertsv1.AlertServiceClient) (added *alertsv1.AddReceiverResponse, err error) {
 	if s.receiver != nil {
-		flags := alertsFlags{access: s.access}
-		err = flags.call(c, "add receiver", deliveryTimeout, func(ctx context.Context, service alertsv1.AlertServiceClient) (err error) {
-			added, err = addReceiver(ctx, c, service, s.receiver)
-			return err
-		})
+		ctx, cancel := context.WithTimeout(c.Context(), deliveryTimeout)
+		defer cancel()
+		added, err = addReceiver(ctx, c, service, s.receiver)
 	}
-	return added, err
+	if err != nil {
+		return nil, errors.New(printable.Escape(grpccall.Wrap("add receiver", err).Error()))
+	}
+	return added, nil
 }
 
 func (s *backupSetup) store(c *cobra.Command, client backupv1.BackupServiceClient) error {
