@@ -31,7 +31,7 @@ func Now(ctx context.Context, client backupv1.BackupServiceClient, out, steps io
 	}
 	t := &tracker{request: requested.GetRequest(), out: out, steps: steps, reported: map[string]bool{}, busy: time.Now()}
 	for {
-		s, err := Call(ctx, "wait for backup", client.GetStatus, &backupv1.GetStatusRequest{})
+		s, err := poll(ctx, client)
 		if err != nil {
 			return nil, err
 		}
@@ -40,6 +40,17 @@ func Now(ctx context.Context, client backupv1.BackupServiceClient, out, steps io
 		}
 		if !wait.Sleep(ctx, pollInterval) {
 			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// poll returns the status. It outlasts a change of the leader, because the backup does too.
+func poll(ctx context.Context, client backupv1.BackupServiceClient) (*backupv1.GetStatusResponse, error) {
+	giveUp := time.Now().Add(grpccall.Timeout)
+	for {
+		s, err := Call(ctx, "wait for backup", client.GetStatus, &backupv1.GetStatusRequest{})
+		if err == nil || time.Now().After(giveUp) || !wait.Sleep(ctx, pollInterval) {
+			return s, err
 		}
 	}
 }
