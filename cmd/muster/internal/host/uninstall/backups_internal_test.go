@@ -13,7 +13,7 @@ func TestOnlyOwnBackupsAreRemoved(t *testing.T) {
 		var m Member
 		m.Dir = t.TempDir()
 		created := []string{own, own + ".tmp", "recovery.key", "trial-restore.tmp/raft", "images.tmp/index.json",
-			"restored-from.json", "restored-from.credentials", "restored-from.crt"}
+			"restored-file", "restored-from.json", "restored-from.credentials", "restored-from.crt"}
 		for _, name := range append(created, kept...) {
 			path := filepath.Join(m.Dir, name)
 			if os.MkdirAll(filepath.Dir(path), 0o700) != nil || os.WriteFile(path, nil, 0o600) != nil {

@@ -91,7 +91,7 @@ const identityFile = "membership.json"
 
 // ownedEntry matches what members create in their directories. Anything else, such as a saved snapshot, is
 // the user's.
-var ownedEntry = regexp.MustCompile(`^((membership|machine)\.json|kubeconfig|installation|last-error|crashes(\.new)?|recovery\.key|restored-from\.(json|credentials|crt))(\..*\.tmp)?$|^(pki|runtime|agent|images(\.tmp)?|removed\.\w+|server-metrics|trial-restore\.tmp|raft(\.before-recovery-.*)?)$`)
+var ownedEntry = regexp.MustCompile(`^((membership|machine)\.json|kubeconfig|installation|last-error|crashes(\.new)?|recovery\.key|restored-file|restored-from\.(json|credentials|crt))(\..*\.tmp)?$|^(pki|runtime|agent|images(\.tmp)?|removed\.\w+|server-metrics|trial-restore\.tmp|raft(\.before-recovery-.*)?)$`)
 
 // LeftError lists the paths that were kept because they are not Muster's to delete.
 type LeftError struct{ Paths []string }
