@@ -117,10 +117,14 @@ func (p *providers) bucket(t *testing.T) http.Handler {
 	dir := t.TempDir()
 	check(t, os.Mkdir(filepath.Join(dir, "backups"), 0o700))
 	config := filepath.Join(t.TempDir(), "rclone.conf")
-	server := p.machine.Command(t.Context(), *rclone, "serve", "s3", dir, "--config", config, "--addr", providersAddress+":9000",
+	ctx, stop := context.WithCancel(context.Background()) // With -keep, the server outlives the test's context.
+	server := p.machine.Command(ctx, *rclone, "serve", "s3", dir, "--config", config, "--addr", providersAddress+":9000",
 		"--auth-key", "operator,"+providedSecret)
 	check(t, server.Start())
-	t.Cleanup(func() { _ = server.Wait() })
+	t.Cleanup(func() {
+		stop()
+		_ = server.Wait()
+	})
 	p.machine.Wait(t, "curl -s "+providersAddress+":9000")
 	return p.proxy(func() string { return providersAddress + ":9000" })
 }

@@ -95,7 +95,7 @@ func TestRestore(t *testing.T) {
 // TestRehearsal restores a copy from a directory on the laptop, while the original runs.
 func TestRehearsal(t *testing.T) {
 	o := newOperator(t)
-	all := o.rent(t, "first", "second")
+	all := o.rent(t, "first", "second", "third")
 	o.succeeds(t, "init first")
 	o.deployLedger(t)
 	o.types(t, "muster backup setup /srv/backups --key-file recovery.key --alerts https://alerts.example.com/hook")
@@ -110,6 +110,9 @@ func TestRehearsal(t *testing.T) {
 	checkForgotten(t, all[1])
 	o.laptop.Must(t, "muster backup >status; muster alerts list >>status; ! grep -e /srv/backups -e example.com status")
 	o.laptop.Must(t, "kubectl --context muster get nodes -o wide", all[0].Address)
+
+	o.succeeds(t, "init third,name=first --restore alone --key-file recovery.key --rehearsal --allow-missing-data", "do not start")
+	o.laptop.Must(t, "kubectl get pods | tee pods; ! grep Running pods", "ledger-0")
 }
 
 // TestRestoreOfRelease restores a backup of v0.5.0, which has no settings, with a volume that no pod uses.

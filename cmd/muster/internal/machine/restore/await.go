@@ -48,7 +48,7 @@ func (r *Restore) await(ctx context.Context, client *sdk.Client) (idle []string,
 	advanced := time.Now()
 	fewest, last := -1, -1
 	for quiet := 0; ; {
-		seen, err := observe(ctx, client)
+		seen, err := r.observePatiently(ctx, client)
 		if err != nil {
 			return nil, err
 		}
@@ -74,6 +74,17 @@ func (r *Restore) await(ctx context.Context, client *sdk.Client) (idle []string,
 		}
 		if !wait.Sleep(ctx, pollInterval) {
 			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// observePatiently outlasts a change of the leader, which a server that is busy with transfers may cause.
+func (r *Restore) observePatiently(ctx context.Context, client *sdk.Client) (observation, error) {
+	giveUp := time.Now().Add(r.Timeout)
+	for {
+		seen, err := observe(ctx, client)
+		if !sdk.IsRetryable(err) || time.Now().After(giveUp) || !wait.Sleep(ctx, pollInterval) {
+			return seen, err
 		}
 	}
 }
