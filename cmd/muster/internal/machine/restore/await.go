@@ -124,10 +124,11 @@ func (r *Restore) assess(o observation) (p progress) {
 		}
 	}
 	for _, claim := range o.claims {
-		if !volumebinding.Restores(claim) {
+		title := backup.Volume{Namespace: claim.Namespace, Claim: claim.Name}.Title()
+		isMissing := slices.ContainsFunc(r.missing, func(v backup.Volume) bool { return v.Title() == title })
+		if isMissing || !volumebinding.Restores(claim) {
 			continue
 		}
-		title := backup.Volume{Namespace: claim.Namespace, Claim: claim.Name}.Title()
 		if !slices.ContainsFunc(due, func(pod *corev1.Pod) bool { return uses(pod, claim.Namespace, claim.Name) }) {
 			p.idle = append(p.idle, title)
 			continue

@@ -35,7 +35,7 @@ func TestOnlyWhatCanComeBackIsDue(t *testing.T) {
 	}
 	seen := observation{
 		pods:   []*corev1.Pod{pod("db", no, "data"), pod("web", yes), pod("crashing", no), pod("lost", no, "gone")},
-		claims: []*corev1.PersistentVolumeClaim{awaitingClaim("data"), awaitingClaim("unused")},
+		claims: []*corev1.PersistentVolumeClaim{awaitingClaim("data"), awaitingClaim("unused"), awaitingClaim("gone")},
 	}
 	want := progress{waiting: []string{"PVC shop/data", "pod shop/db"}, idle: []string{"PVC shop/unused"}, transferring: true}
 	if got := r.assess(seen); !reflect.DeepEqual(got, want) {

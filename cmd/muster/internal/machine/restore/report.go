@@ -62,7 +62,7 @@ func (r *Restore) describeVolume(v backup.Volume) string {
 
 // printResult says what is back. idle names the volumes that wait for a pod.
 func (r *Restore) printResult(idle []string) {
-	_, _ = fmt.Fprintf(r.Out, "The cluster is restored from the backup of %s, and its pods are Ready.\n", formatTime(r.contents.Time))
+	_, _ = fmt.Fprintf(r.Out, "The cluster is restored from the backup of %s.\n", formatTime(r.contents.Time))
 	if len(idle) > 0 {
 		_, _ = fmt.Fprintf(r.Out, "These volumes get their data when a pod uses them, so keep the old backups: %s.\n", list(idle))
 	}
