@@ -54,6 +54,7 @@ export declare namespace alerts {
     ca: string
     skipTest: boolean
     includeLog: boolean
+    replace: boolean
   }
   type AddReceiverResponse = {
     receiver?: alerts.Receiver
@@ -220,6 +221,7 @@ export declare namespace backup {
     location: string
     progress: string
     byAge: boolean
+    fallback: string
   }
   type RequestBackupRequest = Record<string, never>
   type RequestBackupResponse = {
@@ -268,6 +270,8 @@ export declare namespace cluster {
     networking?: cluster.Networking
     refreshSeconds: number
     noSeccompDefault: boolean
+    trustedCaPins: string[]
+    signingCaPin: string
   }
   type Member = {
     id: string
@@ -278,13 +282,14 @@ export declare namespace cluster {
     restAddress: string
     version: string
     state: cluster.MemberState
+    diskFailure: string
     lastContact?: string
     lag?: string
     level: number
     stateHash?: string
     awaitsThird: boolean
   }
-  type MemberState = 'MEMBER_STATE_UNSPECIFIED' | 'MEMBER_STATE_HEALTHY' | 'MEMBER_STATE_CATCHING_UP' | 'MEMBER_STATE_LEADERLESS' | 'MEMBER_STATE_UNREACHABLE' | 'MEMBER_STATE_DISK_FULL'
+  type MemberState = 'MEMBER_STATE_UNSPECIFIED' | 'MEMBER_STATE_HEALTHY' | 'MEMBER_STATE_CATCHING_UP' | 'MEMBER_STATE_LEADERLESS' | 'MEMBER_STATE_UNREACHABLE' | 'MEMBER_STATE_DISK_FULL' | 'MEMBER_STATE_DISK_FAILED'
   type Networking = {
     podCidr: string
     nodeCidrMaskSize: number
