@@ -30,7 +30,7 @@ kubectl create deployment web --image=jwilder/whoami --replicas=5 --port=8000
 kubectl expose deployment web --port=80 --target-port=8000`
 
 // changedFiles lists the files that were modified, and the messages that were logged, since the marker was created.
-const changedFiles = `find /var /etc /root -xdev -type f -newer /run/idle-since -printf '%10s %p\n' | sort -k2
+const changedFiles = `find /var /etc /root -xdev -type f -newer /run/idle-since -printf '%10s %p\n' | sort -k2 || true # Files may vanish.
 journalctl --quiet --lines=20 --since=@$(stat --format=%Y /run/idle-since)`
 
 // BenchmarkWrites measures what idle machines with five pods write to their block devices. Both versions run
