@@ -122,6 +122,7 @@ func (p *planner) revertAll() {
 	if p.err != nil {
 		return
 	}
+	p.protectDestination()
 	p.sortSteps()
 	p.warnOfTools()
 	p.warnOfGit()
