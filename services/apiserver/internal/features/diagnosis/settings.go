@@ -34,6 +34,7 @@ func (s *serverRules) settings(raft *clusterv1.ListMembersResponse) {
 	stored := storedSettings(s.scan, raft)
 	for _, server := range slices.Sorted(maps.Keys(stored.Servers)) {
 		failures := stored.Servers[server].Failures
+		delete(failures, settings.BackupTo) // The status of the backups reports that once, with the remedy.
 		for _, key := range slices.Sorted(maps.Keys(failures)) {
 			s.report(&problem{
 				id: identify(finding.SettingFailed, server, key), cause: finding.SettingFailed,

@@ -25,6 +25,7 @@ func TestSettingProblems(t *testing.T) {
 		"removed server": {objects: []string{records(share, "s3", "{}")}},
 		"no permission":  {objects: []string{records(share, "s2", "{}")}, denied: []string{"configmaps"}},
 		"overridden":     {objects: []string{records(share, "s2", "{}"), set}, notices: 1},
+		"destination":    {objects: []string{records(`{"failures":{"backup-to":"no credentials"}}`, "s2", "{}")}},
 		"different": {objects: []string{records(share, "s2", "{}")},
 			want: []string{`DEGRADED SettingsDiffer …backup-to differs between the servers | The setting is "/mnt" on s1; not set on s2.…`}},
 		"failure": {objects: []string{records(`{"failures":{"dashboard-port":"port 80 is in use"}}`, "s2", "{}")},
