@@ -34,6 +34,9 @@ func decode(stored objects.Stored) (*coordinationv1.Lease, error) {
 
 // timeoutOf returns how long a Lease lasts without a heartbeat, or 0 if the Lease does not depend on heartbeats.
 func timeoutOf(lease *coordinationv1.Lease) time.Duration {
+	if ptr.Deref(lease.Spec.LeaseDurationSeconds, 0) != int32(leaseDuration/time.Second) { // A patch can keep renewTime.
+		return 0
+	}
 	var t terms
 	if json.Unmarshal([]byte(lease.Annotations[annotation]), &t) != nil || t.RenewTime == nil || !t.RenewTime.Equal(lease.Spec.RenewTime) {
 		return 0
