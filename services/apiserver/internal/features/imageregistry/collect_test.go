@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/level"
+	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry"
 )
 
@@ -126,6 +128,26 @@ func TestADeletedWorkloadKeepsItsImageWhileItCanBeUndone(t *testing.T) {
 		c.hasOnly(image)
 		time.Sleep(day + routine)
 		c.hasOnly()
+	})
+}
+
+func TestAnErasedHistoryKeepsNoImage(t *testing.T) {
+	inCluster(t, 1, func(c *cluster) {
+		erased, kept := c.push(app, "v1", newImage()), c.push(app, "v2", newImage())
+		for name, image := range map[string]content{"v1": erased, "v2": kept} {
+			c.store("deployments.apps", name, image.in(app))
+			c.store("deployments.apps", name, "")
+			c.untag(app, name)
+		}
+		c.prune("all=true")
+		c.hasOnly(erased, kept)
+		c.mu.Lock()
+		c.records = slices.DeleteFunc(c.records, func(r *historyv1.Record) bool { return r.GetName() == "v1" })
+		c.records = append(c.records, &historyv1.Record{Revision: c.replica.Store().Revision() + 1, Action: historyv1.Action_ACTION_FORGET})
+		c.mu.Unlock()
+		c.store("configmaps", "tombstone", "stored")
+		c.prune("all=true")
+		c.hasOnly(kept)
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 )
 
-// Undoable calls visit with the updates and deletions in the revisions (after, through], newest first, without
+// Undoable calls visit with the updates, deletions and erasures in the revisions (after, through], newest first, without
 // authorization. It returns the time before which records have expired, in Unix nanoseconds.
 func (j *Journal) Undoable(ctx context.Context, after, through uint64, visit func(*historyv1.Record)) (since int64, err error) {
 	if !j.config.Enabled() {
@@ -31,8 +31,11 @@ func (j *Journal) Undoable(ctx context.Context, after, through uint64, visit fun
 // undoablePage is a page without a limit.
 type undoablePage func(*historyv1.Record)
 
-func (undoablePage) matches(r *historyv1.Record) bool { return len(r.GetBefore()) > 0 }
-func (undoablePage) full(*historyv1.Record) bool      { return false }
+func (undoablePage) matches(r *historyv1.Record) bool {
+	return len(r.GetBefore()) > 0 || r.GetAction() == historyv1.Action_ACTION_FORGET
+}
+
+func (undoablePage) full(*historyv1.Record) bool { return false }
 
 func (visit undoablePage) add(r *historyv1.Record) error {
 	visit(r)

@@ -32,5 +32,7 @@ func TestUndoableYieldsEachEarlierObjectOnce(t *testing.T) {
 		c.patch(bob, c.target(settings), "", `{"data":{"key":"2"}}`)
 		c.delete(bob, c.target(settings))
 		expect("[ACTION_DELETE ACTION_UPDATE]")
+		must(s.Forget(bob, &historyv1.ForgetRequest{Namespace: "default", Resource: "configmaps", Name: "settings"}))(t)
+		expect("[ACTION_FORGET]")
 	})
 }

@@ -23,8 +23,8 @@ type Journal interface {
 // two weeks would stay.
 const maxVersions = application.MaxRevisions
 
-// History searches the versions of objects that an undo can bring back. It reads each record once, and is safe for
-// concurrent use.
+// History searches the versions of objects that an undo can bring back. It reads each record once, and again
+// after an erasure. It is safe for concurrent use.
 type History struct {
 	// Journal may be nil.
 	Journal Journal
@@ -48,8 +48,14 @@ func (h *History) Through(ctx context.Context, revision uint64, stored Set) (Set
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	return h.read(ctx, revision, stored)
+}
+
+func (h *History) read(ctx context.Context, revision uint64, stored Set) (Set, error) {
 	versions := map[state.Key][]version{}
+	isErased := false
 	since, err := h.Journal.Undoable(ctx, h.through, revision, func(r *historyv1.Record) {
+		isErased = isErased || r.GetAction() == historyv1.Action_ACTION_FORGET
 		key := state.Key{Resource: r.GetResource(), Namespace: r.GetNamespace(), Name: r.GetName()}
 		if len(versions[key]) == maxVersions || !canReturn(r) {
 			return
@@ -63,6 +69,11 @@ func (h *History) Through(ctx context.Context, revision uint64, stored Set) (Set
 	})
 	if err != nil {
 		return nil, fmt.Errorf("search the change history for images: %w", err)
+	}
+	if isErased && h.through > 0 {
+		h.through = 0
+		h.versions = nil
+		return h.read(ctx, revision, stored)
 	}
 	for key, older := range h.versions {
 		older = slices.DeleteFunc(older, func(v version) bool { return v.replaced < since })
