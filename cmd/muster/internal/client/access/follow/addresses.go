@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"maps"
 	"net"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -30,6 +31,8 @@ type planner struct {
 	// restOnly is true if the servers' gRPC port may be closed to this computer.
 	restOnly bool
 	probe    probeFunc
+	// externalIPs returns the servers' external IP addresses by their own. It is called only if the servers have changed.
+	externalIPs func() map[netip.Addr]netip.Addr
 }
 
 // ownerOf returns the name of the current or former server that has an address, or "".
@@ -82,12 +85,18 @@ func (p planner) withMembers() kubeconfig.Record {
 		return p.record
 	}
 	byName, others := p.attribute()
+	var externalIPs map[netip.Addr]netip.Addr
+	if p.externalIPs != nil {
+		externalIPs = p.externalIPs()
+	}
 	next := p.record
 	next.GRPC, next.Members = others, map[string][]string{}
 	for _, m := range p.members {
 		addresses := byName[m.GetId()]
-		if address := p.addressOf(m); address != "" && !slices.Contains(addresses, address) {
-			addresses = slices.Insert(addresses, 0, address)
+		for _, address := range []string{externalAddress(p.addressOf(m), externalIPs), p.addressOf(m)} {
+			if address != "" && !slices.Contains(addresses, address) {
+				addresses = slices.Insert(addresses, 0, address)
+			}
 		}
 		addresses = addresses[:min(len(addresses), maxAddresses)]
 		next.Members[m.GetId()] = addresses
@@ -97,6 +106,16 @@ func (p planner) withMembers() kubeconfig.Record {
 		return p.record
 	}
 	return next
+}
+
+// externalAddress returns the address at which other networks reach a server's address, or "".
+func externalAddress(address string, externalIPs map[netip.Addr]netip.Addr) string {
+	own, _ := netip.ParseAddrPort(address) // An invalid address has no external IP address.
+	external, ok := externalIPs[own.Addr()]
+	if !ok {
+		return ""
+	}
+	return netip.AddrPortFrom(external, own.Port()).String()
 }
 
 // listsMembers reports whether the record has every current server, and no former server.

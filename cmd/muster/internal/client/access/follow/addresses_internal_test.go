@@ -3,6 +3,7 @@ package follow
 import (
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"net/netip"
 	"reflect"
 	"strings"
 	"testing"
@@ -115,5 +116,22 @@ func TestFirewallClosesTheGRPCPort(t *testing.T) {
 	p := planner{record: record("a:6443", "a:6443 a:6442"), members: servers("a b"), restOnly: true, probe: responding("a b")}
 	if got, want := summary(p.next(true)), "a:6443 | a:6443 b:6443"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestServersBehindNATKeepTheirExternalAddresses(t *testing.T) {
+	external := map[netip.Addr]netip.Addr{
+		netip.MustParseAddr("10.0.0.1"): netip.MustParseAddr("192.0.2.1"),
+		netip.MustParseAddr("10.0.0.2"): netip.MustParseAddr("192.0.2.2"),
+	}
+	p := planner{record: record("192.0.2.1:6443", "192.0.2.1:6443 10.0.0.1:6443"), members: servers("10.0.0.1"), probe: responding("")}
+	p.externalIPs = func() map[netip.Addr]netip.Addr { return external }
+	p.record = p.next(true)
+	if got, want := summary(p.record), "192.0.2.1:6443 | 192.0.2.1:6443 10.0.0.1:6443"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	p.members = servers("10.0.0.2")
+	if got, want := strings.Join(p.next(false).GRPC, " "), "10.0.0.2:6443 192.0.2.2:6443"; got != want {
+		t.Errorf("after a replacement: got %s, want %s", got, want)
 	}
 }

@@ -7,16 +7,20 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"net/netip"
 	"reflect"
 	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/endpoints"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
@@ -29,6 +33,9 @@ type Observation struct {
 	KubectlResponds bool
 	// RESTOnly is true if a firewall may close the servers' gRPC port to this computer.
 	RESTOnly bool
+
+	// client is the command's connection, or nil.
+	client *sdk.Client
 }
 
 // Servers updates the addresses in the entry that access was read from. It returns kubectl's new address, or "" if
@@ -40,7 +47,8 @@ func Servers(ctx context.Context, access kubeconfig.Access, seen Observation) (m
 	}
 	old := access.Entry.Record
 	probe := func(addresses []string) map[string]*x509.Certificate { return endpoints.Probe(ctx, access, addresses) }
-	next := planner{record: old, members: seen.Members, restOnly: seen.RESTOnly, probe: probe}.next(seen.KubectlResponds)
+	externalIPs := func() map[netip.Addr]netip.Addr { return readExternalIPs(ctx, access, seen.client) }
+	next := planner{record: old, members: seen.Members, restOnly: seen.RESTOnly, probe: probe, externalIPs: externalIPs}.next(seen.KubectlResponds)
 	if reflect.DeepEqual(next, old) || ctx.Err() != nil {
 		return "", ctx.Err()
 	}
@@ -60,6 +68,25 @@ func Servers(ctx context.Context, access kubeconfig.Access, seen Observation) (m
 	return moved, nil
 }
 
+// readExternalIPs returns nil after an error, and the servers then keep the addresses that are known.
+func readExternalIPs(ctx context.Context, access kubeconfig.Access, client *sdk.Client) map[netip.Addr]netip.Addr {
+	if client == nil {
+		own, err := dial(access)
+		if err != nil {
+			return nil
+		}
+		defer own.Close()
+		client = own
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	service, err := sdk.Get[*discoveryv1.EndpointSlice](ctx, client, corev1.NamespaceDefault, "kubernetes")
+	if err != nil {
+		return nil
+	}
+	return nodelink.ParseExternalIPs(service.Annotations[nodelink.ServersAnnotation])
+}
+
 // Refresh lists the servers through client, and updates the entry that access was read from. restOnly is as in
 // Observation.
 func Refresh(ctx context.Context, access kubeconfig.Access, client *sdk.Client, restOnly bool) error {
@@ -74,7 +101,7 @@ func Refresh(ctx context.Context, access kubeconfig.Access, client *sdk.Client, 
 	if err != nil {
 		return err
 	}
-	_, err = Servers(ctx, access, Observation{Members: list.GetMembers(), RESTOnly: restOnly})
+	_, err = Servers(ctx, access, Observation{Members: list.GetMembers(), RESTOnly: restOnly, client: client})
 	return err
 }
 
