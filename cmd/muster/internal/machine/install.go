@@ -98,6 +98,8 @@ func (r *run) start(ctx context.Context, m *machine) error {
 		return r.withToken(ctx, m, func(token string) error {
 			return r.step(ctx, m, "restarting", m.stopCommand()+r.installCommand(m, token))
 		})
+	case !m.needsToken() && len(m.Settings) == 0 && slices.ContainsFunc(r.machines, (*machine).awaitsSuccession):
+		return nil // The checks would only report the failed machine.
 	case !m.needsToken():
 		return r.step(ctx, m, "checking", r.installCommand(m, ""))
 	case m == r.first && r.client == nil:

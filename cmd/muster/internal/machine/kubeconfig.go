@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/machine/login"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/ssh"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/text/printable"
 	"github.com/musterhq/muster/internal/text/shell"
@@ -142,10 +143,14 @@ func (r *run) mergeKubeconfig(ctx context.Context, path string) (advice string, 
 	}
 	advice = fmt.Sprintf("The current context of %s is now %q.\n", path, merged.Context)
 	if r.tunnel != nil && !kept {
-		command := r.SSH.TunnelCommand(r.first.Destination, fmt.Sprintf("%d:localhost:%d", tunnelPort, memberaddr.RESTPort))
+		command := tunnelCommand(r.SSH, r.first.Destination)
 		advice += "This computer cannot reach the server's port 6443. Before you use kubectl or muster, open a tunnel:\n  " + command + "\n"
 	}
 	return advice, nil
+}
+
+func tunnelCommand(client ssh.Client, destination string) string {
+	return client.TunnelCommand(destination, fmt.Sprintf("%d:localhost:%d", tunnelPort, memberaddr.RESTPort))
 }
 
 // withOwnAddress keeps the load balancer through which the kubeconfig already reaches the cluster.

@@ -242,7 +242,12 @@ func (p *plan) checkUnique(m *machine) error {
 			return fmt.Errorf("another machine is also named %s: choose a name with --name, or write %s,name=NAME. "+
 				"To replace that machine, see `muster machine replace --help`", m.Name, m.Destination)
 		}
-		if other.address == m.subnet.Addr() && (other.server || !mayShare) {
+		switch {
+		case other.address != m.subnet.Addr() || (mayShare && !other.server):
+		case p.cluster.has(other.name) && !p.cluster.isUp(other.name, m.facts):
+			return fmt.Errorf("the failed machine %q also has the address %s: to take its name, role and volumes, omit the name. "+
+				"To use another name, run `muster machine remove %[1]s` first", other.name, other.address)
+		default:
 			return fmt.Errorf("machine %q also has the address %s: choose an address with --address, or write %s,address=IP",
 				other.name, other.address, m.Destination)
 		}

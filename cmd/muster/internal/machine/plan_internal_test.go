@@ -34,6 +34,8 @@ func TestPlan(t *testing.T) {
 	plain := clusterState{id: "own", hasNodes: true, peers: []peer{{name: "first", address: netip.MustParseAddr("203.0.113.1"), server: true}}}
 	encrypted := plain
 	encrypted.wireGuard = true
+	failed := plain
+	failed.peers = append(failed.peers, peer{name: "old", address: netip.MustParseAddr("203.0.113.2"), server: true, down: true})
 	for name, test := range map[string]struct {
 		cluster  clusterState
 		machines string
@@ -47,24 +49,25 @@ func TestPlan(t *testing.T) {
 		"chosen address": {machines: "a,address=10.0.0.1 10.0.0.1/24", want: "[advertise-address=10.0.0.1 name=a] []"},
 		"default route": {machines: "a 10.0.0.1/24 10.1.0.1/24", want: "[name=a] []",
 			change: func(m *machine) { m.defaultSource = netip.MustParseAddr("10.0.0.1") }},
-		"two in one subnet": {machines: "a 10.0.0.1/24; b,role=node 10.0.0.2/24 10.0.0.3/24", want: "[name=b node-ip=10.0.0.2]"},
-		"list":              {machines: "a,tls-san=[x,y],name=c 10.0.0.1/24", want: "name=c tls-san=[x,y]]"},
-		"Vagrant":           {machines: "a 10.0.2.15/24 192.168.56.1/24", want: "[advertise-address=192.168.56.1 name=a]"},
-		"shared address":    {machines: "a 10.9.0.1/24 10.0.0.1/24; b,role=node 10.9.0.1/24 10.0.0.2/24", want: "[name=b] []"},
-		"VPN":               {machines: "a 100.64.0.1/32; b 10.0.0.2/24 100.64.0.2/32", want: "[advertise-address=100.64.0.2 name=b] []"},
-		"public":            {machines: "a 2001:db8::1/64 203.0.113.1/24", want: "[name=a overlay=wireguard]"},
-		"only a server":     {machines: "a,role=server,overlay=wireguard 10.0.0.1/24", want: "name=a] []"},
-		"same name":         {machines: "a 10.0.0.1/24; a 10.0.0.2/24", want: "also named a"},
-		"same address":      {machines: "a 10.0.0.1/24; b 10.0.0.1/24", want: "also has the address"},
-		"invalid name":      {machines: "a_b 10.0.0.1/24", want: "not a valid name"},
-		"foreign address":   {machines: "a,address=203.0.113.1 10.0.0.1/24", want: "a,external-ip=203.0.113.1"},
-		"server behind NAT": {machines: "a 203.0.113.1/24; b 192.168.1.2/24", want: "b,role=node"},
-		"name in use":       {cluster: plain, machines: "first 203.0.113.2/24", want: "also named first"},
-		"unencrypted":       {cluster: plain, machines: "b 203.0.113.2/24", want: "crosses a public network"},
-		"NAT with VXLAN":    {cluster: plain, machines: "b,role=node 192.168.1.2/24", want: "needs WireGuard"},
-		"other overlay":     {cluster: plain, machines: "b,overlay=wireguard 203.0.113.2/24", want: "do not use the overlay"},
-		"two NATs":          {cluster: encrypted, machines: "b,role=node 192.168.1.2/24; c,role=node 192.168.1.2/24", want: "[name=c overlay=wireguard] []"},
-		"clock":             {machines: "a 10.0.0.1/24", change: func(m *machine) { m.clockOffset = -time.Hour }, want: "clock differs"},
+		"two in one subnet":           {machines: "a 10.0.0.1/24; b,role=node 10.0.0.2/24 10.0.0.3/24", want: "[name=b node-ip=10.0.0.2]"},
+		"list":                        {machines: "a,tls-san=[x,y],name=c 10.0.0.1/24", want: "name=c tls-san=[x,y]]"},
+		"Vagrant":                     {machines: "a 10.0.2.15/24 192.168.56.1/24", want: "[advertise-address=192.168.56.1 name=a]"},
+		"shared address":              {machines: "a 10.9.0.1/24 10.0.0.1/24; b,role=node 10.9.0.1/24 10.0.0.2/24", want: "[name=b] []"},
+		"VPN":                         {machines: "a 100.64.0.1/32; b 10.0.0.2/24 100.64.0.2/32", want: "[advertise-address=100.64.0.2 name=b] []"},
+		"public":                      {machines: "a 2001:db8::1/64 203.0.113.1/24", want: "[name=a overlay=wireguard]"},
+		"only a server":               {machines: "a,role=server,overlay=wireguard 10.0.0.1/24", want: "name=a] []"},
+		"same name":                   {machines: "a 10.0.0.1/24; a 10.0.0.2/24", want: "also named a"},
+		"same address":                {machines: "a 10.0.0.1/24; b 10.0.0.1/24", want: "also has the address"},
+		"invalid name":                {machines: "a_b 10.0.0.1/24", want: "not a valid name"},
+		"foreign address":             {machines: "a,address=203.0.113.1 10.0.0.1/24", want: "a,external-ip=203.0.113.1"},
+		"server behind NAT":           {machines: "a 203.0.113.1/24; b 192.168.1.2/24", want: "b,role=node"},
+		"name in use":                 {cluster: plain, machines: "first 203.0.113.2/24", want: "also named first"},
+		"address of a failed machine": {cluster: failed, machines: "new 203.0.113.2/24", want: "muster machine remove old"},
+		"unencrypted":                 {cluster: plain, machines: "b 203.0.113.2/24", want: "crosses a public network"},
+		"NAT with VXLAN":              {cluster: plain, machines: "b,role=node 192.168.1.2/24", want: "needs WireGuard"},
+		"other overlay":               {cluster: plain, machines: "b,overlay=wireguard 203.0.113.2/24", want: "do not use the overlay"},
+		"two NATs":                    {cluster: encrypted, machines: "b,role=node 192.168.1.2/24; c,role=node 192.168.1.2/24", want: "[name=c overlay=wireguard] []"},
+		"clock":                       {machines: "a 10.0.0.1/24", change: func(m *machine) { m.clockOffset = -time.Hour }, want: "clock differs"},
 		"cloud": {machines: "a 10.0.0.1/24", want: "external-ip=203.0.113.1 name=a overlay=wireguard]",
 			change: func(m *machine) { m.translated = netip.MustParseAddr("203.0.113.1") }},
 		"member": {cluster: plain, machines: "a 203.0.113.1/24", want: "[] []",
@@ -92,6 +95,19 @@ func TestInvalidTargets(t *testing.T) {
 	for _, text := range []string{"", "-v", "a,b", "a:22", "a,role=worker", "a,address=b", "a,join=x", "a,name=", "a,name=b\nc"} {
 		if _, err := ParseTarget(text, nil); err == nil {
 			t.Errorf("%q is accepted", text)
+		}
+	}
+}
+
+func TestServerWhoseNodeWasDeleted(t *testing.T) {
+	for _, test := range []struct {
+		byDefault, want Role
+		hasVolumes      bool
+	}{{Both, Both, false}, {Node, Both, true}, {Node, Server, false}} {
+		m := &machine{Target: Target{Role: test.byDefault}, hasDefaultRole: true, succession: &succession{Name: "a", Role: Server}}
+		m.inheritRole(test.hasVolumes)
+		if m.Role != test.want || (m.Role == Server) != (len(m.succession.warnings) > 0) {
+			t.Errorf("%+v: got %s with %q", test, m.Role, m.succession.warnings)
 		}
 	}
 }

@@ -130,15 +130,18 @@ func (r *run) planSuccession(ctx context.Context, m *machine) error {
 		return fmt.Errorf("another machine now runs as %s: choose a name with --name", s.Name)
 	}
 	m.Name = s.Name
-	if m.hasDefaultRole && m.member == nil {
-		m.Role = s.Role
-	}
 	volumes, err := m.missingVolumes(ctx, r, s.Name)
 	if err != nil {
 		return err
 	}
+	m.inheritRole(len(volumes) > 0)
 	if len(volumes) > 0 && m.Role == Server {
 		return fmt.Errorf("%s had local volumes, but would have no node: run `muster machine remove %[1]s` first", s.Name)
+	}
+	if len(volumes) > 0 {
+		if err := r.connectToBackups(ctx); err != nil {
+			return err
+		}
 	}
 	s.lost, err = lostvolume.Choose(ctx, r.client, volumes)
 	if err == nil && !r.AcceptLoss {
@@ -152,6 +155,22 @@ func (r *run) planSuccession(ctx context.Context, m *machine) error {
 		s.warnings = append(s.warnings, fmt.Sprintf("Warning: the host path %s is not restored: see `muster backup host-path restore --help`.", path.GetHostPath()))
 	}
 	return err
+}
+
+// inheritRole gives a blank machine its predecessor's role, unless the user has chosen a role. A server without a Node may
+// have had one, which an administrator has deleted: its volumes show that, and so does the default role of init.
+func (m *machine) inheritRole(hasVolumes bool) {
+	s := m.succession
+	switch {
+	case !m.hasDefaultRole || m.member != nil:
+	case s.Role != Server:
+		m.Role = s.Role
+	case hasVolumes || m.Role == Both:
+		m.Role = Both
+	default:
+		m.Role = Server
+		s.warnings = append(s.warnings, "The cluster has no Node "+s.Name+", so the machine runs no pods. To run pods too, use --role both.")
+	}
 }
 
 // missingVolumes returns the volumes of a node whose data is not on the machine. An uninstallation keeps that data, and so
@@ -175,15 +194,18 @@ func (m *machine) missingVolumes(ctx context.Context, r *run, node string) ([]*c
 // withoutPredecessors returns the cluster as it is after the reinstalled machines have freed their names.
 func (c clusterState) withoutPredecessors(machines []*machine) clusterState {
 	c.peers = slices.DeleteFunc(slices.Clone(c.peers), func(p peer) bool {
-		return slices.ContainsFunc(machines, func(m *machine) bool { return m.member == nil && m.succession != nil && m.Name == p.name })
+		return slices.ContainsFunc(machines, func(m *machine) bool { return m.awaitsSuccession() && m.Name == p.name })
 	})
 	return c
 }
 
+// awaitsSuccession reports whether the machine has not yet taken its predecessor's name.
+func (m *machine) awaitsSuccession() bool { return m.member == nil && m.succession != nil }
+
 func (r *run) printRepairs() {
 	for _, m := range r.machines {
 		if s := m.succession; s != nil {
-			title := fmt.Sprintf("%s takes the place of %s, whose data it does not have. The former identity is revoked.", m.Destination, s.Name)
+			title := fmt.Sprintf("%s joins as %s, without the former machine's data. The former identity is revoked.", m.Destination, s.Name)
 			r.printPlan(title, slices.Concat(s.lost.Describe(), s.warnings))
 		}
 	}
@@ -194,7 +216,7 @@ func (r *run) confirmRepairs(always bool) error {
 	r.printRepairs()
 	isDoubtful := slices.ContainsFunc(r.machines, func(m *machine) bool { return m.succession != nil && !m.succession.isCertain })
 	if isDoubtful {
-		_, _ = fmt.Fprintln(r.Out, "If the former machine may still return with its data, give the new machine another name with --name instead.")
+		_, _ = fmt.Fprintln(r.Out, "If the former machine may still return with its data, give the new machine another name (--name) and address instead.")
 	}
 	if r.DryRun || (!isDoubtful && !always) {
 		return nil

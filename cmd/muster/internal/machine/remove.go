@@ -3,19 +3,23 @@ package machine
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/nodeclient"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	"github.com/musterhq/muster/cmd/muster/internal/machine/departure"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/login"
+	"github.com/musterhq/muster/cmd/muster/internal/machine/lostvolume"
 	"github.com/musterhq/muster/internal/text/printable"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 )
 
 // Drain has the user's choices for the pods of a machine that leaves.
@@ -63,6 +67,9 @@ func (r *run) planDepartures(ctx context.Context, expect func(*departure.Cluster
 	var names []string
 	for _, l := range r.leavers {
 		names = append(names, l.name)
+	}
+	if err := r.connectToBackups(ctx); err != nil {
+		return err
 	}
 	cluster, err := departure.Survey(ctx, r.client, names...)
 	if err != nil {
@@ -140,6 +147,9 @@ func (r *run) remove(ctx context.Context, l *leaver, to string) error {
 		return err
 	}
 	r.gather(ctx, l.Lost, to)
+	if l.Member != nil {
+		r.adviseOnOwnAddress(ctx, l.name)
+	}
 	if l.host != nil {
 		r.updateKubeconfig(ctx, l.name)
 		_, _ = fmt.Fprintf(r.Out, "%s is removed.\n", l.name)
@@ -168,10 +178,11 @@ func (r *run) removeServer(ctx context.Context, l *leaver) error {
 		return nil
 	}
 	if !departure.IsUnreachable(l.Member) {
-		if err := r.copyImages(ctx, l.name); err != nil {
+		// The kubeconfig may name only the server that leaves.
+		if err := r.reconnect(ctx, func(name string) bool { return name != l.name }); err != nil {
 			return err
 		}
-		if err := r.avoid(ctx, l); err != nil {
+		if err := r.copyImages(ctx, l.name); err != nil {
 			return err
 		}
 	}
@@ -181,6 +192,26 @@ func (r *run) removeServer(ctx context.Context, l *leaver) error {
 	}
 	r.updateKubeconfig(ctx)
 	return nil
+}
+
+// adviseOnOwnAddress names the tunnel or load balancer in the kubeconfig, which may still forward to a removed server.
+func (r *run) adviseOnOwnAddress(ctx context.Context, removed string) {
+	list, err := r.members(ctx)
+	access, loadErr := r.access.Reload()
+	if err != nil || loadErr != nil || access.Entry == nil {
+		return
+	}
+	if follow.HasOwnAddress(access.Entry, list.GetMembers()) {
+		_, _ = fmt.Fprintf(r.Out, "kubectl uses %s. If that address forwards to %s, point it at the other servers.\n", access.Entry.Server, removed)
+	}
+	i := slices.IndexFunc(list.GetMembers(), isHealthy)
+	if i < 0 || access.Entry.Server != "https://"+memberaddr.Join("localhost", tunnelPort) {
+		return
+	}
+	name := list.GetMembers()[i].GetId()
+	if at, err := login.Find(access, name, r.cluster.address(name)); err == nil {
+		_, _ = fmt.Fprintf(r.Out, "If your SSH tunnel ends at %s, close the tunnel and open another:\n  %s\n", removed, tunnelCommand(login.Client(r.SSH, at), at.Destination))
+	}
 }
 
 // retireNode also recovers the volumes that could not move.
@@ -209,23 +240,52 @@ func (r *run) copyImages(ctx context.Context, name string) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, departure.ErrOldServer), r.Drain.Force && ctx.Err() == nil:
+	case r.Drain.Force && ctx.Err() == nil:
 		r.warn(fmt.Sprintf("the other servers may lack images: %v", err))
 		return nil
 	}
 	return fmt.Errorf("%w\nIf an image is lost on all servers, push it again, or remove it with `muster image remove`. To remove the server anyway, add --force", err)
 }
 
-// avoid reconnects to the servers that remain, because the kubeconfig may name only the server that leaves.
-func (r *run) avoid(ctx context.Context, l *leaver) error {
+// connectToBackups reconnects to a server that can read the newest backup. That matters if each server has its own
+// directory, because a server lists and restores only the backups at its own destination.
+func (r *run) connectToBackups(ctx context.Context) error {
+	status, err := backupclient.Call(ctx, "read the backup status", backupv1.NewBackupServiceClient(r.client.Conn()).GetStatus, &backupv1.GetStatusRequest{})
+	if err != nil {
+		return err
+	}
+	servers := lostvolume.BackupServers(status.GetPlaces(), r.cluster.isHealthyServer)
+	if len(servers) == 0 {
+		return nil
+	}
+	return r.reconnect(ctx, func(name string) bool { return slices.Contains(servers, name) })
+}
+
+// externalIP returns the address at which other networks reach a server behind NAT, or "".
+func (c clusterState) externalIP(name string) string {
+	for _, p := range c.peers {
+		if p.name == name && p.external.IsValid() {
+			return p.external.String()
+		}
+	}
+	return ""
+}
+
+func (c clusterState) isHealthyServer(name string) bool {
+	return slices.ContainsFunc(c.peers, func(p peer) bool { return p.name == name && p.healthy })
+}
+
+// reconnect connects to the healthy servers that are wanted, if this computer can choose its server.
+func (r *run) reconnect(ctx context.Context, isWanted func(name string) bool) error {
 	list, err := r.members(ctx)
 	if err != nil {
 		return err
 	}
 	var addresses, names []string
 	for _, m := range list.GetMembers() {
-		if m.GetId() != l.name && isHealthy(m) && m.GetRestAddress() != "" {
+		if isWanted(m.GetId()) && isHealthy(m) && m.GetRestAddress() != "" {
 			addresses = append(addresses, m.GetRestAddress())
+			addresses = appendAddress(addresses, r.cluster.externalIP(m.GetId()), memberaddr.RESTPort)
 			names = append(names, m.GetId())
 		}
 	}

@@ -3,22 +3,20 @@ package departure
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	"github.com/musterhq/muster/internal/text/printable"
 )
 
 // maxResponse limits the registry's error, in bytes.
 const maxResponse = 64 << 10
 
-// ErrOldServer means that a server is too old to confirm that it has all images.
-var ErrOldServer = errors.New("a server is older than v0.6.0, and fetches images only in the background")
-
-// CopyImages returns when every running server has all images of the built-in registry.
+// CopyImages returns when every running server has all images of the built-in registry. If a server is older than
+// v0.6.0, it returns when the server of access has all tagged images.
 func CopyImages(ctx context.Context, access kubeconfig.Access) error {
 	client, err := access.HTTPClient(ctx)
 	if err != nil {
@@ -38,7 +36,7 @@ func CopyImages(ctx context.Context, access kubeconfig.Access) error {
 	case http.StatusNoContent:
 		return nil
 	case http.StatusNotFound:
-		return ErrOldServer
+		return image.NewRegistry(ctx, request.URL.Host, client.Transport).FetchTagged(ctx)
 	}
 	var body struct {
 		Errors []struct {

@@ -168,6 +168,9 @@ func (c *Cluster) planServer(d *Departure) error {
 	if d.Member == nil {
 		return nil
 	}
+	if len(c.members) == 1 && len(c.leaving) > 1 {
+		return errors.New("no server would remain, so the cluster would be lost: omit a server. To delete the cluster, run `muster uninstall` on each machine")
+	}
 	if len(c.members) == 1 {
 		return fmt.Errorf("%s is the only server, so the cluster would be lost: use `muster machine replace %[1]s NEW`, or run `muster uninstall` on the machine", d.Name)
 	}

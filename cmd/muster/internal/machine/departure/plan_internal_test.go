@@ -30,9 +30,10 @@ func TestPlanServer(t *testing.T) {
 		{"a b c", "a", "Add another server"},
 		{"a b c!", "a", "would lose quorum"},
 		{"a b c!", "c a", "Without a, the cluster has 1 voter"},
-		{"a b c", "a b c", "only server"},
+		{"a b c", "a b c", "no server would remain"},
 	} {
 		c := servers(test.servers)
+		c.leaving = strings.Fields(test.leaving)
 		got := ""
 		for name := range strings.FieldsSeq(test.leaving) {
 			d := c.departure(Request{Name: name})

@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/text/printable"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -66,6 +67,25 @@ func On(ctx context.Context, client *sdk.Client, node string) (volumes []*corev1
 		}
 	}
 	return volumes, nil
+}
+
+// BackupServers returns the healthy servers that read the destination with the newest backup of volumes. It returns nil
+// if all servers have the same destination, or if there is no such backup.
+func BackupServers(places []*backupv1.Place, isHealthy func(server string) bool) (servers []string) {
+	if len(places) < 2 {
+		return nil
+	}
+	var newest time.Time
+	for _, place := range places {
+		healthy := slices.DeleteFunc(slices.Clone(place.GetServers()), func(server string) bool { return !isHealthy(server) })
+		for _, file := range place.GetFiles() {
+			taken := file.GetTaken().AsTime()
+			if len(healthy) > 0 && file.GetVolumes() > 0 && taken.After(newest) {
+				servers, newest = healthy, taken
+			}
+		}
+	}
+	return servers
 }
 
 // Choose finds the newest source of each volume, and changes nothing.

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
+	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 )
 
@@ -42,5 +43,19 @@ func TestSources(t *testing.T) {
 	}
 	if err := plan[:3].Check(); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestBackupServers(t *testing.T) {
+	place := func(server string, age time.Duration, volumes uint32) *backupv1.Place {
+		return &backupv1.Place{Servers: []string{server}, Files: []*backupv1.File{{Taken: timestamppb.New(time.Now().Add(-age)), Volumes: volumes}}}
+	}
+	places := []*backupv1.Place{place("new", 0, 0), place("dead", time.Minute, 1), place("recent", time.Hour, 1), place("old", 2*time.Hour, 1)}
+	isHealthy := func(server string) bool { return server != "dead" }
+	if got := strings.Join(BackupServers(places, isHealthy), " "); got != "recent" {
+		t.Errorf("got %q", got)
+	}
+	if got := BackupServers(places[3:], isHealthy); got != nil {
+		t.Errorf("with one destination: got %q", got)
 	}
 }
