@@ -135,3 +135,15 @@ func TestServersBehindNATKeepTheirExternalAddresses(t *testing.T) {
 		t.Errorf("after a replacement: got %s, want %s", got, want)
 	}
 }
+
+func TestTunnelAdviceNamesOnlyServers(t *testing.T) {
+	tunnel := record("localhost:7443", "localhost:7443 a:6443")
+	if got := tunnelAdvice(tunnel); got != "" {
+		t.Errorf("without logins: got %q", got)
+	}
+	tunnel.Members = map[string][]string{"a": {"a:6443"}}
+	tunnel.Logins = map[string]kubeconfig.Login{"a": {Destination: "pi@a"}, "node": {Destination: "pi@node"}}
+	if got := tunnelAdvice(tunnel); !strings.HasSuffix(got, "a current server: pi@a.\n") {
+		t.Errorf("got %q", got)
+	}
+}

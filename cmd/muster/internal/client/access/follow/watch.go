@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -158,12 +159,31 @@ func hasLeader(list *clusterv1.ListMembersResponse) bool {
 // explainSilence gives the remedy for a kubeconfig whose servers may all be gone.
 func (w *Watch) explainSilence(notes io.Writer, err error) {
 	isSilent := status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded
-	if !isSilent || w.reached.Load() || w.first != nil || isLoopback(w.access.GRPC[0]) {
+	if !isSilent || w.reached.Load() || w.first != nil {
+		return
+	}
+	if isLoopback(w.access.GRPC[0]) {
+		_, _ = fmt.Fprint(notes, tunnelAdvice(w.access.Entry.Record))
 		return
 	}
 	_, _ = fmt.Fprintf(notes, "No server responds at %s. To check the machines over SSH, run `muster machine doctor`.\n"+
 		"If the servers were replaced or have new addresses, `muster machine init USER@SERVER` with a current server updates the kubeconfig.\n",
 		strings.Join(w.access.GRPC, ", "))
+}
+
+// tunnelAdvice names the servers at which the tunnel of `muster machine init` can end. It is empty for other records.
+func tunnelAdvice(record kubeconfig.Record) string {
+	var destinations []string
+	for _, name := range slices.Sorted(maps.Keys(record.Members)) {
+		if at, ok := record.Logins[name]; ok {
+			destinations = append(destinations, at.Destination)
+		}
+	}
+	if len(destinations) == 0 || !isLoopback(kubectlAddress(record)) {
+		return ""
+	}
+	return fmt.Sprintf("No server responds at %s. Check that your SSH tunnel is open, and ends at a current server: %s.\n",
+		kubectlAddress(record), strings.Join(destinations, ", "))
 }
 
 func (w *Watch) updateCredentials(ctx context.Context, access kubeconfig.Access, list *clusterv1.ListMembersResponse, notes io.Writer) {
