@@ -25,7 +25,8 @@ func TestLostQuorumIsReportedAlone(t *testing.T) {
 		t.Helper()
 		for _, flags := range []string{"", "--namespace default"} {
 			out := first.Must(t, "! muster status "+flags, "cannot reach server2 and server3", "Reachable: server1", "muster server recover", "found 1 problem")
-			if t.Log(out); strings.Contains(out, "broken") {
+			t.Log(out)
+			if strings.Contains(out, "broken") {
 				t.Errorf("the status has a stale problem:\n%s", out)
 			}
 		}

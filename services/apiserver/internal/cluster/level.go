@@ -54,7 +54,7 @@ func (s *Service) raiseLevel(ctx context.Context) {
 	if after <= 0 || level <= view.Level() || s.clock.Left(since, after) > 0 {
 		return
 	}
-	if unfinished, finished := upgradeOf(view); unfinished != "" || !finished.IsZero() && s.clock.Left(finished, after) > 0 {
+	if unfinished, finished := upgradeOf(view); unfinished != "" || (!finished.IsZero() && s.clock.Left(finished, after) > 0) {
 		return
 	}
 	if _, err := s.config.Replica.RaiseLevel(ctx, level); err != nil {

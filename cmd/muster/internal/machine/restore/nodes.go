@@ -27,7 +27,8 @@ func Hold(settings map[string]string) {
 	own := strings.Split(strings.Trim(settings[taintsKey], "[] "), ",")
 	var taints []string
 	for _, taint := range own {
-		if taint = strings.Trim(taint, ` "'`); taint != "" {
+		taint = strings.Trim(taint, ` "'`)
+		if taint != "" {
 			taints = append(taints, taint)
 		}
 	}
