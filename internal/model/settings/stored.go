@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/level"
 )
 
@@ -87,7 +88,7 @@ func Read(set, files Objects) Stored {
 			continue
 		}
 		var record Server
-		if json.Unmarshal([]byte(value), &record) == nil { // The server replaces a damaged record.
+		if bounded.UnmarshalJSON([]byte(value), &record) == nil { // The server replaces a damaged record.
 			s.Servers[server] = record
 		}
 	}

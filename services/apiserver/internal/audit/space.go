@@ -22,8 +22,8 @@ func (f *expiringFile) giveWay() error {
 		if err := unix.Statfs(filepath.Dir(f.Filename), &disk); err != nil {
 			return err
 		}
-		capacity := int64(disk.Blocks-disk.Bfree+disk.Bavail) * int64(disk.Bsize)
-		if int64(disk.Bavail)*int64(disk.Bsize) >= f.eviction.AuditFloor(capacity) {
+		capacity := int64((disk.Blocks - disk.Bfree + disk.Bavail) * uint64(disk.Bsize))
+		if int64(disk.Bavail*uint64(disk.Bsize)) >= f.eviction.AuditFloor(capacity) {
 			break
 		}
 		f.logger.Warn("the disk is nearly full; deleting the oldest audit log file: set audit-log-maxbackup or audit-log-maxage", "path", file.path)
