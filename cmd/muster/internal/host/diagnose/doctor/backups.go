@@ -30,6 +30,11 @@ func evaluateBackups(b *health.Backups) Finding {
 	switch {
 	case b == nil:
 		return Finding{}
+	case b.Waiting:
+		return Finding{
+			Status: Warning, Detail: "Some PVCs have no volume yet, as during a restore, so new backups lack their data.",
+			Remedy: "Keep the older backups while muster backup lists such a PVC.",
+		}
 	case b.Status != health.OK:
 		return Finding{Status: Warning, Detail: "Backups are failing: " + strings.TrimSuffix(b.Detail, ".") + ".", Remedy: "Fix the cause, then try again: muster backup now. To change the destination or its credentials: muster backup setup"}
 	case b.Unfetched:

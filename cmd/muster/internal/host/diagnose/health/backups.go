@@ -22,6 +22,8 @@ type Backups struct {
 	Check
 	// Unfetched is true if backups exist but their recovery key has never been fetched.
 	Unfetched bool
+	// Waiting is true if the only warning is about PVCs that wait for their data.
+	Waiting bool `json:"-"`
 }
 
 // QueryBackups queries a server at host, or on this machine if host is empty. It returns false if the server
@@ -61,11 +63,13 @@ func EvaluateBackups(status *backupv1.GetStatusResponse, server string) (Backups
 	}
 	if detached := withoutVolume(status); len(detached) > 0 {
 		b.Status = Warning
+		b.Waiting = true
 		b.Detail += fmt.Sprintf("; new backups lack the data of %d PVC(s) without a PersistentVolume, such as %s: see `muster backup`",
 			len(detached), detached[0])
 	}
 	if problem := cmp.Or(place.GetProblem(), place.GetFallback()); problem != "" {
 		b.Status, b.Detail = Warning, problem
+		b.Waiting = false
 	}
 	return b, true
 }
