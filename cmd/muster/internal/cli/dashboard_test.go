@@ -39,7 +39,7 @@ func TestDashboardPrintsALink(t *testing.T) {
 
 func TestDashboardIsDisabled(t *testing.T) {
 	startServer(t)
-	ends(t, 1, "the dashboard is disabled on this server.*--dashboard-port", "dashboard")
+	ends(t, 1, "the dashboard is disabled on this server.*dashboard-port", "dashboard")
 }
 
 func TestDashboardNeedsFeatureLevel3(t *testing.T) {

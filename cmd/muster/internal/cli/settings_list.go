@@ -22,7 +22,7 @@ type settingRow struct {
 	Key string `json:"key"`
 	// Value is the digest of a file's content.
 	Value string `json:"value"`
-	// Source is cluster, file or default.
+	// Source is cluster, file, copied or default.
 	Source string `json:"source"`
 	// Servers is empty if the value applies to all servers.
 	Servers []string `json:"servers,omitempty"`
@@ -39,7 +39,7 @@ func listSettings(ctx context.Context, _ kubeconfig.Access, client *sdk.Client) 
 
 // settingRows omits the unset parts of the backup destination.
 func settingRows(stored settings.Stored) (rows []settingRow) {
-	sources := map[settings.Source]string{settings.Administrator: "cluster", settings.Flag: "file", settings.Copy: "file", settings.Default: "default"}
+	sources := map[settings.Source]string{settings.Administrator: "cluster", settings.Flag: "file", settings.Copy: "copied", settings.Default: "default"}
 	for _, key := range settings.Keys() {
 		uses := stored.Uses(key)
 		for _, use := range uses {
