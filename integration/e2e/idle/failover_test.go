@@ -5,7 +5,6 @@ package idle_test
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -84,7 +83,7 @@ func BenchmarkFailover(b *testing.B) {
 func (c *cluster) failover(b *testing.B, f fault) time.Duration {
 	b.Helper()
 	// The fault occurs at a random point between renewals.
-	time.Sleep(max(time.Until(c.repaired.Add(heartbeatsResume)), 0) + rand.N(3*time.Second))
+	time.Sleep(max(time.Until(c.repaired.Add(heartbeatsResume)), 0) + c.below(3*time.Second))
 	start, survivor, repair := f(b, c)
 	survivor.Must(b, scheduled)
 	var took time.Duration
@@ -119,7 +118,7 @@ func (c *cluster) leader(b *testing.B) (leader, other *machines.Machine) {
 	holder := c.holder(b, "kube-controller-manager")
 	i := slices.IndexFunc(c.servers, func(m *machines.Machine) bool { return m.Name == holder })
 	c.servers[i].Wait(b, "muster member transfer "+holder)
-	time.Sleep(time.Second + rand.N(time.Second))
+	time.Sleep(time.Second + c.below(time.Second))
 	return c.servers[i], c.servers[(i+1)%len(c.servers)]
 }
 
@@ -149,6 +148,11 @@ func killStandaloneScheduler(b *testing.B, c *cluster) (time.Time, *machines.Mac
 		server.Must(b, machines.Admin+`kubectl patch lease -n kube-system kube-scheduler -p '{"spec": {"holderIdentity": "nobody", "leaseDurationSeconds": 1}}'`)
 		time.Sleep(3 * time.Second)
 	}
-	time.Sleep(heartbeatsResume + rand.N(time.Second))
+	time.Sleep(heartbeatsResume + c.below(time.Second))
 	return inject(b, m, "scheduler", "kill -9 $pid"), server, func() { m.Crash(b) }
+}
+
+// below returns a random duration that is shorter than limit.
+func (c *cluster) below(limit time.Duration) time.Duration {
+	return time.Duration(c.random.Int64N(int64(limit)))
 }

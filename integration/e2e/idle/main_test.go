@@ -6,6 +6,7 @@ package idle_test
 import (
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/musterhq/muster/integration/bench/report"
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/integration/framework/machines"
+	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
@@ -44,6 +46,7 @@ type cluster struct {
 	site    *machines.Site
 	servers []*machines.Machine
 	disks   []machines.Disk
+	random  *rand.Rand
 	// schedulers counts the machines of standalone schedulers.
 	schedulers int
 	// repaired is when the last server joined or was repaired.
@@ -52,7 +55,7 @@ type cluster struct {
 
 func newCluster(t testing.TB, v version, servers int) *cluster {
 	t.Helper()
-	c := &cluster{version: v, site: machines.New(t)}
+	c := &cluster{version: v, site: machines.New(t), random: randtest.New(t)}
 	for range servers {
 		c.addServer(t)
 	}

@@ -151,7 +151,7 @@ func checkWords(words []string) error {
 			if flagOf(c, func(flags *pflag.FlagSet) *pflag.Flag { return flags.ShorthandLookup(name[1:2]) }) == nil {
 				return fmt.Errorf("no flag %s", name)
 			}
-		case strings.HasSuffix(c.Use, " VERSION") && (word == "VERSION" || word[0] >= '0' && word[0] <= '9'): // no command below it
+		case strings.HasSuffix(c.Use, " VERSION") && (word == strings.ToUpper(word) || strings.ContainsAny(word, "/0123456789")): // a version, a placeholder or a file
 		case strings.Contains(c.Use, "[ID ") && strings.ContainsAny(word, "/0123456789"): // an ID or an object
 		case strings.Contains(c.Use, "| KIND |") && word == "applications":
 		case c.HasSubCommands() && (i == 0 || !strings.HasPrefix(words[i-1], "-")): // no flag's value

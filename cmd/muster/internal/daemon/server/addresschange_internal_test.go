@@ -146,9 +146,10 @@ func TestNewClusterNamesItsKubeconfig(t *testing.T) {
 }
 
 // A host that is renamed keeps its server. A copy of the machine, which has another address,
-// is no second one of the same name.
+// is no second one of the same name. The addresses must be outside the subnets of the host that runs the test,
+// because a server replaces a lost address in such a subnet.
 func TestServerOfARenamedHost(t *testing.T) {
-	identity := Identity{DataDir: filepath.Join(t.TempDir(), "server"), Name: "name-before", AdvertiseAddress: "192.0.2.1", ClusterName: "c"}
+	identity := Identity{DataDir: filepath.Join(t.TempDir(), "server"), Name: "name-before", AdvertiseAddress: "198.51.100.1", ClusterName: "c"}
 	if err := identity.Init(); err != nil {
 		t.Fatal(err)
 	}
@@ -158,13 +159,13 @@ func TestServerOfARenamedHost(t *testing.T) {
 		m, err := reuseToken.ensure(t.Context(), slog.New(slog.DiscardHandler), "", false)
 		return m.Name, err
 	}
-	if name, err := start("", "192.0.2.1"); err != nil || name != "name-before" {
+	if name, err := start("", "198.51.100.1"); err != nil || name != "name-before" {
 		t.Errorf("renamed: %q, %v", name, err)
 	}
-	if _, err := start("", "192.0.2.2"); err == nil || !strings.Contains(err.Error(), "if this machine is a clone") {
+	if _, err := start("", "198.51.100.2"); err == nil || !strings.Contains(err.Error(), "if this machine is a clone") {
 		t.Errorf("copied: %v", err)
 	}
-	if _, err := start("another", "192.0.2.1"); err == nil || !strings.Contains(err.Error(), "use --name name-before") {
+	if _, err := start("another", "198.51.100.1"); err == nil || !strings.Contains(err.Error(), "use --name name-before") {
 		t.Errorf("another name was given: %v", err)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/internal/testing/randtest"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry"
 )
@@ -363,8 +364,7 @@ func TestARestoreBringsImagesBackAndMovesNoTag(t *testing.T) {
 
 // Three projects build, while a load balancer spreads their requests, and administrators prune.
 func TestManyBuildsBesideCollections(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := randtest.Seed(t)
 	inCluster(t, 3, func(c *cluster) {
 		var projects sync.WaitGroup
 		revisions := make([][]content, 3)
