@@ -83,6 +83,9 @@ func (o observer) Handle(ctx context.Context, record slog.Record) error {
 	return o.Handler.Handle(ctx, record)
 }
 
+// Unwrap lets a support dump find the recent lines of the log.
+func (o observer) Unwrap() slog.Handler { return o.Handler }
+
 func (o observer) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return observer{o.Handler.WithAttrs(attrs), o.suspect}
 }

@@ -28,12 +28,19 @@ type Recent struct {
 	ordinary, warnings ring
 }
 
-// RecentOf returns a logger's last lines, or nil if the logger does not derive from New.
+// RecentOf returns a logger's last lines, or nil if the logger does not derive from New. A handler that wraps
+// another needs the method Unwrap.
 func RecentOf(logger *slog.Logger) *Recent {
-	if h, ok := logger.Handler().(recentHandler); ok {
-		return h.recent
+	for handler := logger.Handler(); ; {
+		switch h := handler.(type) {
+		case recentHandler:
+			return h.recent
+		case interface{ Unwrap() slog.Handler }:
+			handler = h.Unwrap()
+		default:
+			return nil
+		}
 	}
-	return nil
 }
 
 // Lines returns the lines, oldest first.
