@@ -10,6 +10,9 @@ export interface Methods {
   'muster.alerts.v1.AlertService/RemoveSilence': [alerts.RemoveSilenceRequest, alerts.RemoveSilenceResponse]
   'muster.backup.v1.BackupService/GetStatus': [backup.GetStatusRequest, backup.GetStatusResponse]
   'muster.backup.v1.BackupService/RequestBackup': [backup.RequestBackupRequest, backup.RequestBackupResponse]
+  'muster.backup.v1.BackupService/Configure': [backup.ConfigureRequest, backup.ConfigureResponse]
+  'muster.backup.v1.BackupService/GetKey': [backup.GetKeyRequest, backup.GetKeyResponse]
+  'muster.backup.v1.BackupService/ConfirmKey': [backup.ConfirmKeyRequest, backup.ConfirmKeyResponse]
   'muster.cluster.v1.ClusterService/CreateToken': [cluster.CreateTokenRequest, cluster.CreateTokenResponse]
   'muster.cluster.v1.ClusterService/TransferLeadership': [cluster.TransferLeadershipRequest, cluster.TransferLeadershipResponse]
   'muster.history.v1.HistoryService/ListChanges': [history.ListChangesRequest, history.ListChangesResponse]
@@ -187,6 +190,28 @@ export declare namespace alerts {
 }
 
 export declare namespace backup {
+  type ConfigureRequest = {
+    destination?: backup.Destination
+    dryRun: boolean
+  }
+  type ConfigureResponse = {
+    tested: string[]
+    warnings: string[]
+    previous: string[]
+  }
+  type ConfirmKeyRequest = {
+    keyId: string
+  }
+  type ConfirmKeyResponse = Record<string, never>
+  type Destination = {
+    location: string
+    endpoint: string
+    region: string
+    addressing: string
+    credentials: string
+    credentialChain: boolean
+    ca: string
+  }
   type File = {
     name: string
     taken?: string
@@ -195,6 +220,14 @@ export declare namespace backup {
     trialError: string
     volumes: number
     volumesSize: string
+  }
+  type GetKeyRequest = {
+    replace: boolean
+  }
+  type GetKeyResponse = {
+    keys: string[]
+    keyId: string
+    clusterId: string
   }
   type GetStatusRequest = {
     volumes: boolean

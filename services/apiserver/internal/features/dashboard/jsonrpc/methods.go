@@ -31,7 +31,7 @@ func Methods() []protoreflect.MethodDescriptor {
 		}
 	}
 	add(alertsv1.File_muster_alerts_v1_alerts_proto)
-	add(backupv1.File_muster_backup_v1_backup_proto, "GetStatus", "RequestBackup")
+	add(backupv1.File_muster_backup_v1_backup_proto, "GetStatus", "RequestBackup", "Configure", "GetKey", "ConfirmKey")
 	add(clusterv1.File_muster_cluster_v1_cluster_proto, "CreateToken", "TransferLeadership")
 	add(historyv1.File_muster_history_v1_history_proto)
 	add(logsv1.File_muster_logs_v1_logs_proto)
