@@ -542,6 +542,7 @@ export declare namespace project {
     force: boolean
     resume: boolean
     revision: number
+    services: string[]
   }
   type ActResponse = {
     event?: project.Event
@@ -606,6 +607,15 @@ export declare namespace project {
     progress?: project.Progress
     warning: string
     result?: project.Result
+  }
+  type Failure = {
+    service: string
+    cause: string
+    explanation: string
+    nextStep: string
+    logLines: string[]
+    previousRuns: boolean
+    actions: view.Action[]
   }
   type GetInputRequest = {
     kind: project.Kind
@@ -673,6 +683,7 @@ export declare namespace project {
     hostKeys: project.HostKey[]
     deployed: boolean
     restore?: project.Restore
+    failure?: project.Failure
   }
   type TakeSnapshotRequest = {
     namespace: string
@@ -897,6 +908,14 @@ export declare namespace undo {
 }
 
 export declare namespace view {
+  type Action = {
+    kind: view.ActionKind
+    target?: view.Reference
+    part: string
+    revision: number
+    command: string
+  }
+  type ActionKind = 'ACTION_KIND_UNSPECIFIED' | 'ACTION_KIND_OPEN' | 'ACTION_KIND_EXPLAIN' | 'ACTION_KIND_LOGS' | 'ACTION_KIND_EDIT' | 'ACTION_KIND_ROLL_BACK' | 'ACTION_KIND_START' | 'ACTION_KIND_STOP' | 'ACTION_KIND_RESTART' | 'ACTION_KIND_SYNC' | 'ACTION_KIND_FORCE_SYNC' | 'ACTION_KIND_RESUME' | 'ACTION_KIND_RETRY' | 'ACTION_KIND_ABORT' | 'ACTION_KIND_RUN' | 'ACTION_KIND_DELETE' | 'ACTION_KIND_UNCORDON' | 'ACTION_KIND_RESTORE' | 'ACTION_KIND_PROMOTE' | 'ACTION_KIND_RETAIN' | 'ACTION_KIND_ADD_REGISTRY_LOGIN' | 'ACTION_KIND_SET_UP_BACKUPS' | 'ACTION_KIND_OPEN_BACKUPS' | 'ACTION_KIND_SAVE_RECOVERY_KEY' | 'ACTION_KIND_TEST_RECEIVER' | 'ACTION_KIND_LIST_RESTORE_POINTS'
   type Address = {
     text: string
     url: string
@@ -998,6 +1017,7 @@ export declare namespace view {
     logLines: string[]
     logSource: string
     projects: view.Reference[]
+    actions: view.Action[]
   }
   type ProjectWorkload = {
     object?: view.Reference
@@ -1008,6 +1028,8 @@ export declare namespace view {
     addresses: view.Address[]
     stopped: boolean
     oneOff: boolean
+    project?: view.Reference
+    services: string[]
   }
   type Reference = {
     resource: string
@@ -1075,6 +1097,7 @@ export declare namespace view {
     total: number
     incomplete: string[]
     notices: view.Problem[]
+    recovering: view.Problem[]
   }
   type WatchProjectRequest = {
     kind: string
@@ -1094,6 +1117,7 @@ export declare namespace view {
     podSelector: string
     markers: view.Marker[]
     record?: view.ApplicationRecord
+    ready: string
   }
   type WatchTableRequest = {
     resource: string

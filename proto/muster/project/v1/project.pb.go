@@ -12,6 +12,7 @@ package projectv1
 import (
 	_ "github.com/musterhq/muster/proto/muster/access/v1"
 	v1 "github.com/musterhq/muster/proto/muster/recovery/v1"
+	v11 "github.com/musterhq/muster/proto/muster/view/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -787,7 +788,9 @@ type ActRequest struct {
 	Resume bool `protobuf:"varint,9,opt,name=resume,proto3" json:"resume,omitempty"`
 	// revision is the number of the revision for ACTION_ROLL_BACK. The default is the last revision
 	// that has succeeded before the current one.
-	Revision      uint32 `protobuf:"varint,10,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision uint32 `protobuf:"varint,10,opt,name=revision,proto3" json:"revision,omitempty"`
+	// services limit ACTION_START, ACTION_STOP and ACTION_RESTART to some services of a Compose project.
+	Services      []string `protobuf:"bytes,11,rep,name=services,proto3" json:"services,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -890,6 +893,13 @@ func (x *ActRequest) GetRevision() uint32 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *ActRequest) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
 }
 
 // ActResponse is one message of the stream.
@@ -1484,7 +1494,9 @@ type Result struct {
 	// deployed is set if the Compose file or the source's newest commit is deployed.
 	Deployed bool `protobuf:"varint,14,opt,name=deployed,proto3" json:"deployed,omitempty"`
 	// restore is the plan of RestoreTarget. It is unset, without an error, if the user must choose a moment.
-	Restore       *Restore `protobuf:"bytes,15,opt,name=restore,proto3" json:"restore,omitempty"`
+	Restore *Restore `protobuf:"bytes,15,opt,name=restore,proto3" json:"restore,omitempty"`
+	// failure is set if the stream ends with an error, which says the same as one text.
+	Failure       *Failure `protobuf:"bytes,16,opt,name=failure,proto3" json:"failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1624,6 +1636,113 @@ func (x *Result) GetRestore() *Restore {
 	return nil
 }
 
+func (x *Result) GetFailure() *Failure {
+	if x != nil {
+		return x.Failure
+	}
+	return nil
+}
+
+// Failure is why a workflow has failed, and what the user can do.
+type Failure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// service is the service or workload that has failed. It is empty if the cause is elsewhere.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// cause is a word for programs, as in a problem. It is empty if the cause is not classified.
+	Cause string `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
+	// explanation gives the cause. Code is in backticks.
+	Explanation string `protobuf:"bytes,3,opt,name=explanation,proto3" json:"explanation,omitempty"`
+	// next_step says what to do. It may be empty.
+	NextStep string `protobuf:"bytes,4,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`
+	// log_lines are the last lines of the service's log, as plain text.
+	LogLines []string `protobuf:"bytes,5,rep,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
+	// previous_runs is set if the service's previous revision was seen running after the failure.
+	PreviousRuns bool `protobuf:"varint,6,opt,name=previous_runs,json=previousRuns,proto3" json:"previous_runs,omitempty"`
+	// actions perform the next step, best first.
+	Actions       []*v11.Action `protobuf:"bytes,7,rep,name=actions,proto3" json:"actions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Failure) Reset() {
+	*x = Failure{}
+	mi := &file_muster_project_v1_project_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Failure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Failure) ProtoMessage() {}
+
+func (x *Failure) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_project_v1_project_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Failure.ProtoReflect.Descriptor instead.
+func (*Failure) Descriptor() ([]byte, []int) {
+	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Failure) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Failure) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Failure) GetExplanation() string {
+	if x != nil {
+		return x.Explanation
+	}
+	return ""
+}
+
+func (x *Failure) GetNextStep() string {
+	if x != nil {
+		return x.NextStep
+	}
+	return ""
+}
+
+func (x *Failure) GetLogLines() []string {
+	if x != nil {
+		return x.LogLines
+	}
+	return nil
+}
+
+func (x *Failure) GetPreviousRuns() bool {
+	if x != nil {
+		return x.PreviousRuns
+	}
+	return false
+}
+
+func (x *Failure) GetActions() []*v11.Action {
+	if x != nil {
+		return x.Actions
+	}
+	return nil
+}
+
 // Restore describes a restore.
 type Restore struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1643,7 +1762,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_muster_project_v1_project_proto_msgTypes[18]
+	mi := &file_muster_project_v1_project_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1655,7 +1774,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_project_v1_project_proto_msgTypes[18]
+	mi := &file_muster_project_v1_project_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1668,7 +1787,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{18}
+	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Restore) GetMoment() *v1.Moment {
@@ -1719,7 +1838,7 @@ type Variable struct {
 
 func (x *Variable) Reset() {
 	*x = Variable{}
-	mi := &file_muster_project_v1_project_proto_msgTypes[19]
+	mi := &file_muster_project_v1_project_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1731,7 +1850,7 @@ func (x *Variable) String() string {
 func (*Variable) ProtoMessage() {}
 
 func (x *Variable) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_project_v1_project_proto_msgTypes[19]
+	mi := &file_muster_project_v1_project_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1744,7 +1863,7 @@ func (x *Variable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variable.ProtoReflect.Descriptor instead.
 func (*Variable) Descriptor() ([]byte, []int) {
-	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{19}
+	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Variable) GetName() string {
@@ -1776,7 +1895,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_muster_project_v1_project_proto_msgTypes[20]
+	mi := &file_muster_project_v1_project_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +1907,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_project_v1_project_proto_msgTypes[20]
+	mi := &file_muster_project_v1_project_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +1920,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{20}
+	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Change) GetVerb() string {
@@ -1840,7 +1959,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_muster_project_v1_project_proto_msgTypes[21]
+	mi := &file_muster_project_v1_project_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1852,7 +1971,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_project_v1_project_proto_msgTypes[21]
+	mi := &file_muster_project_v1_project_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1865,7 +1984,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{21}
+	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Endpoint) GetService() string {
@@ -1905,7 +2024,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_muster_project_v1_project_proto_msgTypes[22]
+	mi := &file_muster_project_v1_project_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +2036,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_project_v1_project_proto_msgTypes[22]
+	mi := &file_muster_project_v1_project_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1930,7 +2049,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{22}
+	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Volume) GetName() string {
@@ -1967,7 +2086,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_muster_project_v1_project_proto_msgTypes[23]
+	mi := &file_muster_project_v1_project_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1979,7 +2098,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_project_v1_project_proto_msgTypes[23]
+	mi := &file_muster_project_v1_project_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1992,7 +2111,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{23}
+	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Confirmation) GetText() string {
@@ -2022,7 +2141,7 @@ type HostKey struct {
 
 func (x *HostKey) Reset() {
 	*x = HostKey{}
-	mi := &file_muster_project_v1_project_proto_msgTypes[24]
+	mi := &file_muster_project_v1_project_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2034,7 +2153,7 @@ func (x *HostKey) String() string {
 func (*HostKey) ProtoMessage() {}
 
 func (x *HostKey) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_project_v1_project_proto_msgTypes[24]
+	mi := &file_muster_project_v1_project_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2047,7 +2166,7 @@ func (x *HostKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostKey.ProtoReflect.Descriptor instead.
 func (*HostKey) Descriptor() ([]byte, []int) {
-	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{24}
+	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HostKey) GetType() string {
@@ -2085,7 +2204,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_muster_project_v1_project_proto_msgTypes[25]
+	mi := &file_muster_project_v1_project_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2216,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_project_v1_project_proto_msgTypes[25]
+	mi := &file_muster_project_v1_project_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2229,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{25}
+	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Task) GetDeployCompose() *DeployComposeRequest {
@@ -2168,7 +2287,7 @@ type TaskOutput struct {
 
 func (x *TaskOutput) Reset() {
 	*x = TaskOutput{}
-	mi := &file_muster_project_v1_project_proto_msgTypes[26]
+	mi := &file_muster_project_v1_project_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2180,7 +2299,7 @@ func (x *TaskOutput) String() string {
 func (*TaskOutput) ProtoMessage() {}
 
 func (x *TaskOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_project_v1_project_proto_msgTypes[26]
+	mi := &file_muster_project_v1_project_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2193,7 +2312,7 @@ func (x *TaskOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskOutput.ProtoReflect.Descriptor instead.
 func (*TaskOutput) Descriptor() ([]byte, []int) {
-	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{26}
+	return file_muster_project_v1_project_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TaskOutput) GetEvent() *Event {
@@ -2214,7 +2333,7 @@ var File_muster_project_v1_project_proto protoreflect.FileDescriptor
 
 const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\n" +
-	"\x1fmuster/project/v1/project.proto\x12\x11muster.project.v1\x1a\x1bmuster/access/v1/role.proto\x1a!muster/recovery/v1/recovery.proto\"\xc1\x02\n" +
+	"\x1fmuster/project/v1/project.proto\x12\x11muster.project.v1\x1a\x1bmuster/access/v1/role.proto\x1a!muster/recovery/v1/recovery.proto\x1a\x19muster/view/v1/view.proto\"\xc1\x02\n" +
 	"\x14DeployComposeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x125\n" +
@@ -2271,7 +2390,7 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\rcompose_files\x18\a \x03(\tR\fcomposeFiles\x125\n" +
 	"\x05flags\x18\b \x01(\v2\x1f.muster.project.v1.ComposeFlagsR\x05flags\"F\n" +
 	"\x14AddGitSourceResponse\x12.\n" +
-	"\x05event\x18\x01 \x01(\v2\x18.muster.project.v1.EventR\x05event\"\xbf\x02\n" +
+	"\x05event\x18\x01 \x01(\v2\x18.muster.project.v1.EventR\x05event\"\xdb\x02\n" +
 	"\n" +
 	"ActRequest\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.muster.project.v1.KindR\x04kind\x12\x1c\n" +
@@ -2284,7 +2403,8 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\x05force\x18\b \x01(\bR\x05force\x12\x16\n" +
 	"\x06resume\x18\t \x01(\bR\x06resume\x12\x1a\n" +
 	"\brevision\x18\n" +
-	" \x01(\rR\brevision\"=\n" +
+	" \x01(\rR\brevision\x12\x1a\n" +
+	"\bservices\x18\v \x03(\tR\bservices\"=\n" +
 	"\vActResponse\x12.\n" +
 	"\x05event\x18\x01 \x01(\v2\x18.muster.project.v1.EventR\x05event\"\x90\x01\n" +
 	"\x14RestoreTargetRequest\x122\n" +
@@ -2321,7 +2441,7 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\x06result\x18\x03 \x01(\v2\x19.muster.project.v1.ResultR\x06result\"8\n" +
 	"\bProgress\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\x82\x05\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xb8\x05\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
@@ -2339,7 +2459,16 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"deploy_key\x18\f \x01(\tR\tdeployKey\x127\n" +
 	"\thost_keys\x18\r \x03(\v2\x1a.muster.project.v1.HostKeyR\bhostKeys\x12\x1a\n" +
 	"\bdeployed\x18\x0e \x01(\bR\bdeployed\x124\n" +
-	"\arestore\x18\x0f \x01(\v2\x1a.muster.project.v1.RestoreR\arestore\"\xaa\x01\n" +
+	"\arestore\x18\x0f \x01(\v2\x1a.muster.project.v1.RestoreR\arestore\x124\n" +
+	"\afailure\x18\x10 \x01(\v2\x1a.muster.project.v1.FailureR\afailure\"\xec\x01\n" +
+	"\aFailure\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
+	"\x05cause\x18\x02 \x01(\tR\x05cause\x12 \n" +
+	"\vexplanation\x18\x03 \x01(\tR\vexplanation\x12\x1b\n" +
+	"\tnext_step\x18\x04 \x01(\tR\bnextStep\x12\x1b\n" +
+	"\tlog_lines\x18\x05 \x03(\tR\blogLines\x12#\n" +
+	"\rprevious_runs\x18\x06 \x01(\bR\fpreviousRuns\x120\n" +
+	"\aactions\x18\a \x03(\v2\x16.muster.view.v1.ActionR\aactions\"\xaa\x01\n" +
 	"\aRestore\x122\n" +
 	"\x06moment\x18\x01 \x01(\v2\x1a.muster.recovery.v1.MomentR\x06moment\x12\x14\n" +
 	"\x05steps\x18\x02 \x03(\tR\x05steps\x12\x1a\n" +
@@ -2415,7 +2544,7 @@ func file_muster_project_v1_project_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_project_v1_project_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_muster_project_v1_project_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_muster_project_v1_project_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_muster_project_v1_project_proto_goTypes = []any{
 	(Kind)(0),                     // 0: muster.project.v1.Kind
 	(Action)(0),                   // 1: muster.project.v1.Action
@@ -2437,74 +2566,78 @@ var file_muster_project_v1_project_proto_goTypes = []any{
 	(*Event)(nil),                 // 17: muster.project.v1.Event
 	(*Progress)(nil),              // 18: muster.project.v1.Progress
 	(*Result)(nil),                // 19: muster.project.v1.Result
-	(*Restore)(nil),               // 20: muster.project.v1.Restore
-	(*Variable)(nil),              // 21: muster.project.v1.Variable
-	(*Change)(nil),                // 22: muster.project.v1.Change
-	(*Endpoint)(nil),              // 23: muster.project.v1.Endpoint
-	(*Volume)(nil),                // 24: muster.project.v1.Volume
-	(*Confirmation)(nil),          // 25: muster.project.v1.Confirmation
-	(*HostKey)(nil),               // 26: muster.project.v1.HostKey
-	(*Task)(nil),                  // 27: muster.project.v1.Task
-	(*TaskOutput)(nil),            // 28: muster.project.v1.TaskOutput
-	nil,                           // 29: muster.project.v1.ComposeInput.VariablesEntry
-	nil,                           // 30: muster.project.v1.ComposeInput.FilesEntry
-	nil,                           // 31: muster.project.v1.AddGitSourceRequest.CredentialsEntry
-	(*v1.Target)(nil),             // 32: muster.recovery.v1.Target
-	(*v1.Moment)(nil),             // 33: muster.recovery.v1.Moment
+	(*Failure)(nil),               // 20: muster.project.v1.Failure
+	(*Restore)(nil),               // 21: muster.project.v1.Restore
+	(*Variable)(nil),              // 22: muster.project.v1.Variable
+	(*Change)(nil),                // 23: muster.project.v1.Change
+	(*Endpoint)(nil),              // 24: muster.project.v1.Endpoint
+	(*Volume)(nil),                // 25: muster.project.v1.Volume
+	(*Confirmation)(nil),          // 26: muster.project.v1.Confirmation
+	(*HostKey)(nil),               // 27: muster.project.v1.HostKey
+	(*Task)(nil),                  // 28: muster.project.v1.Task
+	(*TaskOutput)(nil),            // 29: muster.project.v1.TaskOutput
+	nil,                           // 30: muster.project.v1.ComposeInput.VariablesEntry
+	nil,                           // 31: muster.project.v1.ComposeInput.FilesEntry
+	nil,                           // 32: muster.project.v1.AddGitSourceRequest.CredentialsEntry
+	(*v1.Target)(nil),             // 33: muster.recovery.v1.Target
+	(*v11.Action)(nil),            // 34: muster.view.v1.Action
+	(*v1.Moment)(nil),             // 35: muster.recovery.v1.Moment
 }
 var file_muster_project_v1_project_proto_depIdxs = []int32{
 	3,  // 0: muster.project.v1.DeployComposeRequest.input:type_name -> muster.project.v1.ComposeInput
-	29, // 1: muster.project.v1.ComposeInput.variables:type_name -> muster.project.v1.ComposeInput.VariablesEntry
-	30, // 2: muster.project.v1.ComposeInput.files:type_name -> muster.project.v1.ComposeInput.FilesEntry
+	30, // 1: muster.project.v1.ComposeInput.variables:type_name -> muster.project.v1.ComposeInput.VariablesEntry
+	31, // 2: muster.project.v1.ComposeInput.files:type_name -> muster.project.v1.ComposeInput.FilesEntry
 	4,  // 3: muster.project.v1.ComposeInput.flags:type_name -> muster.project.v1.ComposeFlags
 	17, // 4: muster.project.v1.DeployComposeResponse.event:type_name -> muster.project.v1.Event
 	7,  // 5: muster.project.v1.AddGitSourceRequest.settings:type_name -> muster.project.v1.GitSettings
-	31, // 6: muster.project.v1.AddGitSourceRequest.credentials:type_name -> muster.project.v1.AddGitSourceRequest.CredentialsEntry
+	32, // 6: muster.project.v1.AddGitSourceRequest.credentials:type_name -> muster.project.v1.AddGitSourceRequest.CredentialsEntry
 	4,  // 7: muster.project.v1.GitSettings.flags:type_name -> muster.project.v1.ComposeFlags
 	17, // 8: muster.project.v1.AddGitSourceResponse.event:type_name -> muster.project.v1.Event
 	0,  // 9: muster.project.v1.ActRequest.kind:type_name -> muster.project.v1.Kind
 	1,  // 10: muster.project.v1.ActRequest.action:type_name -> muster.project.v1.Action
 	17, // 11: muster.project.v1.ActResponse.event:type_name -> muster.project.v1.Event
-	32, // 12: muster.project.v1.RestoreTargetRequest.target:type_name -> muster.recovery.v1.Target
+	33, // 12: muster.project.v1.RestoreTargetRequest.target:type_name -> muster.recovery.v1.Target
 	17, // 13: muster.project.v1.RestoreTargetResponse.event:type_name -> muster.project.v1.Event
 	0,  // 14: muster.project.v1.GetInputRequest.kind:type_name -> muster.project.v1.Kind
 	3,  // 15: muster.project.v1.GetInputResponse.compose:type_name -> muster.project.v1.ComposeInput
 	7,  // 16: muster.project.v1.GetInputResponse.git:type_name -> muster.project.v1.GitSettings
 	18, // 17: muster.project.v1.Event.progress:type_name -> muster.project.v1.Progress
 	19, // 18: muster.project.v1.Event.result:type_name -> muster.project.v1.Result
-	21, // 19: muster.project.v1.Result.missing_variables:type_name -> muster.project.v1.Variable
-	22, // 20: muster.project.v1.Result.changes:type_name -> muster.project.v1.Change
-	23, // 21: muster.project.v1.Result.endpoints:type_name -> muster.project.v1.Endpoint
-	24, // 22: muster.project.v1.Result.volumes:type_name -> muster.project.v1.Volume
-	25, // 23: muster.project.v1.Result.confirmation:type_name -> muster.project.v1.Confirmation
-	26, // 24: muster.project.v1.Result.host_keys:type_name -> muster.project.v1.HostKey
-	20, // 25: muster.project.v1.Result.restore:type_name -> muster.project.v1.Restore
-	33, // 26: muster.project.v1.Restore.moment:type_name -> muster.recovery.v1.Moment
-	2,  // 27: muster.project.v1.Task.deploy_compose:type_name -> muster.project.v1.DeployComposeRequest
-	6,  // 28: muster.project.v1.Task.add_git_source:type_name -> muster.project.v1.AddGitSourceRequest
-	9,  // 29: muster.project.v1.Task.act:type_name -> muster.project.v1.ActRequest
-	15, // 30: muster.project.v1.Task.get_input:type_name -> muster.project.v1.GetInputRequest
-	11, // 31: muster.project.v1.Task.restore_target:type_name -> muster.project.v1.RestoreTargetRequest
-	13, // 32: muster.project.v1.Task.take_snapshot:type_name -> muster.project.v1.TakeSnapshotRequest
-	17, // 33: muster.project.v1.TaskOutput.event:type_name -> muster.project.v1.Event
-	16, // 34: muster.project.v1.TaskOutput.input:type_name -> muster.project.v1.GetInputResponse
-	2,  // 35: muster.project.v1.ProjectService.DeployCompose:input_type -> muster.project.v1.DeployComposeRequest
-	6,  // 36: muster.project.v1.ProjectService.AddGitSource:input_type -> muster.project.v1.AddGitSourceRequest
-	9,  // 37: muster.project.v1.ProjectService.Act:input_type -> muster.project.v1.ActRequest
-	11, // 38: muster.project.v1.ProjectService.RestoreTarget:input_type -> muster.project.v1.RestoreTargetRequest
-	13, // 39: muster.project.v1.ProjectService.TakeSnapshot:input_type -> muster.project.v1.TakeSnapshotRequest
-	15, // 40: muster.project.v1.ProjectService.GetInput:input_type -> muster.project.v1.GetInputRequest
-	5,  // 41: muster.project.v1.ProjectService.DeployCompose:output_type -> muster.project.v1.DeployComposeResponse
-	8,  // 42: muster.project.v1.ProjectService.AddGitSource:output_type -> muster.project.v1.AddGitSourceResponse
-	10, // 43: muster.project.v1.ProjectService.Act:output_type -> muster.project.v1.ActResponse
-	12, // 44: muster.project.v1.ProjectService.RestoreTarget:output_type -> muster.project.v1.RestoreTargetResponse
-	14, // 45: muster.project.v1.ProjectService.TakeSnapshot:output_type -> muster.project.v1.TakeSnapshotResponse
-	16, // 46: muster.project.v1.ProjectService.GetInput:output_type -> muster.project.v1.GetInputResponse
-	41, // [41:47] is the sub-list for method output_type
-	35, // [35:41] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	22, // 19: muster.project.v1.Result.missing_variables:type_name -> muster.project.v1.Variable
+	23, // 20: muster.project.v1.Result.changes:type_name -> muster.project.v1.Change
+	24, // 21: muster.project.v1.Result.endpoints:type_name -> muster.project.v1.Endpoint
+	25, // 22: muster.project.v1.Result.volumes:type_name -> muster.project.v1.Volume
+	26, // 23: muster.project.v1.Result.confirmation:type_name -> muster.project.v1.Confirmation
+	27, // 24: muster.project.v1.Result.host_keys:type_name -> muster.project.v1.HostKey
+	21, // 25: muster.project.v1.Result.restore:type_name -> muster.project.v1.Restore
+	20, // 26: muster.project.v1.Result.failure:type_name -> muster.project.v1.Failure
+	34, // 27: muster.project.v1.Failure.actions:type_name -> muster.view.v1.Action
+	35, // 28: muster.project.v1.Restore.moment:type_name -> muster.recovery.v1.Moment
+	2,  // 29: muster.project.v1.Task.deploy_compose:type_name -> muster.project.v1.DeployComposeRequest
+	6,  // 30: muster.project.v1.Task.add_git_source:type_name -> muster.project.v1.AddGitSourceRequest
+	9,  // 31: muster.project.v1.Task.act:type_name -> muster.project.v1.ActRequest
+	15, // 32: muster.project.v1.Task.get_input:type_name -> muster.project.v1.GetInputRequest
+	11, // 33: muster.project.v1.Task.restore_target:type_name -> muster.project.v1.RestoreTargetRequest
+	13, // 34: muster.project.v1.Task.take_snapshot:type_name -> muster.project.v1.TakeSnapshotRequest
+	17, // 35: muster.project.v1.TaskOutput.event:type_name -> muster.project.v1.Event
+	16, // 36: muster.project.v1.TaskOutput.input:type_name -> muster.project.v1.GetInputResponse
+	2,  // 37: muster.project.v1.ProjectService.DeployCompose:input_type -> muster.project.v1.DeployComposeRequest
+	6,  // 38: muster.project.v1.ProjectService.AddGitSource:input_type -> muster.project.v1.AddGitSourceRequest
+	9,  // 39: muster.project.v1.ProjectService.Act:input_type -> muster.project.v1.ActRequest
+	11, // 40: muster.project.v1.ProjectService.RestoreTarget:input_type -> muster.project.v1.RestoreTargetRequest
+	13, // 41: muster.project.v1.ProjectService.TakeSnapshot:input_type -> muster.project.v1.TakeSnapshotRequest
+	15, // 42: muster.project.v1.ProjectService.GetInput:input_type -> muster.project.v1.GetInputRequest
+	5,  // 43: muster.project.v1.ProjectService.DeployCompose:output_type -> muster.project.v1.DeployComposeResponse
+	8,  // 44: muster.project.v1.ProjectService.AddGitSource:output_type -> muster.project.v1.AddGitSourceResponse
+	10, // 45: muster.project.v1.ProjectService.Act:output_type -> muster.project.v1.ActResponse
+	12, // 46: muster.project.v1.ProjectService.RestoreTarget:output_type -> muster.project.v1.RestoreTargetResponse
+	14, // 47: muster.project.v1.ProjectService.TakeSnapshot:output_type -> muster.project.v1.TakeSnapshotResponse
+	16, // 48: muster.project.v1.ProjectService.GetInput:output_type -> muster.project.v1.GetInputResponse
+	43, // [43:49] is the sub-list for method output_type
+	37, // [37:43] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_muster_project_v1_project_proto_init() }
@@ -2519,7 +2652,7 @@ func file_muster_project_v1_project_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_project_v1_project_proto_rawDesc), len(file_muster_project_v1_project_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

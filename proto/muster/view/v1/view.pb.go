@@ -91,6 +91,151 @@ func (Health) EnumDescriptor() ([]byte, []int) {
 	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{0}
 }
 
+// ActionKind is what an Action does. A client shows the command of a kind that it does not know.
+type ActionKind int32
+
+const (
+	// ACTION_KIND_UNSPECIFIED is a step that has only its command, such as work on a machine.
+	ActionKind_ACTION_KIND_UNSPECIFIED ActionKind = 0
+	// ACTION_KIND_OPEN shows an object or a project, or the objects of a resource if the target has no name.
+	ActionKind_ACTION_KIND_OPEN ActionKind = 1
+	// ACTION_KIND_EXPLAIN diagnoses a pod, a Service or a route.
+	ActionKind_ACTION_KIND_EXPLAIN ActionKind = 2
+	// ACTION_KIND_LOGS shows the logs of a pod or a workload. The part is a container.
+	ActionKind_ACTION_KIND_LOGS ActionKind = 3
+	// ACTION_KIND_EDIT changes an object, the input of a Compose project, or the settings of a Git source.
+	ActionKind_ACTION_KIND_EDIT ActionKind = 4
+	// ACTION_KIND_ROLL_BACK deploys an earlier revision of a workload, a Compose project or manifests.
+	ActionKind_ACTION_KIND_ROLL_BACK ActionKind = 5
+	// ACTION_KIND_START starts a Compose project, or a workload without replicas. The part is a service.
+	ActionKind_ACTION_KIND_START ActionKind = 6
+	// ACTION_KIND_STOP stops a Compose project. The part is a service.
+	ActionKind_ACTION_KIND_STOP ActionKind = 7
+	// ACTION_KIND_RESTART restarts a Compose project or a workload. The part is a service.
+	ActionKind_ACTION_KIND_RESTART ActionKind = 8
+	// ACTION_KIND_SYNC deploys a Git source's newest commit.
+	ActionKind_ACTION_KIND_SYNC ActionKind = 9
+	// ACTION_KIND_FORCE_SYNC also applies a commit that is unchanged or was rolled back.
+	ActionKind_ACTION_KIND_FORCE_SYNC ActionKind = 10
+	// ACTION_KIND_RESUME ends the suspension of a Git source.
+	ActionKind_ACTION_KIND_RESUME ActionKind = 11
+	// ACTION_KIND_RETRY tries a workload's failed rollout again.
+	ActionKind_ACTION_KIND_RETRY ActionKind = 12
+	// ACTION_KIND_ABORT rolls back a workload's halted rollout.
+	ActionKind_ACTION_KIND_ABORT ActionKind = 13
+	// ACTION_KIND_RUN runs a CronJob now.
+	ActionKind_ACTION_KIND_RUN ActionKind = 14
+	// ACTION_KIND_DELETE deletes a pod or a Job.
+	ActionKind_ACTION_KIND_DELETE ActionKind = 15
+	// ACTION_KIND_UNCORDON lets a node accept pods again.
+	ActionKind_ACTION_KIND_UNCORDON ActionKind = 16
+	// ACTION_KIND_RESTORE restores a deleted PersistentVolumeClaim (PVC).
+	ActionKind_ACTION_KIND_RESTORE ActionKind = 17
+	// ACTION_KIND_PROMOTE promotes the standby of a PVC or a PersistentVolume.
+	ActionKind_ACTION_KIND_PROMOTE ActionKind = 18
+	// ACTION_KIND_RETAIN sets the reclaim policy of a PersistentVolume to Retain.
+	ActionKind_ACTION_KIND_RETAIN ActionKind = 19
+	// ACTION_KIND_ADD_REGISTRY_LOGIN stores a login in the target's namespace. The part is the registry.
+	ActionKind_ACTION_KIND_ADD_REGISTRY_LOGIN ActionKind = 20
+	// ACTION_KIND_SET_UP_BACKUPS sets or changes the destination of backups.
+	ActionKind_ACTION_KIND_SET_UP_BACKUPS ActionKind = 21
+	// ACTION_KIND_OPEN_BACKUPS shows the status of backups.
+	ActionKind_ACTION_KIND_OPEN_BACKUPS ActionKind = 22
+	// ACTION_KIND_SAVE_RECOVERY_KEY saves the key of the backups.
+	ActionKind_ACTION_KIND_SAVE_RECOVERY_KEY ActionKind = 23
+	// ACTION_KIND_TEST_RECEIVER sends a test alert. The part is the receiver.
+	ActionKind_ACTION_KIND_TEST_RECEIVER ActionKind = 24
+	// ACTION_KIND_LIST_RESTORE_POINTS lists the restore points of a PVC.
+	ActionKind_ACTION_KIND_LIST_RESTORE_POINTS ActionKind = 25
+)
+
+// Enum value maps for ActionKind.
+var (
+	ActionKind_name = map[int32]string{
+		0:  "ACTION_KIND_UNSPECIFIED",
+		1:  "ACTION_KIND_OPEN",
+		2:  "ACTION_KIND_EXPLAIN",
+		3:  "ACTION_KIND_LOGS",
+		4:  "ACTION_KIND_EDIT",
+		5:  "ACTION_KIND_ROLL_BACK",
+		6:  "ACTION_KIND_START",
+		7:  "ACTION_KIND_STOP",
+		8:  "ACTION_KIND_RESTART",
+		9:  "ACTION_KIND_SYNC",
+		10: "ACTION_KIND_FORCE_SYNC",
+		11: "ACTION_KIND_RESUME",
+		12: "ACTION_KIND_RETRY",
+		13: "ACTION_KIND_ABORT",
+		14: "ACTION_KIND_RUN",
+		15: "ACTION_KIND_DELETE",
+		16: "ACTION_KIND_UNCORDON",
+		17: "ACTION_KIND_RESTORE",
+		18: "ACTION_KIND_PROMOTE",
+		19: "ACTION_KIND_RETAIN",
+		20: "ACTION_KIND_ADD_REGISTRY_LOGIN",
+		21: "ACTION_KIND_SET_UP_BACKUPS",
+		22: "ACTION_KIND_OPEN_BACKUPS",
+		23: "ACTION_KIND_SAVE_RECOVERY_KEY",
+		24: "ACTION_KIND_TEST_RECEIVER",
+		25: "ACTION_KIND_LIST_RESTORE_POINTS",
+	}
+	ActionKind_value = map[string]int32{
+		"ACTION_KIND_UNSPECIFIED":         0,
+		"ACTION_KIND_OPEN":                1,
+		"ACTION_KIND_EXPLAIN":             2,
+		"ACTION_KIND_LOGS":                3,
+		"ACTION_KIND_EDIT":                4,
+		"ACTION_KIND_ROLL_BACK":           5,
+		"ACTION_KIND_START":               6,
+		"ACTION_KIND_STOP":                7,
+		"ACTION_KIND_RESTART":             8,
+		"ACTION_KIND_SYNC":                9,
+		"ACTION_KIND_FORCE_SYNC":          10,
+		"ACTION_KIND_RESUME":              11,
+		"ACTION_KIND_RETRY":               12,
+		"ACTION_KIND_ABORT":               13,
+		"ACTION_KIND_RUN":                 14,
+		"ACTION_KIND_DELETE":              15,
+		"ACTION_KIND_UNCORDON":            16,
+		"ACTION_KIND_RESTORE":             17,
+		"ACTION_KIND_PROMOTE":             18,
+		"ACTION_KIND_RETAIN":              19,
+		"ACTION_KIND_ADD_REGISTRY_LOGIN":  20,
+		"ACTION_KIND_SET_UP_BACKUPS":      21,
+		"ACTION_KIND_OPEN_BACKUPS":        22,
+		"ACTION_KIND_SAVE_RECOVERY_KEY":   23,
+		"ACTION_KIND_TEST_RECEIVER":       24,
+		"ACTION_KIND_LIST_RESTORE_POINTS": 25,
+	}
+)
+
+func (x ActionKind) Enum() *ActionKind {
+	p := new(ActionKind)
+	*p = x
+	return p
+}
+
+func (x ActionKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ActionKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_muster_view_v1_view_proto_enumTypes[1].Descriptor()
+}
+
+func (ActionKind) Type() protoreflect.EnumType {
+	return &file_muster_view_v1_view_proto_enumTypes[1]
+}
+
+func (x ActionKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ActionKind.Descriptor instead.
+func (ActionKind) EnumDescriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{1}
+}
+
 // Reference identifies an object or a project. A project's resource is "compose", "git" or "helm".
 type Reference struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -222,7 +367,10 @@ type WatchProblemsResponse struct {
 	Incomplete []string `protobuf:"bytes,3,rep,name=incomplete,proto3" json:"incomplete,omitempty"`
 	// notices are the first 20 gaps in the protection of data. They are not problems, and have no health.
 	// A silence with the label "notice" set to a notice's id, in its subject's namespace, dismisses it.
-	Notices       []*Problem `protobuf:"bytes,4,rep,name=notices,proto3" json:"notices,omitempty"`
+	Notices []*Problem `protobuf:"bytes,4,rep,name=notices,proto3" json:"notices,omitempty"`
+	// recovering are the first 20 incidents whose problems are gone and whose victims work again, but which stay open in case
+	// the failure recurs. They are not problems: their health is HEALTH_PROGRESSING, and total does not count them.
+	Recovering    []*Problem `protobuf:"bytes,5,rep,name=recovering,proto3" json:"recovering,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -285,6 +433,13 @@ func (x *WatchProblemsResponse) GetNotices() []*Problem {
 	return nil
 }
 
+func (x *WatchProblemsResponse) GetRecovering() []*Problem {
+	if x != nil {
+		return x.Recovering
+	}
+	return nil
+}
+
 // Problem is one cause, with everything that it affects.
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -300,8 +455,7 @@ type Problem struct {
 	Explanation string `protobuf:"bytes,5,opt,name=explanation,proto3" json:"explanation,omitempty"`
 	// next_step says what to do.
 	NextStep string `protobuf:"bytes,6,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`
-	// command performs the next step in a terminal. It is empty if there is none that the caller has
-	// permission to run.
+	// command is the command of the first action that has one, or empty.
 	Command string `protobuf:"bytes,7,opt,name=command,proto3" json:"command,omitempty"`
 	// since is when the problem began, if that is known.
 	Since *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=since,proto3" json:"since,omitempty"`
@@ -319,7 +473,9 @@ type Problem struct {
 	// log_source says where log_lines are from, e.g. "container app of pod web-1".
 	LogSource string `protobuf:"bytes,13,opt,name=log_source,json=logSource,proto3" json:"log_source,omitempty"`
 	// projects are the projects of subject and affected.
-	Projects      []*Reference `protobuf:"bytes,14,rep,name=projects,proto3" json:"projects,omitempty"`
+	Projects []*Reference `protobuf:"bytes,14,rep,name=projects,proto3" json:"projects,omitempty"`
+	// actions perform the next step, best first. They are only those for which the caller has permission.
+	Actions       []*Action `protobuf:"bytes,15,rep,name=actions,proto3" json:"actions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -452,6 +608,95 @@ func (x *Problem) GetProjects() []*Reference {
 	return nil
 }
 
+func (x *Problem) GetActions() []*Action {
+	if x != nil {
+		return x.Actions
+	}
+	return nil
+}
+
+// Action is advice that a client can perform. The CLI prints its command, and the dashboard shows a button.
+type Action struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// kind is what the action does.
+	Kind ActionKind `protobuf:"varint,1,opt,name=kind,proto3,enum=muster.view.v1.ActionKind" json:"kind,omitempty"`
+	// target is an object or a project. It is not set for an action on the cluster.
+	Target *Reference `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	// part narrows the action, as its kind says. It may be empty.
+	Part string `protobuf:"bytes,3,opt,name=part,proto3" json:"part,omitempty"`
+	// revision is the revision of a rollback. 0 is the last one that has succeeded before the current one.
+	Revision uint32 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	// command performs the action in a terminal. It is empty if no single command does.
+	Command       string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Action) Reset() {
+	*x = Action{}
+	mi := &file_muster_view_v1_view_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Action) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Action) ProtoMessage() {}
+
+func (x *Action) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_view_v1_view_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Action.ProtoReflect.Descriptor instead.
+func (*Action) Descriptor() ([]byte, []int) {
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Action) GetKind() ActionKind {
+	if x != nil {
+		return x.Kind
+	}
+	return ActionKind_ACTION_KIND_UNSPECIFIED
+}
+
+func (x *Action) GetTarget() *Reference {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *Action) GetPart() string {
+	if x != nil {
+		return x.Part
+	}
+	return ""
+}
+
+func (x *Action) GetRevision() uint32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Action) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
 // WatchTableRequest selects rows.
 type WatchTableRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -486,7 +731,7 @@ type WatchTableRequest struct {
 
 func (x *WatchTableRequest) Reset() {
 	*x = WatchTableRequest{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[4]
+	mi := &file_muster_view_v1_view_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -498,7 +743,7 @@ func (x *WatchTableRequest) String() string {
 func (*WatchTableRequest) ProtoMessage() {}
 
 func (x *WatchTableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[4]
+	mi := &file_muster_view_v1_view_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -511,7 +756,7 @@ func (x *WatchTableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchTableRequest.ProtoReflect.Descriptor instead.
 func (*WatchTableRequest) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{4}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *WatchTableRequest) GetResource() string {
@@ -604,7 +849,7 @@ type WatchTableResponse struct {
 
 func (x *WatchTableResponse) Reset() {
 	*x = WatchTableResponse{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[5]
+	mi := &file_muster_view_v1_view_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -616,7 +861,7 @@ func (x *WatchTableResponse) String() string {
 func (*WatchTableResponse) ProtoMessage() {}
 
 func (x *WatchTableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[5]
+	mi := &file_muster_view_v1_view_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -629,7 +874,7 @@ func (x *WatchTableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchTableResponse.ProtoReflect.Descriptor instead.
 func (*WatchTableResponse) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{5}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WatchTableResponse) GetColumns() []*Column {
@@ -680,7 +925,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[6]
+	mi := &file_muster_view_v1_view_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -692,7 +937,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[6]
+	mi := &file_muster_view_v1_view_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -705,7 +950,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{6}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Column) GetName() string {
@@ -745,7 +990,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[7]
+	mi := &file_muster_view_v1_view_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +1002,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[7]
+	mi := &file_muster_view_v1_view_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +1015,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{7}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Row) GetPosition() uint32 {
@@ -833,7 +1078,7 @@ type WatchNodesRequest struct {
 
 func (x *WatchNodesRequest) Reset() {
 	*x = WatchNodesRequest{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[8]
+	mi := &file_muster_view_v1_view_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +1090,7 @@ func (x *WatchNodesRequest) String() string {
 func (*WatchNodesRequest) ProtoMessage() {}
 
 func (x *WatchNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[8]
+	mi := &file_muster_view_v1_view_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +1103,7 @@ func (x *WatchNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchNodesRequest.ProtoReflect.Descriptor instead.
 func (*WatchNodesRequest) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{8}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WatchNodesRequest) GetNamespace() string {
@@ -882,7 +1127,7 @@ type WatchNodesResponse struct {
 
 func (x *WatchNodesResponse) Reset() {
 	*x = WatchNodesResponse{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[9]
+	mi := &file_muster_view_v1_view_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -894,7 +1139,7 @@ func (x *WatchNodesResponse) String() string {
 func (*WatchNodesResponse) ProtoMessage() {}
 
 func (x *WatchNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[9]
+	mi := &file_muster_view_v1_view_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -907,7 +1152,7 @@ func (x *WatchNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchNodesResponse.ProtoReflect.Descriptor instead.
 func (*WatchNodesResponse) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{9}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WatchNodesResponse) GetNodes() []*Node {
@@ -947,7 +1192,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[10]
+	mi := &file_muster_view_v1_view_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1204,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[10]
+	mi := &file_muster_view_v1_view_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1217,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{10}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Node) GetName() string {
@@ -1032,7 +1277,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[11]
+	mi := &file_muster_view_v1_view_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1289,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[11]
+	mi := &file_muster_view_v1_view_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1302,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{11}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Resources) GetCpu() float64 {
@@ -1093,7 +1338,7 @@ type SearchRequest struct {
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[12]
+	mi := &file_muster_view_v1_view_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1350,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[12]
+	mi := &file_muster_view_v1_view_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1363,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{12}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SearchRequest) GetText() string {
@@ -1142,7 +1387,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[13]
+	mi := &file_muster_view_v1_view_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1399,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[13]
+	mi := &file_muster_view_v1_view_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1412,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{13}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SearchResponse) GetObjects() []*Reference {
@@ -1193,7 +1438,7 @@ type ListNamespacesRequest struct {
 
 func (x *ListNamespacesRequest) Reset() {
 	*x = ListNamespacesRequest{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[14]
+	mi := &file_muster_view_v1_view_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1205,7 +1450,7 @@ func (x *ListNamespacesRequest) String() string {
 func (*ListNamespacesRequest) ProtoMessage() {}
 
 func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[14]
+	mi := &file_muster_view_v1_view_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1218,7 +1463,7 @@ func (x *ListNamespacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesRequest.ProtoReflect.Descriptor instead.
 func (*ListNamespacesRequest) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{14}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{15}
 }
 
 // ListNamespacesResponse holds the caller's namespaces.
@@ -1232,7 +1477,7 @@ type ListNamespacesResponse struct {
 
 func (x *ListNamespacesResponse) Reset() {
 	*x = ListNamespacesResponse{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[15]
+	mi := &file_muster_view_v1_view_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1244,7 +1489,7 @@ func (x *ListNamespacesResponse) String() string {
 func (*ListNamespacesResponse) ProtoMessage() {}
 
 func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[15]
+	mi := &file_muster_view_v1_view_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1257,7 +1502,7 @@ func (x *ListNamespacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNamespacesResponse.ProtoReflect.Descriptor instead.
 func (*ListNamespacesResponse) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{15}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListNamespacesResponse) GetNames() []string {
@@ -1271,7 +1516,8 @@ func (x *ListNamespacesResponse) GetNames() []string {
 type WatchProjectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// kind is "compose", "git", "helm" or "manifests". An application of manifests has the namespace
-	// and the name of its inventory, and its response has only the fields git and record.
+	// and the name of its inventory. A workload's resource, such as "deployments.apps", selects that
+	// workload as an application with one service.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// namespace is required.
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1283,7 +1529,7 @@ type WatchProjectRequest struct {
 
 func (x *WatchProjectRequest) Reset() {
 	*x = WatchProjectRequest{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[16]
+	mi := &file_muster_view_v1_view_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1541,7 @@ func (x *WatchProjectRequest) String() string {
 func (*WatchProjectRequest) ProtoMessage() {}
 
 func (x *WatchProjectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[16]
+	mi := &file_muster_view_v1_view_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1554,7 @@ func (x *WatchProjectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProjectRequest.ProtoReflect.Descriptor instead.
 func (*WatchProjectRequest) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{16}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WatchProjectRequest) GetKind() string {
@@ -1360,14 +1606,16 @@ type WatchProjectResponse struct {
 	Markers []*Marker `protobuf:"bytes,11,rep,name=markers,proto3" json:"markers,omitempty"`
 	// record is set for a Compose project or for manifests, if the application has a record and the
 	// caller may list the ConfigMaps of its namespace.
-	Record        *ApplicationRecord `protobuf:"bytes,12,opt,name=record,proto3" json:"record,omitempty"`
+	Record *ApplicationRecord `protobuf:"bytes,12,opt,name=record,proto3" json:"record,omitempty"`
+	// ready has the ready services, e.g. "2/3". It is empty if no service is expected to run.
+	Ready         string `protobuf:"bytes,13,opt,name=ready,proto3" json:"ready,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchProjectResponse) Reset() {
 	*x = WatchProjectResponse{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[17]
+	mi := &file_muster_view_v1_view_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1627,7 @@ func (x *WatchProjectResponse) String() string {
 func (*WatchProjectResponse) ProtoMessage() {}
 
 func (x *WatchProjectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[17]
+	mi := &file_muster_view_v1_view_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1640,7 @@ func (x *WatchProjectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProjectResponse.ProtoReflect.Descriptor instead.
 func (*WatchProjectResponse) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{17}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WatchProjectResponse) GetExists() bool {
@@ -1479,6 +1727,13 @@ func (x *WatchProjectResponse) GetRecord() *ApplicationRecord {
 	return nil
 }
 
+func (x *WatchProjectResponse) GetReady() string {
+	if x != nil {
+		return x.Ready
+	}
+	return ""
+}
+
 // ApplicationRecord has the owner and the revisions of an application. It contains no secret values.
 type ApplicationRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1499,7 +1754,7 @@ type ApplicationRecord struct {
 
 func (x *ApplicationRecord) Reset() {
 	*x = ApplicationRecord{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[18]
+	mi := &file_muster_view_v1_view_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1766,7 @@ func (x *ApplicationRecord) String() string {
 func (*ApplicationRecord) ProtoMessage() {}
 
 func (x *ApplicationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[18]
+	mi := &file_muster_view_v1_view_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1779,7 @@ func (x *ApplicationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplicationRecord.ProtoReflect.Descriptor instead.
 func (*ApplicationRecord) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{18}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ApplicationRecord) GetOwner() string {
@@ -1585,7 +1840,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[19]
+	mi := &file_muster_view_v1_view_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1597,7 +1852,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[19]
+	mi := &file_muster_view_v1_view_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1610,7 +1865,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{19}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Revision) GetNumber() uint32 {
@@ -1671,7 +1926,7 @@ type ProjectWorkload struct {
 	Health Health `protobuf:"varint,2,opt,name=health,proto3,enum=muster.view.v1.Health" json:"health,omitempty"`
 	// status is a word for the condition.
 	Status string `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
-	// ready has the ready pods or the completions, e.g. "2/3".
+	// ready has the pods that work, or a Job's completions, e.g. "2/3". It is empty if no pod is expected to run.
 	Ready string `protobuf:"bytes,4,opt,name=ready,proto3" json:"ready,omitempty"`
 	// images are the images of the containers.
 	Images []string `protobuf:"bytes,5,rep,name=images,proto3" json:"images,omitempty"`
@@ -1680,14 +1935,18 @@ type ProjectWorkload struct {
 	// stopped is set if a user has stopped the service.
 	Stopped bool `protobuf:"varint,7,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	// one_off is set for a Job of `muster compose run`, which does not affect the project's health.
-	OneOff        bool `protobuf:"varint,8,opt,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`
+	OneOff bool `protobuf:"varint,8,opt,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`
+	// project is the Compose project that has the service, if any.
+	Project *Reference `protobuf:"bytes,9,opt,name=project,proto3" json:"project,omitempty"`
+	// services are the names in the Compose file. Services that share a pod have one workload.
+	Services      []string `protobuf:"bytes,10,rep,name=services,proto3" json:"services,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProjectWorkload) Reset() {
 	*x = ProjectWorkload{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[20]
+	mi := &file_muster_view_v1_view_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1958,7 @@ func (x *ProjectWorkload) String() string {
 func (*ProjectWorkload) ProtoMessage() {}
 
 func (x *ProjectWorkload) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[20]
+	mi := &file_muster_view_v1_view_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1971,7 @@ func (x *ProjectWorkload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProjectWorkload.ProtoReflect.Descriptor instead.
 func (*ProjectWorkload) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{20}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ProjectWorkload) GetObject() *Reference {
@@ -1771,6 +2030,20 @@ func (x *ProjectWorkload) GetOneOff() bool {
 	return false
 }
 
+func (x *ProjectWorkload) GetProject() *Reference {
+	if x != nil {
+		return x.Project
+	}
+	return nil
+}
+
+func (x *ProjectWorkload) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
 // Address is where clients outside the cluster reach a service.
 type Address struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1786,7 +2059,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[21]
+	mi := &file_muster_view_v1_view_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1798,7 +2071,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[21]
+	mi := &file_muster_view_v1_view_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1811,7 +2084,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{21}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Address) GetText() string {
@@ -1850,7 +2123,7 @@ type Marker struct {
 
 func (x *Marker) Reset() {
 	*x = Marker{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[22]
+	mi := &file_muster_view_v1_view_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +2135,7 @@ func (x *Marker) String() string {
 func (*Marker) ProtoMessage() {}
 
 func (x *Marker) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[22]
+	mi := &file_muster_view_v1_view_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +2148,7 @@ func (x *Marker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Marker.ProtoReflect.Descriptor instead.
 func (*Marker) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{22}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Marker) GetNamespace() string {
@@ -1928,7 +2201,7 @@ type GitSource struct {
 
 func (x *GitSource) Reset() {
 	*x = GitSource{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[23]
+	mi := &file_muster_view_v1_view_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1940,7 +2213,7 @@ func (x *GitSource) String() string {
 func (*GitSource) ProtoMessage() {}
 
 func (x *GitSource) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[23]
+	mi := &file_muster_view_v1_view_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1953,7 +2226,7 @@ func (x *GitSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GitSource.ProtoReflect.Descriptor instead.
 func (*GitSource) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{23}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GitSource) GetSource() *Reference {
@@ -2054,7 +2327,7 @@ type GitTarget struct {
 
 func (x *GitTarget) Reset() {
 	*x = GitTarget{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[24]
+	mi := &file_muster_view_v1_view_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2066,7 +2339,7 @@ func (x *GitTarget) String() string {
 func (*GitTarget) ProtoMessage() {}
 
 func (x *GitTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[24]
+	mi := &file_muster_view_v1_view_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2079,7 +2352,7 @@ func (x *GitTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GitTarget.ProtoReflect.Descriptor instead.
 func (*GitTarget) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{24}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GitTarget) GetPath() string {
@@ -2166,7 +2439,7 @@ type HelmRelease struct {
 
 func (x *HelmRelease) Reset() {
 	*x = HelmRelease{}
-	mi := &file_muster_view_v1_view_proto_msgTypes[25]
+	mi := &file_muster_view_v1_view_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2178,7 +2451,7 @@ func (x *HelmRelease) String() string {
 func (*HelmRelease) ProtoMessage() {}
 
 func (x *HelmRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_view_v1_view_proto_msgTypes[25]
+	mi := &file_muster_view_v1_view_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2191,7 +2464,7 @@ func (x *HelmRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HelmRelease.ProtoReflect.Descriptor instead.
 func (*HelmRelease) Descriptor() ([]byte, []int) {
-	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{25}
+	return file_muster_view_v1_view_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HelmRelease) GetChart() string {
@@ -2247,14 +2520,17 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\"4\n" +
 	"\x14WatchProblemsRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\xb5\x01\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\"\xee\x01\n" +
 	"\x15WatchProblemsResponse\x123\n" +
 	"\bproblems\x18\x01 \x03(\v2\x17.muster.view.v1.ProblemR\bproblems\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x03(\tR\n" +
 	"incomplete\x121\n" +
-	"\anotices\x18\x04 \x03(\v2\x17.muster.view.v1.ProblemR\anotices\"\x86\x04\n" +
+	"\anotices\x18\x04 \x03(\v2\x17.muster.view.v1.ProblemR\anotices\x127\n" +
+	"\n" +
+	"recovering\x18\x05 \x03(\v2\x17.muster.view.v1.ProblemR\n" +
+	"recovering\"\xb8\x04\n" +
 	"\aProblem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x14\n" +
@@ -2271,7 +2547,14 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\tlog_lines\x18\f \x03(\tR\blogLines\x12\x1d\n" +
 	"\n" +
 	"log_source\x18\r \x01(\tR\tlogSource\x125\n" +
-	"\bprojects\x18\x0e \x03(\v2\x19.muster.view.v1.ReferenceR\bprojects\"\xb3\x02\n" +
+	"\bprojects\x18\x0e \x03(\v2\x19.muster.view.v1.ReferenceR\bprojects\x120\n" +
+	"\aactions\x18\x0f \x03(\v2\x16.muster.view.v1.ActionR\aactions\"\xb5\x01\n" +
+	"\x06Action\x12.\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1a.muster.view.v1.ActionKindR\x04kind\x121\n" +
+	"\x06target\x18\x02 \x01(\v2\x19.muster.view.v1.ReferenceR\x06target\x12\x12\n" +
+	"\x04part\x18\x03 \x01(\tR\x04part\x12\x1a\n" +
+	"\brevision\x18\x04 \x01(\rR\brevision\x12\x18\n" +
+	"\acommand\x18\x05 \x01(\tR\acommand\"\xb3\x02\n" +
 	"\x11WatchTableRequest\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +
@@ -2330,7 +2613,7 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x13WatchProjectRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xb3\x04\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xc9\x04\n" +
 	"\x14WatchProjectResponse\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12.\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x16\n" +
@@ -2344,7 +2627,8 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\fpod_selector\x18\n" +
 	" \x01(\tR\vpodSelector\x120\n" +
 	"\amarkers\x18\v \x03(\v2\x16.muster.view.v1.MarkerR\amarkers\x129\n" +
-	"\x06record\x18\f \x01(\v2!.muster.view.v1.ApplicationRecordR\x06record\"\xc2\x01\n" +
+	"\x06record\x18\f \x01(\v2!.muster.view.v1.ApplicationRecordR\x06record\x12\x14\n" +
+	"\x05ready\x18\r \x01(\tR\x05ready\"\xc2\x01\n" +
 	"\x11ApplicationRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x121\n" +
 	"\x06source\x18\x02 \x01(\v2\x19.muster.view.v1.ReferenceR\x06source\x12\x12\n" +
@@ -2358,7 +2642,7 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x06origin\x18\x04 \x01(\tR\x06origin\x12\x18\n" +
 	"\aoutcome\x18\x05 \x01(\tR\aoutcome\x12\x18\n" +
 	"\achanges\x18\x06 \x03(\tR\achanges\x12#\n" +
-	"\rchanges_total\x18\a \x01(\rR\fchangesTotal\"\xa4\x02\n" +
+	"\rchanges_total\x18\a \x01(\rR\fchangesTotal\"\xf5\x02\n" +
 	"\x0fProjectWorkload\x121\n" +
 	"\x06object\x18\x01 \x01(\v2\x19.muster.view.v1.ReferenceR\x06object\x12.\n" +
 	"\x06health\x18\x02 \x01(\x0e2\x16.muster.view.v1.HealthR\x06health\x12\x16\n" +
@@ -2367,7 +2651,10 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x06images\x18\x05 \x03(\tR\x06images\x125\n" +
 	"\taddresses\x18\x06 \x03(\v2\x17.muster.view.v1.AddressR\taddresses\x12\x18\n" +
 	"\astopped\x18\a \x01(\bR\astopped\x12\x17\n" +
-	"\aone_off\x18\b \x01(\bR\x06oneOff\"G\n" +
+	"\aone_off\x18\b \x01(\bR\x06oneOff\x123\n" +
+	"\aproject\x18\t \x01(\v2\x19.muster.view.v1.ReferenceR\aproject\x12\x1a\n" +
+	"\bservices\x18\n" +
+	" \x03(\tR\bservices\"G\n" +
 	"\aAddress\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x16\n" +
@@ -2412,7 +2699,36 @@ const file_muster_view_v1_view_proto_rawDesc = "" +
 	"\x0eHEALTH_HEALTHY\x10\x02\x12\x16\n" +
 	"\x12HEALTH_PROGRESSING\x10\x03\x12\x13\n" +
 	"\x0fHEALTH_DEGRADED\x10\x04\x12\x12\n" +
-	"\x0eHEALTH_FAILING\x10\x052\xd2\x04\n" +
+	"\x0eHEALTH_FAILING\x10\x05*\xb7\x05\n" +
+	"\n" +
+	"ActionKind\x12\x1b\n" +
+	"\x17ACTION_KIND_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10ACTION_KIND_OPEN\x10\x01\x12\x17\n" +
+	"\x13ACTION_KIND_EXPLAIN\x10\x02\x12\x14\n" +
+	"\x10ACTION_KIND_LOGS\x10\x03\x12\x14\n" +
+	"\x10ACTION_KIND_EDIT\x10\x04\x12\x19\n" +
+	"\x15ACTION_KIND_ROLL_BACK\x10\x05\x12\x15\n" +
+	"\x11ACTION_KIND_START\x10\x06\x12\x14\n" +
+	"\x10ACTION_KIND_STOP\x10\a\x12\x17\n" +
+	"\x13ACTION_KIND_RESTART\x10\b\x12\x14\n" +
+	"\x10ACTION_KIND_SYNC\x10\t\x12\x1a\n" +
+	"\x16ACTION_KIND_FORCE_SYNC\x10\n" +
+	"\x12\x16\n" +
+	"\x12ACTION_KIND_RESUME\x10\v\x12\x15\n" +
+	"\x11ACTION_KIND_RETRY\x10\f\x12\x15\n" +
+	"\x11ACTION_KIND_ABORT\x10\r\x12\x13\n" +
+	"\x0fACTION_KIND_RUN\x10\x0e\x12\x16\n" +
+	"\x12ACTION_KIND_DELETE\x10\x0f\x12\x18\n" +
+	"\x14ACTION_KIND_UNCORDON\x10\x10\x12\x17\n" +
+	"\x13ACTION_KIND_RESTORE\x10\x11\x12\x17\n" +
+	"\x13ACTION_KIND_PROMOTE\x10\x12\x12\x16\n" +
+	"\x12ACTION_KIND_RETAIN\x10\x13\x12\"\n" +
+	"\x1eACTION_KIND_ADD_REGISTRY_LOGIN\x10\x14\x12\x1e\n" +
+	"\x1aACTION_KIND_SET_UP_BACKUPS\x10\x15\x12\x1c\n" +
+	"\x18ACTION_KIND_OPEN_BACKUPS\x10\x16\x12!\n" +
+	"\x1dACTION_KIND_SAVE_RECOVERY_KEY\x10\x17\x12\x1d\n" +
+	"\x19ACTION_KIND_TEST_RECEIVER\x10\x18\x12#\n" +
+	"\x1fACTION_KIND_LIST_RESTORE_POINTS\x10\x192\xd2\x04\n" +
 	"\vViewService\x12f\n" +
 	"\rWatchProblems\x12$.muster.view.v1.WatchProblemsRequest\x1a%.muster.view.v1.WatchProblemsResponse\"\x06\xba\xeb\x18\x02\x02\a0\x01\x12]\n" +
 	"\n" +
@@ -2435,97 +2751,104 @@ func file_muster_view_v1_view_proto_rawDescGZIP() []byte {
 	return file_muster_view_v1_view_proto_rawDescData
 }
 
-var file_muster_view_v1_view_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_view_v1_view_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_muster_view_v1_view_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_muster_view_v1_view_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_muster_view_v1_view_proto_goTypes = []any{
 	(Health)(0),                    // 0: muster.view.v1.Health
-	(*Reference)(nil),              // 1: muster.view.v1.Reference
-	(*WatchProblemsRequest)(nil),   // 2: muster.view.v1.WatchProblemsRequest
-	(*WatchProblemsResponse)(nil),  // 3: muster.view.v1.WatchProblemsResponse
-	(*Problem)(nil),                // 4: muster.view.v1.Problem
-	(*WatchTableRequest)(nil),      // 5: muster.view.v1.WatchTableRequest
-	(*WatchTableResponse)(nil),     // 6: muster.view.v1.WatchTableResponse
-	(*Column)(nil),                 // 7: muster.view.v1.Column
-	(*Row)(nil),                    // 8: muster.view.v1.Row
-	(*WatchNodesRequest)(nil),      // 9: muster.view.v1.WatchNodesRequest
-	(*WatchNodesResponse)(nil),     // 10: muster.view.v1.WatchNodesResponse
-	(*Node)(nil),                   // 11: muster.view.v1.Node
-	(*Resources)(nil),              // 12: muster.view.v1.Resources
-	(*SearchRequest)(nil),          // 13: muster.view.v1.SearchRequest
-	(*SearchResponse)(nil),         // 14: muster.view.v1.SearchResponse
-	(*ListNamespacesRequest)(nil),  // 15: muster.view.v1.ListNamespacesRequest
-	(*ListNamespacesResponse)(nil), // 16: muster.view.v1.ListNamespacesResponse
-	(*WatchProjectRequest)(nil),    // 17: muster.view.v1.WatchProjectRequest
-	(*WatchProjectResponse)(nil),   // 18: muster.view.v1.WatchProjectResponse
-	(*ApplicationRecord)(nil),      // 19: muster.view.v1.ApplicationRecord
-	(*Revision)(nil),               // 20: muster.view.v1.Revision
-	(*ProjectWorkload)(nil),        // 21: muster.view.v1.ProjectWorkload
-	(*Address)(nil),                // 22: muster.view.v1.Address
-	(*Marker)(nil),                 // 23: muster.view.v1.Marker
-	(*GitSource)(nil),              // 24: muster.view.v1.GitSource
-	(*GitTarget)(nil),              // 25: muster.view.v1.GitTarget
-	(*HelmRelease)(nil),            // 26: muster.view.v1.HelmRelease
-	(*timestamppb.Timestamp)(nil),  // 27: google.protobuf.Timestamp
+	(ActionKind)(0),                // 1: muster.view.v1.ActionKind
+	(*Reference)(nil),              // 2: muster.view.v1.Reference
+	(*WatchProblemsRequest)(nil),   // 3: muster.view.v1.WatchProblemsRequest
+	(*WatchProblemsResponse)(nil),  // 4: muster.view.v1.WatchProblemsResponse
+	(*Problem)(nil),                // 5: muster.view.v1.Problem
+	(*Action)(nil),                 // 6: muster.view.v1.Action
+	(*WatchTableRequest)(nil),      // 7: muster.view.v1.WatchTableRequest
+	(*WatchTableResponse)(nil),     // 8: muster.view.v1.WatchTableResponse
+	(*Column)(nil),                 // 9: muster.view.v1.Column
+	(*Row)(nil),                    // 10: muster.view.v1.Row
+	(*WatchNodesRequest)(nil),      // 11: muster.view.v1.WatchNodesRequest
+	(*WatchNodesResponse)(nil),     // 12: muster.view.v1.WatchNodesResponse
+	(*Node)(nil),                   // 13: muster.view.v1.Node
+	(*Resources)(nil),              // 14: muster.view.v1.Resources
+	(*SearchRequest)(nil),          // 15: muster.view.v1.SearchRequest
+	(*SearchResponse)(nil),         // 16: muster.view.v1.SearchResponse
+	(*ListNamespacesRequest)(nil),  // 17: muster.view.v1.ListNamespacesRequest
+	(*ListNamespacesResponse)(nil), // 18: muster.view.v1.ListNamespacesResponse
+	(*WatchProjectRequest)(nil),    // 19: muster.view.v1.WatchProjectRequest
+	(*WatchProjectResponse)(nil),   // 20: muster.view.v1.WatchProjectResponse
+	(*ApplicationRecord)(nil),      // 21: muster.view.v1.ApplicationRecord
+	(*Revision)(nil),               // 22: muster.view.v1.Revision
+	(*ProjectWorkload)(nil),        // 23: muster.view.v1.ProjectWorkload
+	(*Address)(nil),                // 24: muster.view.v1.Address
+	(*Marker)(nil),                 // 25: muster.view.v1.Marker
+	(*GitSource)(nil),              // 26: muster.view.v1.GitSource
+	(*GitTarget)(nil),              // 27: muster.view.v1.GitTarget
+	(*HelmRelease)(nil),            // 28: muster.view.v1.HelmRelease
+	(*timestamppb.Timestamp)(nil),  // 29: google.protobuf.Timestamp
 }
 var file_muster_view_v1_view_proto_depIdxs = []int32{
-	4,  // 0: muster.view.v1.WatchProblemsResponse.problems:type_name -> muster.view.v1.Problem
-	4,  // 1: muster.view.v1.WatchProblemsResponse.notices:type_name -> muster.view.v1.Problem
-	0,  // 2: muster.view.v1.Problem.health:type_name -> muster.view.v1.Health
-	27, // 3: muster.view.v1.Problem.since:type_name -> google.protobuf.Timestamp
-	1,  // 4: muster.view.v1.Problem.subject:type_name -> muster.view.v1.Reference
-	1,  // 5: muster.view.v1.Problem.affected:type_name -> muster.view.v1.Reference
-	1,  // 6: muster.view.v1.Problem.projects:type_name -> muster.view.v1.Reference
-	7,  // 7: muster.view.v1.WatchTableResponse.columns:type_name -> muster.view.v1.Column
-	8,  // 8: muster.view.v1.WatchTableResponse.rows:type_name -> muster.view.v1.Row
-	1,  // 9: muster.view.v1.Row.object:type_name -> muster.view.v1.Reference
-	27, // 10: muster.view.v1.Row.created:type_name -> google.protobuf.Timestamp
-	0,  // 11: muster.view.v1.Row.health:type_name -> muster.view.v1.Health
-	1,  // 12: muster.view.v1.Row.projects:type_name -> muster.view.v1.Reference
-	11, // 13: muster.view.v1.WatchNodesResponse.nodes:type_name -> muster.view.v1.Node
-	0,  // 14: muster.view.v1.Node.health:type_name -> muster.view.v1.Health
-	12, // 15: muster.view.v1.Node.allocatable:type_name -> muster.view.v1.Resources
-	12, // 16: muster.view.v1.Node.requested:type_name -> muster.view.v1.Resources
-	1,  // 17: muster.view.v1.SearchResponse.objects:type_name -> muster.view.v1.Reference
-	1,  // 18: muster.view.v1.SearchResponse.projects:type_name -> muster.view.v1.Reference
-	0,  // 19: muster.view.v1.WatchProjectResponse.health:type_name -> muster.view.v1.Health
-	27, // 20: muster.view.v1.WatchProjectResponse.created:type_name -> google.protobuf.Timestamp
-	21, // 21: muster.view.v1.WatchProjectResponse.services:type_name -> muster.view.v1.ProjectWorkload
-	1,  // 22: muster.view.v1.WatchProjectResponse.volumes:type_name -> muster.view.v1.Reference
-	24, // 23: muster.view.v1.WatchProjectResponse.git:type_name -> muster.view.v1.GitSource
-	26, // 24: muster.view.v1.WatchProjectResponse.helm:type_name -> muster.view.v1.HelmRelease
-	23, // 25: muster.view.v1.WatchProjectResponse.markers:type_name -> muster.view.v1.Marker
-	19, // 26: muster.view.v1.WatchProjectResponse.record:type_name -> muster.view.v1.ApplicationRecord
-	1,  // 27: muster.view.v1.ApplicationRecord.source:type_name -> muster.view.v1.Reference
-	20, // 28: muster.view.v1.ApplicationRecord.revisions:type_name -> muster.view.v1.Revision
-	27, // 29: muster.view.v1.Revision.time:type_name -> google.protobuf.Timestamp
-	1,  // 30: muster.view.v1.ProjectWorkload.object:type_name -> muster.view.v1.Reference
-	0,  // 31: muster.view.v1.ProjectWorkload.health:type_name -> muster.view.v1.Health
-	22, // 32: muster.view.v1.ProjectWorkload.addresses:type_name -> muster.view.v1.Address
-	1,  // 33: muster.view.v1.GitSource.source:type_name -> muster.view.v1.Reference
-	1,  // 34: muster.view.v1.GitSource.runner:type_name -> muster.view.v1.Reference
-	0,  // 35: muster.view.v1.GitSource.health:type_name -> muster.view.v1.Health
-	25, // 36: muster.view.v1.GitSource.targets:type_name -> muster.view.v1.GitTarget
-	0,  // 37: muster.view.v1.GitTarget.health:type_name -> muster.view.v1.Health
-	1,  // 38: muster.view.v1.GitTarget.project:type_name -> muster.view.v1.Reference
-	1,  // 39: muster.view.v1.GitTarget.application:type_name -> muster.view.v1.Reference
-	27, // 40: muster.view.v1.HelmRelease.updated:type_name -> google.protobuf.Timestamp
-	2,  // 41: muster.view.v1.ViewService.WatchProblems:input_type -> muster.view.v1.WatchProblemsRequest
-	5,  // 42: muster.view.v1.ViewService.WatchTable:input_type -> muster.view.v1.WatchTableRequest
-	9,  // 43: muster.view.v1.ViewService.WatchNodes:input_type -> muster.view.v1.WatchNodesRequest
-	17, // 44: muster.view.v1.ViewService.WatchProject:input_type -> muster.view.v1.WatchProjectRequest
-	13, // 45: muster.view.v1.ViewService.Search:input_type -> muster.view.v1.SearchRequest
-	15, // 46: muster.view.v1.ViewService.ListNamespaces:input_type -> muster.view.v1.ListNamespacesRequest
-	3,  // 47: muster.view.v1.ViewService.WatchProblems:output_type -> muster.view.v1.WatchProblemsResponse
-	6,  // 48: muster.view.v1.ViewService.WatchTable:output_type -> muster.view.v1.WatchTableResponse
-	10, // 49: muster.view.v1.ViewService.WatchNodes:output_type -> muster.view.v1.WatchNodesResponse
-	18, // 50: muster.view.v1.ViewService.WatchProject:output_type -> muster.view.v1.WatchProjectResponse
-	14, // 51: muster.view.v1.ViewService.Search:output_type -> muster.view.v1.SearchResponse
-	16, // 52: muster.view.v1.ViewService.ListNamespaces:output_type -> muster.view.v1.ListNamespacesResponse
-	47, // [47:53] is the sub-list for method output_type
-	41, // [41:47] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	5,  // 0: muster.view.v1.WatchProblemsResponse.problems:type_name -> muster.view.v1.Problem
+	5,  // 1: muster.view.v1.WatchProblemsResponse.notices:type_name -> muster.view.v1.Problem
+	5,  // 2: muster.view.v1.WatchProblemsResponse.recovering:type_name -> muster.view.v1.Problem
+	0,  // 3: muster.view.v1.Problem.health:type_name -> muster.view.v1.Health
+	29, // 4: muster.view.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	2,  // 5: muster.view.v1.Problem.subject:type_name -> muster.view.v1.Reference
+	2,  // 6: muster.view.v1.Problem.affected:type_name -> muster.view.v1.Reference
+	2,  // 7: muster.view.v1.Problem.projects:type_name -> muster.view.v1.Reference
+	6,  // 8: muster.view.v1.Problem.actions:type_name -> muster.view.v1.Action
+	1,  // 9: muster.view.v1.Action.kind:type_name -> muster.view.v1.ActionKind
+	2,  // 10: muster.view.v1.Action.target:type_name -> muster.view.v1.Reference
+	9,  // 11: muster.view.v1.WatchTableResponse.columns:type_name -> muster.view.v1.Column
+	10, // 12: muster.view.v1.WatchTableResponse.rows:type_name -> muster.view.v1.Row
+	2,  // 13: muster.view.v1.Row.object:type_name -> muster.view.v1.Reference
+	29, // 14: muster.view.v1.Row.created:type_name -> google.protobuf.Timestamp
+	0,  // 15: muster.view.v1.Row.health:type_name -> muster.view.v1.Health
+	2,  // 16: muster.view.v1.Row.projects:type_name -> muster.view.v1.Reference
+	13, // 17: muster.view.v1.WatchNodesResponse.nodes:type_name -> muster.view.v1.Node
+	0,  // 18: muster.view.v1.Node.health:type_name -> muster.view.v1.Health
+	14, // 19: muster.view.v1.Node.allocatable:type_name -> muster.view.v1.Resources
+	14, // 20: muster.view.v1.Node.requested:type_name -> muster.view.v1.Resources
+	2,  // 21: muster.view.v1.SearchResponse.objects:type_name -> muster.view.v1.Reference
+	2,  // 22: muster.view.v1.SearchResponse.projects:type_name -> muster.view.v1.Reference
+	0,  // 23: muster.view.v1.WatchProjectResponse.health:type_name -> muster.view.v1.Health
+	29, // 24: muster.view.v1.WatchProjectResponse.created:type_name -> google.protobuf.Timestamp
+	23, // 25: muster.view.v1.WatchProjectResponse.services:type_name -> muster.view.v1.ProjectWorkload
+	2,  // 26: muster.view.v1.WatchProjectResponse.volumes:type_name -> muster.view.v1.Reference
+	26, // 27: muster.view.v1.WatchProjectResponse.git:type_name -> muster.view.v1.GitSource
+	28, // 28: muster.view.v1.WatchProjectResponse.helm:type_name -> muster.view.v1.HelmRelease
+	25, // 29: muster.view.v1.WatchProjectResponse.markers:type_name -> muster.view.v1.Marker
+	21, // 30: muster.view.v1.WatchProjectResponse.record:type_name -> muster.view.v1.ApplicationRecord
+	2,  // 31: muster.view.v1.ApplicationRecord.source:type_name -> muster.view.v1.Reference
+	22, // 32: muster.view.v1.ApplicationRecord.revisions:type_name -> muster.view.v1.Revision
+	29, // 33: muster.view.v1.Revision.time:type_name -> google.protobuf.Timestamp
+	2,  // 34: muster.view.v1.ProjectWorkload.object:type_name -> muster.view.v1.Reference
+	0,  // 35: muster.view.v1.ProjectWorkload.health:type_name -> muster.view.v1.Health
+	24, // 36: muster.view.v1.ProjectWorkload.addresses:type_name -> muster.view.v1.Address
+	2,  // 37: muster.view.v1.ProjectWorkload.project:type_name -> muster.view.v1.Reference
+	2,  // 38: muster.view.v1.GitSource.source:type_name -> muster.view.v1.Reference
+	2,  // 39: muster.view.v1.GitSource.runner:type_name -> muster.view.v1.Reference
+	0,  // 40: muster.view.v1.GitSource.health:type_name -> muster.view.v1.Health
+	27, // 41: muster.view.v1.GitSource.targets:type_name -> muster.view.v1.GitTarget
+	0,  // 42: muster.view.v1.GitTarget.health:type_name -> muster.view.v1.Health
+	2,  // 43: muster.view.v1.GitTarget.project:type_name -> muster.view.v1.Reference
+	2,  // 44: muster.view.v1.GitTarget.application:type_name -> muster.view.v1.Reference
+	29, // 45: muster.view.v1.HelmRelease.updated:type_name -> google.protobuf.Timestamp
+	3,  // 46: muster.view.v1.ViewService.WatchProblems:input_type -> muster.view.v1.WatchProblemsRequest
+	7,  // 47: muster.view.v1.ViewService.WatchTable:input_type -> muster.view.v1.WatchTableRequest
+	11, // 48: muster.view.v1.ViewService.WatchNodes:input_type -> muster.view.v1.WatchNodesRequest
+	19, // 49: muster.view.v1.ViewService.WatchProject:input_type -> muster.view.v1.WatchProjectRequest
+	15, // 50: muster.view.v1.ViewService.Search:input_type -> muster.view.v1.SearchRequest
+	17, // 51: muster.view.v1.ViewService.ListNamespaces:input_type -> muster.view.v1.ListNamespacesRequest
+	4,  // 52: muster.view.v1.ViewService.WatchProblems:output_type -> muster.view.v1.WatchProblemsResponse
+	8,  // 53: muster.view.v1.ViewService.WatchTable:output_type -> muster.view.v1.WatchTableResponse
+	12, // 54: muster.view.v1.ViewService.WatchNodes:output_type -> muster.view.v1.WatchNodesResponse
+	20, // 55: muster.view.v1.ViewService.WatchProject:output_type -> muster.view.v1.WatchProjectResponse
+	16, // 56: muster.view.v1.ViewService.Search:output_type -> muster.view.v1.SearchResponse
+	18, // 57: muster.view.v1.ViewService.ListNamespaces:output_type -> muster.view.v1.ListNamespacesResponse
+	52, // [52:58] is the sub-list for method output_type
+	46, // [46:52] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_muster_view_v1_view_proto_init() }
@@ -2538,8 +2861,8 @@ func file_muster_view_v1_view_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_view_v1_view_proto_rawDesc), len(file_muster_view_v1_view_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   26,
+			NumEnums:      2,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -107,7 +107,7 @@ func (t *task) actOnCompose(ctx context.Context, r *projectv1.ActRequest) error 
 	t.result.Namespace = r.Namespace
 	client := t.composeClient(r.Namespace, r.Name)
 	if r.Action != projectv1.Action_ACTION_DELETE {
-		return operate(ctx, client, r.Action)
+		return operate(ctx, client, r.Action, r.Services)
 	}
 	if err := client.ResolveName(ctx); err != nil {
 		return err
@@ -131,15 +131,15 @@ func (t *task) describeRemoval(plan compose.DownPlan) {
 	t.result.Exists = len(t.result.Services)+len(t.result.Volumes) > 0
 }
 
-// operate starts, stops or restarts all services.
-func operate(ctx context.Context, client *compose.Client, action projectv1.Action) error {
+// operate starts, stops or restarts the named services, or all services if none is named.
+func operate(ctx context.Context, client *compose.Client, action projectv1.Action, services []string) error {
 	switch action {
 	case projectv1.Action_ACTION_START:
-		return client.Start(ctx, nil, compose.StartOptions{})
+		return client.Start(ctx, nil, compose.StartOptions{Services: services})
 	case projectv1.Action_ACTION_STOP:
-		return client.Stop(ctx, compose.Selection{})
+		return client.Stop(ctx, compose.Selection{Services: services})
 	case projectv1.Action_ACTION_RESTART:
-		return client.Restart(ctx, nil, nil, true)
+		return client.Restart(ctx, nil, services, true)
 	}
 	return fmt.Errorf("%s applies only to a Git source", action)
 }

@@ -87,7 +87,7 @@ func (t *task) operateProjects(ctx context.Context, projects []gitstatus.Target,
 		if len(projects) > 1 {
 			client.Report = report.To(reporter{task: t, prefix: target.Project + "/"})
 		}
-		if err := operate(ctx, client, action); err != nil {
+		if err := operate(ctx, client, action, nil); err != nil {
 			errs = append(errs, fmt.Errorf("project %s: %w", target.Project, err))
 		}
 	}

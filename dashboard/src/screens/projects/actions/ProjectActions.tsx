@@ -111,7 +111,7 @@ const deleteItem = (target: Target): Item => ({
 
 function itemsOf(project: Project): Item[] {
   const { kind, namespace, name, git, exists } = project
-  if (kind === 'helm' || (kind === 'git' && !exists)) return []
+  if (kind !== 'compose' && !(kind === 'git' && exists)) return []
   const target: Target = { kind: kind === 'git' ? 'KIND_GIT' : 'KIND_COMPOSE', namespace, name }
   const items = serviceItems(target, project)
   if (git?.source) {
