@@ -11,7 +11,7 @@ import { Card, Facts, Page, SimpleTable } from '../../ui/Page'
 import { Loaded, Notice } from '../../ui/States'
 import { Status } from '../../ui/Status'
 import { Age } from '../../ui/Time'
-import { Backups } from './Backups'
+import { Destinations } from '../backups/Destinations'
 import { JoinButton } from './Join'
 import { quorumOf } from './quorum'
 import { Servers } from './Servers'
@@ -104,7 +104,7 @@ function Sections({ data, reload }: { data: ControlPlane; reload(): void }) {
       <Summary {...data} />
       {upgrade && unfinished(upgrade) && <Upgrade upgrade={upgrade} />}
       <Servers members={members} responding={server} reload={reload} />
-      {backups && <Backups {...backups} reload={reload} />}
+      {backups && <Destinations {...backups} reload={reload} />}
       <div className="columns">
         <Card title="Certificates" flush>
           <SimpleTable

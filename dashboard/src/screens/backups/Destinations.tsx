@@ -9,7 +9,7 @@ import { Empty, Notice } from '../../ui/States'
 import { Status } from '../../ui/Status'
 import { Age } from '../../ui/Time'
 import { toast } from '../../ui/Toasts'
-import { AdminDialog } from './AdminDialog'
+import { AdminDialog } from '../cluster/AdminDialog'
 
 const shownFiles = 5
 
@@ -81,7 +81,7 @@ function Destination({ name, every, keep, byAge, next, running, progress, proble
   )
 }
 
-export function Backups({
+export function Destinations({
   inactive,
   keyId,
   keyFetched,
