@@ -631,6 +631,8 @@ export declare namespace project {
     revision: number
     superseded: boolean
     drift: string[]
+    domains: string[]
+    gitEnvFile?: string
   }
   type GitSettings = {
     url: string

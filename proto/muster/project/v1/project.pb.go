@@ -1252,7 +1252,11 @@ type GetInputResponse struct {
 	// superseded is set if the CLI or a Git source has deployed the project since the input.
 	Superseded bool `protobuf:"varint,7,opt,name=superseded,proto3" json:"superseded,omitempty"`
 	// drift describes each object that is missing, or was changed after its deployment.
-	Drift         []string `protobuf:"bytes,8,rep,name=drift,proto3" json:"drift,omitempty"`
+	Drift []string `protobuf:"bytes,8,rep,name=drift,proto3" json:"drift,omitempty"`
+	// domains are those that a Compose project remembers, also from the CLI, as in ComposeFlags.
+	Domains []string `protobuf:"bytes,9,rep,name=domains,proto3" json:"domains,omitempty"`
+	// git_env_file has a source's variables as the text of .env, if the caller may read the source's Secret.
+	GitEnvFile    *string `protobuf:"bytes,10,opt,name=git_env_file,json=gitEnvFile,proto3,oneof" json:"git_env_file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1341,6 +1345,20 @@ func (x *GetInputResponse) GetDrift() []string {
 		return x.Drift
 	}
 	return nil
+}
+
+func (x *GetInputResponse) GetDomains() []string {
+	if x != nil {
+		return x.Domains
+	}
+	return nil
+}
+
+func (x *GetInputResponse) GetGitEnvFile() string {
+	if x != nil && x.GitEnvFile != nil {
+		return *x.GitEnvFile
+	}
+	return ""
 }
 
 // Event has at most one field. An empty event keeps the connection alive.
@@ -2422,7 +2440,7 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\x0fGetInputRequest\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.muster.project.v1.KindR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xa0\x02\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xf2\x02\n" +
 	"\x10GetInputResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\acompose\x18\x02 \x01(\v2\x1f.muster.project.v1.ComposeInputR\acompose\x12\x1a\n" +
@@ -2434,7 +2452,12 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\n" +
 	"superseded\x18\a \x01(\bR\n" +
 	"superseded\x12\x14\n" +
-	"\x05drift\x18\b \x03(\tR\x05drift\"\x8d\x01\n" +
+	"\x05drift\x18\b \x03(\tR\x05drift\x12\x18\n" +
+	"\adomains\x18\t \x03(\tR\adomains\x12%\n" +
+	"\fgit_env_file\x18\n" +
+	" \x01(\tH\x00R\n" +
+	"gitEnvFile\x88\x01\x01B\x0f\n" +
+	"\r_git_env_file\"\x8d\x01\n" +
 	"\x05Event\x127\n" +
 	"\bprogress\x18\x01 \x01(\v2\x1b.muster.project.v1.ProgressR\bprogress\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x121\n" +
@@ -2646,6 +2669,7 @@ func file_muster_project_v1_project_proto_init() {
 		return
 	}
 	file_muster_project_v1_project_proto_msgTypes[0].OneofWrappers = []any{}
+	file_muster_project_v1_project_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
