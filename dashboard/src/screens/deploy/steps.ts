@@ -80,7 +80,7 @@ const latest = (events: Event[], matches: (event: Event) => boolean) =>
 
 const aboutCertificate = ({ reason = '' }: Event) => reason.includes('Certificate')
 
-function route({ ingress, events }: Observed): Result {
+export function route({ ingress, events }: Pick<Observed, 'ingress' | 'events'>): Result {
   // The event that resolves a warning quotes its message.
   const taken = latest(events, ({ message }) => !!message?.includes('is served by the older Ingress'))
   if (taken?.type === 'Warning') return failed(taken.message)
@@ -91,7 +91,11 @@ function route({ ingress, events }: Observed): Result {
   return warning ? failed(warning.message) : running('Waiting for the ingress proxies')
 }
 
-function certificate({ ingress, events, hasCertificate }: Observed): Result {
+export function certificate({
+  ingress,
+  events,
+  hasCertificate,
+}: Pick<Observed, 'ingress' | 'events' | 'hasCertificate'>): Result {
   const issuer = ingress?.metadata?.annotations?.[issuerAnnotation]
   const event = latest(events, aboutCertificate)
   if (hasCertificate || event?.reason === 'CertificateIssued')

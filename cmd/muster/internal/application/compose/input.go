@@ -40,6 +40,8 @@ type Input struct {
 	// Revision is the application's newest revision, or 0. Drift has what differs from it.
 	Revision int
 	Drift    []application.Difference
+	// Domains are those that the project remembers. Content lacks the domains that the CLI has added.
+	Domains []string
 	// unset has the variables that had no value, and began is the start of that deployment.
 	unset []string
 	began time.Time
@@ -124,6 +126,11 @@ func (c *Client) Input(ctx context.Context) (Input, error) {
 	if content, err := store.Content(input.Revision); err == nil && content.Input != nil { // The Secret follows the claim.
 		input.Content = content.Input
 	}
+	remembered, err := c.storedRecord(ctx)
+	if err != nil {
+		return Input{}, err
+	}
+	input.Domains = remembered.Domains
 	input.Drift, err = revision.Drift(ctx, c.API, c.ID())
 	return input, err
 }
@@ -142,15 +149,21 @@ func (c *Client) ForgetInput(ctx context.Context) error {
 	return prune.Delete(ctx, c.API, objects)
 }
 
-// ResolveName replaces the name in a project's labels, such as my-app, with the project's own name, such as my_app.
-func (c *Client) ResolveName(ctx context.Context) error {
+// storedRecord returns an empty record if the project has none.
+func (c *Client) storedRecord(ctx context.Context) (record, error) {
 	stored, err := sdk.Get[*corev1.ConfigMap](ctx, c.API, c.Namespace, c.RecordKey().Name)
 	if err != nil {
-		return txn.Ignore(err, apierrors.IsNotFound)
+		return record{}, txn.Ignore(err, apierrors.IsNotFound)
 	}
 	r, _ := c.record(watched.Snapshot{c.RecordKey(): stored}) // Only `up` needs a readable record.
-	if translate.Name(r.Project) == c.Project {
+	return r, nil
+}
+
+// ResolveName replaces the name in a project's labels, such as my-app, with the project's own name, such as my_app.
+func (c *Client) ResolveName(ctx context.Context) error {
+	r, err := c.storedRecord(ctx)
+	if r.Project != "" && translate.Name(r.Project) == c.Project {
 		c.Project = r.Project
 	}
-	return nil
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	corev1 "k8s.io/api/core/v1"
@@ -106,7 +107,8 @@ func (d *deployment) updateDomains() {
 	d.remembered.Domains = slices.DeleteFunc(mergeDomains(d.remembered.Domains, d.Domains), func(domain string) bool {
 		gone := !d.file.Declares(domainService(domain)) && !slices.Contains(d.Domains, domain)
 		if gone {
-			d.Report.Warnf("--domain %s no longer applies, because the project has no such service", domain)
+			_, host, _ := strings.Cut(domain, "=")
+			d.Report.Warnf("the domain %s no longer applies, because the project has no service %s", host, domainService(domain))
 		}
 		return gone
 	})

@@ -107,12 +107,17 @@ func edit(s *settings.Settings, r *projectv1.AddGitSourceRequest) {
 }
 
 func (t *task) sourceInput(ctx context.Context, namespace, name string) (*projectv1.GetInputResponse, error) {
-	source, err := t.gitClient(namespace, "").Describe(ctx, name)
+	client := t.gitClient(namespace, "")
+	source, err := client.Describe(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	envFile, err := client.EnvFile(ctx, source.ID)
 	if err != nil {
 		return nil, err
 	}
 	s := source.Settings
-	return &projectv1.GetInputResponse{Name: name, DeployKey: source.DeployKey, Git: &projectv1.GitSettings{
+	return &projectv1.GetInputResponse{Name: name, DeployKey: source.DeployKey, GitEnvFile: envFile, Git: &projectv1.GitSettings{
 		Url:             s.URL,
 		Ref:             s.Ref,
 		Paths:           s.Paths,

@@ -95,7 +95,7 @@ func (r *Reader) Routers(s Service) (routers []Router) {
 		}
 	} else if labels["enable"] != nil && !s.HasDomain {
 		r.Warn(labels["enable"].at,
-			"the Traefik labels have no rule, so the ingress does not serve the service; add --domain %s:PORT=HOST", s.Name)
+			"the Traefik labels have no rule, so the ingress does not serve the service; add a rule, or a domain for %s (--domain)", s.Name)
 	}
 	return routers
 }

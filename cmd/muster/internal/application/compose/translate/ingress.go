@@ -28,7 +28,7 @@ func (t *translator) addIngresses() {
 	for _, value := range t.options.Domains {
 		r, err := t.domainRoute(value)
 		if err != nil {
-			t.errors = append(t.errors, fmt.Sprintf("--domain %s: %v", value, err))
+			t.errors = append(t.errors, fmt.Sprintf("%s: %v", t.describeDomain(value), err))
 			continue
 		}
 		routes = append(routes, r)
@@ -87,6 +87,22 @@ func (t *translator) merge(r, earlier *route, m traefik.Match) {
 	}
 }
 
+// describeDomain names a value of --domain. The dashboard, which also manages Git sources, does not have the flag's syntax.
+func (t *translator) describeDomain(value string) string {
+	_, host, _ := strings.Cut(value, "=")
+	if t.project.InRepository() && host != "" {
+		return "the domain " + host
+	}
+	return "--domain " + value
+}
+
+// domainAdvice says how to add a domain. target is SERVICE or SERVICE:PORT.
+func (t *translator) domainAdvice(target string) string {
+	name, _, _ := strings.Cut(target, ":")
+	general := "add a domain for the service " + name
+	return t.advice("add --domain "+target+"=HOST", general+" to the Git source", general)
+}
+
 func (t *translator) domainRoute(value string) (*route, error) {
 	target, host, _ := strings.Cut(value, "=")
 	name, number, hasPort := strings.Cut(target, ":")
@@ -107,7 +123,8 @@ func (t *translator) domainRoute(value string) (*route, error) {
 		candidates = []int32{80}
 	}
 	if len(candidates) != 1 {
-		return nil, fmt.Errorf("the service does not have exactly one port; name the container's port, as in %s:8080=%s", name, host)
+		example := t.advice(fmt.Sprintf(", as in %s:8080=%s", name, host), "", "")
+		return nil, fmt.Errorf("the service does not have exactly one port; name the container's port%s", example)
 	}
 	router := traefik.Router{
 		Name:    host,

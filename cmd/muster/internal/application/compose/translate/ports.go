@@ -227,11 +227,12 @@ func (c *container) reserve(entry types.ServicePortConfig) (p corev1.ContainerPo
 		c.warn(at, "port %d is not published, because the ingress serves the service on ports 80 and 443", p.HostPort)
 	case isWeb && hasIngress:
 		c.reject(at,
-			"the ingress needs port %d; publish another port, or add --domain %s:%d=HOST", p.HostPort, c.service.Name, p.ContainerPort)
+			"the ingress needs port %d; publish another port, or %s",
+			p.HostPort, c.domainAdvice(fmt.Sprintf("%s:%d", c.service.Name, p.ContainerPort)))
 	default:
 		if isWeb {
 			c.warn(at,
-				"the service and the ingress cannot both use ports 80 and 443; to share them, add --domain %s=HOST", c.service.Name)
+				"the service and the ingress cannot both use ports 80 and 443; to share them, %s", c.domainAdvice(c.service.Name))
 		}
 		c.published = append(c.published, publishedPort{p, c.service})
 		return p, true

@@ -18,7 +18,7 @@ var dockerState = pattern(`(docker|podman)\.sock(\.raw)?$|/pipe/docker_engine$|^
 var replacements = []struct{ names, advice string }{
 	{"traefik", "the built-in ingress reads the Traefik labels"},
 	{"nginx-proxy docker-gen caddy-docker-proxy acme-companion letsencrypt-nginx-proxy-companion",
-		"--domain SERVICE=HOST serves a service through the built-in ingress, with a certificate"},
+		"the built-in ingress serves each service that has a domain (--domain), with a certificate"},
 	{"portainer portainer-ce portainer-ee dockge yacht swarmpit visualizer lazydocker", "`muster dashboard` shows and manages the services"},
 	{"dozzle logspout promtail", "`muster logs` and `muster dashboard` search and follow the logs of all services"},
 	{"watchtower ouroboros shepherd diun wud whats-up-docker",

@@ -108,6 +108,9 @@ func (p *Project) applicable(flag string, values, skipped []string) (kept []stri
 			kept = append(kept, value)
 		} else if !p.source.SharedFlags {
 			message := fmt.Sprintf("%s %s has no effect, because the project runs no such service", flag, value)
+			if _, host, isDomain := strings.Cut(value, "="); isDomain {
+				message = fmt.Sprintf("the domain %s has no effect, because the project runs no service %s", host, service)
+			}
 			p.warnings = append(p.warnings, report.Warning{Message: message})
 		}
 	}
