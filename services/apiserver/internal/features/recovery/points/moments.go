@@ -270,11 +270,23 @@ func (s *subject) deletedAt(m *recoveryv1.Moment, d *undov1.Deletion) []string {
 		hadData := slices.ContainsFunc(s.points, func(p point) bool {
 			return p.GetClaim() == name && p.occasion != deletionOccasion && p.GetTime().AsTime().Before(deleted)
 		})
-		present := claimOf(s.view, s.namespace, name)
-		hasSurvived := present != nil && present.CreationTimestamp.Unix() < deleted.Unix()
 		isInDoubt := hadData || s.lacksTrash
-		return !isInDoubt || hasSurvived || retainedVolume(s.view, s.namespace, name) != ""
+		return !isInDoubt || s.hasSurvived(name, d, deleted) || retainedVolume(s.view, s.namespace, name) != ""
 	})
+}
+
+// hasSurvived reports whether a present PVC is older than a deletion. A creation timestamp has only seconds, so the
+// revisions decide if the history has the deletion.
+func (s *subject) hasSurvived(name string, d *undov1.Deletion, deleted time.Time) bool {
+	entry, exists := s.view.Get(state.Key{Resource: claims, Namespace: s.namespace, Name: name})
+	if !exists {
+		return false
+	}
+	if d != nil {
+		return entry.CreateRevision < d.GetId()
+	}
+	present := claimOf(s.view, s.namespace, name)
+	return present != nil && present.CreationTimestamp.Unix() < deleted.Unix()
 }
 
 // revisionOf returns the revision that has written a moment's data, or 0 if the application's record lacks that revision.

@@ -7,10 +7,14 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
+	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
 func second(s int) *timestamppb.Timestamp {
@@ -57,5 +61,30 @@ func TestDeletedPointsFormOneMomentForEachCommand(t *testing.T) {
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestAPVCSurvivesADeletionInTheSecondOfItsCreation(t *testing.T) {
+	pvc := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(second(0).AsTime())}}
+	value, err := pvc.Marshal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	replica := objectstest.NewReplica()
+	put := &storev1.Operation{Key: &storev1.Key{Resource: claims, Namespace: "shop", Name: "data"}, Action: storev1.Action_ACTION_PUT, Value: value}
+	if _, err := replica.Apply(t.Context(), &storev1.Transaction{Operations: []*storev1.Operation{put}}); err != nil {
+		t.Fatal(err)
+	}
+	view := replica.Store().View()
+	s := &subject{past: &past{view: view, namespace: "shop", lacksTrash: true}}
+	moment := &recoveryv1.Moment{Occasion: deletionOccasion, Time: second(0)}
+
+	later := &undov1.Deletion{Id: view.Revision() + 1, Claims: []string{"data"}}
+	if lost := s.deletedAt(moment, later); len(lost) > 0 {
+		t.Errorf("a deletion that has kept the PVC needs the data of %v", lost)
+	}
+	earlier := &undov1.Deletion{Id: view.Revision() - 1, Claims: []string{"data"}}
+	if lost := s.deletedAt(moment, earlier); len(lost) != 1 {
+		t.Error("a PVC that was created again counts as the deleted PVC")
 	}
 }
