@@ -33,6 +33,7 @@ func (s *Server) auditMethods(ctx context.Context, request any, info *grpc.Unary
 	case *backupv1.GetStatusRequest:
 		as = auth.Request{Verb: "get", Path: info.FullMethod}
 	case *backupv1.RequestBackupRequest, *clusterv1.CreateTokenRequest, *clusterv1.TransferLeadershipRequest,
+		*backupv1.ConfigureRequest, *backupv1.GetKeyRequest, *backupv1.ConfirmKeyRequest,
 		*sessionv1.CreateLoginCodeRequest, *sessionv1.LoginRequest, *sessionv1.LogoutRequest:
 		as = auth.Request{Verb: "post", Path: info.FullMethod}
 	case *alertsv1.ListRequest, *alertsv1.AddReceiverRequest, *alertsv1.RemoveReceiverRequest, *alertsv1.TestReceiverRequest,

@@ -41,6 +41,9 @@ export function allowed({ resource: id, ...attributes }: Permission): Promise<bo
 export const useAllowed = (permission: Permission | undefined): boolean | undefined =>
   useLoad(permission ?? null, () => allowed(permission as Permission)).data
 
+/** Whether the user may call the methods of administrators: a member of system:masters, or a cluster-admin. */
+export const useAdministrator = () => useAllowed({ verb: '*', resource: '*.*' })
+
 /** Names a missing permission in RBAC's terms. */
 export const describeDenial = ({ verb, resource, subresource, namespace }: Permission) =>
   `You need permission to ${verb} ${resource}${subresource ? `/${subresource}` : ''} ` +

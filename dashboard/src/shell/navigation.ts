@@ -3,8 +3,10 @@ import {
   Bell,
   Box,
   ChartLine,
+  DatabaseBackup,
   HardDrive,
   History,
+  KeyRound,
   LayoutDashboard,
   Library,
   Network,
@@ -22,8 +24,10 @@ export const pages = [
   { href: '/metrics', title: 'Metrics', icon: ChartLine, namespaced: true },
   { href: '/alerts', title: 'Alerts', icon: Bell, namespaced: true },
   { href: '/changes', title: 'Changes', icon: History, namespaced: true },
+  { href: '/registries', title: 'Registry logins', icon: KeyRound, namespaced: true },
   { href: '/resources', title: 'Resources', icon: Library, namespaced: true },
   { href: '/nodes', title: 'Nodes', icon: Server, namespaced: false },
+  { href: '/backups', title: 'Backups', icon: DatabaseBackup, namespaced: false },
   { href: '/cluster', title: 'Control plane', icon: Network, namespaced: false },
 ]
 
