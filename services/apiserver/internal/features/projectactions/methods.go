@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -184,6 +185,7 @@ func validateOptions(r *projectv1.ActRequest) error {
 	isGit := r.Kind == projectv1.Kind_KIND_GIT
 	deletes := r.Action == projectv1.Action_ACTION_DELETE
 	rollsBack := r.Action == projectv1.Action_ACTION_ROLL_BACK
+	operations := []projectv1.Action{projectv1.Action_ACTION_START, projectv1.Action_ACTION_STOP, projectv1.Action_ACTION_RESTART}
 	switch {
 	case r.Confirm != "" && !deletes && !rollsBack:
 		return errors.New("confirm applies only to ACTION_DELETE and ACTION_ROLL_BACK")
@@ -191,6 +193,8 @@ func validateOptions(r *projectv1.ActRequest) error {
 		return errors.New("revision applies only to ACTION_ROLL_BACK")
 	case (r.Volumes || r.ForgetInput) && (isGit || !deletes):
 		return errors.New("volumes and forget_input apply only to the deletion of a Compose project")
+	case len(r.Services) > 0 && (r.Kind != projectv1.Kind_KIND_COMPOSE || !slices.Contains(operations, r.Action)):
+		return errors.New("services applies only to the start, stop or restart of a Compose project")
 	case r.Force && r.Action != projectv1.Action_ACTION_SYNC:
 		return errors.New("force applies only to ACTION_SYNC")
 	case r.Resume && (!isGit || r.Action != projectv1.Action_ACTION_START):

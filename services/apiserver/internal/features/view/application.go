@@ -8,6 +8,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
 )
 
@@ -17,7 +18,7 @@ type application struct {
 	created   int64
 	workloads []*item
 	tally     project.Tally
-	// source is set for a Git source, and for a Compose project that a source deploys.
+	// source is set for a Git source, and for a Compose project or manifests that a source deploys.
 	source  *source
 	release *item
 	// drift is zero unless an application of the project has drifted.
@@ -116,6 +117,8 @@ func (f *projectFinder) newProject(key project.Key) *application {
 	case project.Compose:
 		target := gitstatus.Target{Kind: gitstatus.Compose, Namespace: key.Namespace, Project: key.Name}
 		a.source = f.deployer(key.Namespace, target.Owner(""))
+	case project.Manifests:
+		a.source = f.deployer(key.Namespace, key.Inventory())
 	case project.Git:
 		a.source = f.in(key.Namespace).sources[key.Name]
 		if a.source != nil {
@@ -140,20 +143,41 @@ func (a *application) add(snap *snapshot, it *item) {
 	a.tally.Add(snap.serviceOf(it))
 }
 
-// serviceOf returns the state of a project's workload.
+// serviceOf returns the state of an application's workload. Its count has only the pods that its status word regards as working.
 func (s *snapshot) serviceOf(it *item) project.Service {
 	c := s.conditionOf(it)
-	isJob := it.entry.Key.Resource == jobs
-	service := project.NewService(project.Condition{Health: c.health, Status: c.status}, it.marks, isJob)
-	service.Ready = c.health == viewv1.Health_HEALTH_HEALTHY || s.ownConditionOf(it).health == viewv1.Health_HEALTH_HEALTHY
-	return service
+	resource := it.entry.Key.Resource
+	service := project.Service{Condition: project.Condition{Health: c.health, Status: c.status}, Job: resource == jobs}
+	own := s.ownConditionOf(it)
+	switch {
+	case runsPods(resource):
+		service.Pods = s.workingPods(it)
+		service.Ready = service.Pods.Desired > 0 && service.Pods.Ready >= service.Pods.Desired
+	case own.health == viewv1.Health_HEALTH_HEALTHY: // A CronJob, or a server that runs as a Job, has no completions to await.
+		service.Ready = true
+	case own.status != health.Exited:
+		service.Pods = factsOf(it).pods
+	}
+	return service.WithMarks(it.marks)
+}
+
+// workingPods corrects the replicas as conditionOfReplicas corrects the condition.
+func (s *snapshot) workingPods(it *item) project.Count {
+	pods := factsOf(it).pods
+	if it.health == viewv1.Health_HEALTH_HEALTHY {
+		counts := s.countPods(it.namespace)[workloadKey{it.kind.GVK.Kind, it.name}]
+		pods.Ready = min(pods.Ready, pods.Desired) - counts.crashing - counts.exited - counts.stopped
+		pods.Desired -= counts.stopped
+	}
+	return pods
 }
 
 func (a *application) condition(snap *snapshot) condition {
 	var deployment project.Condition
 	switch {
 	case a.Kind == "":
-		return snap.conditionOf(a.workloads[0])
+		s := snap.serviceOf(a.workloads[0])
+		return condition{s.Health, s.Status}
 	case a.Kind == project.Git && a.source != nil:
 		deployment = a.source.Condition()
 	case a.release != nil:
@@ -173,11 +197,12 @@ func (a *application) reference() *viewv1.Reference {
 	return a.Reference()
 }
 
-func (a *application) ready() string {
+// ready counts a project's services, or a single workload's pods.
+func (a *application) ready(snap *snapshot) string {
 	if a.Kind == "" {
-		return factsOf(a.workloads[0]).ready
+		return snap.serviceOf(a.workloads[0]).Pods.Text()
 	}
-	return a.tally.Ready()
+	return a.tally.Services().Text()
 }
 
 // version returns the commit, the chart or the images.

@@ -28,7 +28,7 @@ func applicationColumns() []*viewv1.Column {
 }
 
 func (a *application) cells(routes *routeFinder) []string {
-	return []string{a.reference().Kind, a.ready(), clipped(a.version()), routes.summary(a.workloads)}
+	return []string{a.reference().Kind, a.ready(routes.snap), clipped(a.version()), routes.summary(a.workloads)}
 }
 
 func (s *Service) watchApplications(c call, t *applicationTable, stream viewv1.ViewService_WatchTableServer) (err error) {

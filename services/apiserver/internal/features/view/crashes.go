@@ -1,7 +1,6 @@
 package view
 
 import (
-	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -41,6 +40,9 @@ func runsPods(resource string) bool {
 
 // ownConditionOf corrects an item's health where the object itself misleads, such as between two crashes or outages.
 func (s *snapshot) ownConditionOf(it *item) condition {
+	if word := s.transitionOf(it); word != "" {
+		return condition{viewv1.Health_HEALTH_PROGRESSING, word}
+	}
 	switch resource := it.entry.Key.Resource; {
 	case resource == jobs && isRunningService(it):
 		return condition{viewv1.Health_HEALTH_HEALTHY, it.status}
@@ -63,7 +65,7 @@ func (s *snapshot) ownConditionOf(it *item) condition {
 func (s *snapshot) conditionOfReplicas(it *item) condition {
 	counts := s.countPods(it.namespace)[workloadKey{it.kind.GVK.Kind, it.name}]
 	lacking := func(pods int32, word string) condition {
-		if pods >= readyPods(it) {
+		if pods >= factsOf(it).pods.Ready {
 			return condition{viewv1.Health_HEALTH_FAILING, word}
 		}
 		return condition{viewv1.Health_HEALTH_DEGRADED, word}
@@ -71,7 +73,7 @@ func (s *snapshot) conditionOfReplicas(it *item) condition {
 	switch {
 	case counts.exited > 0:
 		return lacking(counts.exited, health.Exited)
-	case counts.stopped > 0 && counts.stopped >= readyPods(it): // That is no failure for a task that has finished.
+	case counts.stopped > 0 && counts.stopped >= factsOf(it).pods.Ready: // That is no failure for a task that has finished.
 		return condition{viewv1.Health_HEALTH_INACTIVE, health.Stopped}
 	case counts.crashing > 0:
 		return lacking(counts.crashing, health.Crashing)
@@ -176,16 +178,4 @@ func (s *snapshot) countPods(namespace string) map[workloadKey]podCounts {
 	}
 	s.podCounts[namespace] = all
 	return all
-}
-
-func readyPods(it *item) int32 {
-	switch w := it.object().(type) {
-	case *appsv1.Deployment:
-		return w.Status.ReadyReplicas
-	case *appsv1.StatefulSet:
-		return w.Status.ReadyReplicas
-	case *appsv1.DaemonSet:
-		return w.Status.NumberReady
-	}
-	return 0
 }

@@ -13,9 +13,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
 )
 
-// runnerGrace is the time for a new source's runner to start, in seconds.
-const runnerGrace = 60
-
 // projectFinder finds the projects of objects during one refresh. It knows only the Git sources and Helm releases whose
 // records the caller may list.
 type projectFinder struct {
@@ -100,7 +97,7 @@ func newSource(snap *snapshot, name string, settings *item) *source {
 	}
 	s.runner = snap.find("deployments.apps", s.Namespace, settings.name)
 	down := s.runner == nil || s.runner.health == viewv1.Health_HEALTH_INACTIVE || health.Unhealthy(s.runner.health)
-	s.RunnerDown = down && snap.now.Unix()-s.created > runnerGrace
+	s.RunnerDown = down && snap.now.Unix()-s.created > startGrace
 	return s
 }
 

@@ -33,9 +33,13 @@ func (s *Service) WatchProject(request *viewv1.WatchProjectRequest, stream viewv
 		project.Helm:      {"secrets"},
 		project.Manifests: {"configmaps"},
 	}
+	isWorkload := slices.Contains(workloadResources(), request.Kind)
+	if isWorkload {
+		needs[key.Kind] = []string{request.Kind}
+	}
 	switch {
 	case needs[key.Kind] == nil:
-		return rpc.Refused(apierrors.NewBadRequest(fmt.Sprintf("unknown kind of project %q: use compose, git, helm or manifests", clipped(request.Kind))))
+		return rpc.Refused(apierrors.NewBadRequest(fmt.Sprintf("unknown kind of project %q: use compose, git, helm, manifests or the resource of a workload", clipped(request.Kind))))
 	case key.Namespace == "" || key.Name == "" || max(len(key.Namespace), len(key.Name)) > maxText:
 		return rpc.Refused(apierrors.NewBadRequest(fmt.Sprintf("a project needs a namespace and a name of at most %d bytes", maxText)))
 	}
@@ -51,7 +55,11 @@ func (s *Service) WatchProject(request *viewv1.WatchProjectRequest, stream viewv
 		if err := snap.require(key.Namespace, needs[key.Kind]...); err != nil {
 			return err
 		}
-		response := newProjectFinder(snap).describe(key)
+		describe := newProjectFinder(snap).describe
+		if isWorkload {
+			describe = snap.describeSingle
+		}
+		response := describe(key)
 		if !proto.Equal(response, last) {
 			snap.send(stream, response)
 		}
@@ -61,13 +69,31 @@ func (s *Service) WatchProject(request *viewv1.WatchProjectRequest, stream viewv
 }
 
 func (f *projectFinder) belongs(it *item, key project.Key) bool {
+	if key.Kind == project.Manifests {
+		return it.marks != nil && it.marks.Owner == key.Inventory()
+	}
 	return slices.Contains(f.of(it.namespace, it.marks), key)
 }
 
-func (f *projectFinder) describe(key project.Key) *viewv1.WatchProjectResponse {
-	if key.Kind == project.Manifests {
-		return f.describeManifests(key)
+// describeSingle describes one workload, whose resource is the key's kind.
+func (s *snapshot) describeSingle(key project.Key) *viewv1.WatchProjectResponse {
+	it := s.find(string(key.Kind), key.Namespace, key.Name)
+	if it == nil {
+		return &viewv1.WatchProjectResponse{}
 	}
+	services := describeServices(s, []*item{it})
+	return &viewv1.WatchProjectResponse{
+		Exists:        true,
+		Health:        services[0].Health,
+		Status:        services[0].Status,
+		Ready:         services[0].Ready,
+		Created:       &timestamppb.Timestamp{Seconds: it.created},
+		Services:      services,
+		ServicesTotal: 1,
+	}
+}
+
+func (f *projectFinder) describe(key project.Key) *viewv1.WatchProjectResponse {
 	a := f.newProject(key)
 	for it := range f.snap.workloads(reach(key.Namespace)) {
 		if f.belongs(it, key) {
@@ -85,6 +111,7 @@ func (f *projectFinder) describe(key project.Key) *viewv1.WatchProjectResponse {
 		Exists:        len(a.workloads) > 0 || isSource || a.release != nil || a.drift != project.Condition{},
 		Health:        c.health,
 		Status:        c.status,
+		Ready:         a.ready(f.snap),
 		Services:      describeServices(f.snap, a.workloads),
 		ServicesTotal: uint32(len(a.workloads)),
 		Volumes:       f.volumesOf(a),
@@ -103,7 +130,7 @@ func (f *projectFinder) describe(key project.Key) *viewv1.WatchProjectResponse {
 			response.Git.Runner = a.source.runner.reference()
 		}
 	}
-	if key.Kind == project.Compose {
+	if key.Kind == project.Compose || key.Kind == project.Manifests {
 		response.Record = f.describeRecord(key, a.source)
 	}
 	if a.release != nil {
@@ -141,16 +168,21 @@ func describeServices(snap *snapshot, workloads []*item) (services []*viewv1.Pro
 	routes := routeFinder{snap: snap}
 	for _, it := range sorted[:min(len(sorted), maxMembers)] {
 		s := snap.serviceOf(it)
-		services = append(services, &viewv1.ProjectWorkload{
+		service := &viewv1.ProjectWorkload{
 			Object:    it.reference(),
 			Health:    s.Health,
 			Status:    s.Status,
-			Ready:     factsOf(it).ready,
+			Ready:     s.Pods.Text(),
 			Images:    factsOf(it).images,
 			Addresses: routes.addresses(it),
 			Stopped:   s.Stopped,
 			OneOff:    s.OneOff,
-		})
+		}
+		if it.marks != nil && it.marks.Compose != "" && !s.OneOff {
+			service.Project = project.Key{Kind: project.Compose, Namespace: it.namespace, Name: it.marks.Compose}.Reference()
+			service.Services = factsOf(it).services
+		}
+		services = append(services, service)
 	}
 	return services
 }

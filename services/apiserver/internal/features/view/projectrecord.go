@@ -1,7 +1,6 @@
 package view
 
 import (
-	"github.com/musterhq/muster/internal/model/gitstatus"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
 )
@@ -19,13 +18,4 @@ func (f *projectFinder) describeRecord(key project.Key, deployer *source) *viewv
 		return &viewv1.ApplicationRecord{Revisions: record.Revisions}
 	}
 	return record
-}
-
-func (f *projectFinder) describeManifests(key project.Key) *viewv1.WatchProjectResponse {
-	deployer := f.deployer(key.Namespace, gitstatus.Target{Inventory: key.Name}.Owner(key.Namespace))
-	response := &viewv1.WatchProjectResponse{Record: f.describeRecord(key, deployer)}
-	if deployer != nil {
-		response.Git = deployer.Describe(key)
-	}
-	return response
 }

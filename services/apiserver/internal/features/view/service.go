@@ -143,6 +143,10 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 		}
 		// The snapshot must not keep an old state alive while the stream waits.
 		revision, reply, pause := snap.view.Revision(), snap.reply, max(c.interval, snap.transferTime)
+		next := c
+		if snap.awaitsPods {
+			next.idle = transitionTick
+		}
 		if reply != nil {
 			if err := reply(); err != nil {
 				return err
@@ -151,7 +155,7 @@ func (s *Service) serve(ctx context.Context, user access.User, c call, refresh f
 		if !wait.Sleep(ctx, pause) {
 			return status.FromContextError(ctx.Err()).Err()
 		}
-		s.awaitChange(meter.untilFetched(), c, revision)
+		s.awaitChange(meter.untilFetched(), next, revision)
 	}
 }
 

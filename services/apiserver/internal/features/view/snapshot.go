@@ -35,12 +35,15 @@ type snapshot struct {
 	kinds      map[string]*registry.Kind
 	decisions  map[[2]string]bool                   // by resource and namespace
 	podCounts  map[string]map[workloadKey]podCounts // by namespace
+	livePods   map[string]map[workloadKey]livePods  // by namespace
 	roles      map[string]*composerole.Namespace    // by namespace
 	// uptime summarizes the record of outages and restarts on first use.
 	uptime func() uptime.Summary
 	// requests assesses the requests through the ingress on first use. It may be nil.
 	requests assessRequests
 
+	// awaitsPods is set by a refresh whose result changes with pods alone, which cause no refresh.
+	awaitsPods bool
 	// prepare is set by a refresh that lacks something. It may block, and the refresh is then repeated.
 	prepare      func(context.Context)
 	reply        func() error
@@ -53,7 +56,7 @@ func (s *Service) newSnapshot(user access.User, caches map[string]*cache) *snaps
 
 		now: time.Now(), view: s.config.Store.View(), user: user, authorizer: s.config.Authorizer, table: s.config.Objects.Kinds(),
 		caches: caches, kinds: map[string]*registry.Kind{}, decisions: map[[2]string]bool{}, podCounts: map[string]map[workloadKey]podCounts{},
-		roles: map[string]*composerole.Namespace{},
+		roles: map[string]*composerole.Namespace{}, livePods: map[string]map[workloadKey]livePods{},
 	}
 }
 

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"fmt"
 	"reflect"
 	"strings"
 
@@ -11,7 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/composemeta"
+	"github.com/musterhq/muster/internal/model/composerole"
 	"github.com/musterhq/muster/internal/model/ports"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -34,8 +36,11 @@ func workloadLayout() layout {
 	return layout{slot: 1, columns: []registry.Column{
 		column("Kind", func(obj registry.Object) string { return reflect.TypeOf(obj).Elem().Name() }),
 		column("Ready", func(obj registry.Object) string {
-			_, ready := describeWorkload(obj)
-			return ready
+			if _, isScheduled := obj.(*batchv1.CronJob); isScheduled {
+				return ""
+			}
+			_, pods := describeWorkload(obj)
+			return pods.String()
 		}),
 		column("Images", func(obj registry.Object) string {
 			template, _ := describeWorkload(obj)
@@ -48,9 +53,9 @@ func workloadLayout() layout {
 	}}
 }
 
-// describeWorkload returns a workload's pod template, and its ready pods or completions as "2/3".
-func describeWorkload(obj registry.Object) (template *corev1.PodTemplateSpec, ready string) {
-	fraction := func(n, of int32) string { return fmt.Sprintf("%d/%d", n, of) }
+// describeWorkload returns a workload's pod template, and the ready pods or completions that its status reports.
+func describeWorkload(obj registry.Object) (template *corev1.PodTemplateSpec, pods project.Count) {
+	fraction := func(n, of int32) project.Count { return project.Count{Ready: n, Desired: of} }
 	switch o := obj.(type) {
 	case *appsv1.Deployment:
 		return &o.Spec.Template, fraction(o.Status.ReadyReplicas, ptr.Deref(o.Spec.Replicas, 1))
@@ -61,15 +66,17 @@ func describeWorkload(obj registry.Object) (template *corev1.PodTemplateSpec, re
 	case *batchv1.Job:
 		return &o.Spec.Template, fraction(o.Status.Succeeded, ptr.Deref(o.Spec.Completions, 1))
 	case *batchv1.CronJob:
-		return &o.Spec.JobTemplate.Spec.Template, ""
+		return &o.Spec.JobTemplate.Spec.Template, project.Count{}
 	}
-	return &corev1.PodTemplateSpec{}, ""
+	return &corev1.PodTemplateSpec{}, project.Count{}
 }
 
 // workloadFacts is what applications need of a workload. It is much smaller than the object.
 type workloadFacts struct {
-	ready     string
-	images    []string
+	pods   project.Count
+	images []string
+	// services has the names of a Compose project's services that run in the workload.
+	services  []string
 	podLabels labels.Set
 	hostPorts []corev1.ContainerPort
 	// claims has the names of PVCs, and for a StatefulSet's templates the names without the ordinal.
@@ -79,10 +86,13 @@ type workloadFacts struct {
 func factsOf(workload *item) *workloadFacts { return parsed(workload, readWorkload) }
 
 func readWorkload(obj registry.Object) *workloadFacts {
-	template, ready := describeWorkload(obj)
-	facts := &workloadFacts{ready: ready, podLabels: template.Labels, hostPorts: ports.OfPod(&corev1.Pod{Spec: template.Spec})}
+	template, pods := describeWorkload(obj)
+	facts := &workloadFacts{pods: pods, podLabels: template.Labels, hostPorts: ports.OfPod(&corev1.Pod{Spec: template.Spec})}
 	for _, c := range template.Spec.Containers[:min(len(template.Spec.Containers), maxListed)] {
 		facts.images = append(facts.images, clipped(c.Image))
+	}
+	if composemeta.Managed(obj) {
+		facts.services = composeServices(obj, template)
 	}
 	for _, volume := range template.Spec.Volumes {
 		if volume.PersistentVolumeClaim != nil {
@@ -95,4 +105,19 @@ func readWorkload(obj registry.Object) *workloadFacts {
 		}
 	}
 	return facts
+}
+
+// composeServices returns the names by which `muster compose` selects a workload's services.
+func composeServices(workload registry.Object, template *corev1.PodTemplateSpec) (names []string) {
+	var containers []string
+	for _, c := range template.Spec.Containers[:min(len(template.Spec.Containers), maxListed)] {
+		containers = append(containers, c.Name)
+		if name := composerole.ServiceName(workload, c.Name); name != "" {
+			names = append(names, clipped(name))
+		}
+	}
+	if len(names) == 0 { // The workload is from `muster compose convert`.
+		return containers
+	}
+	return names
 }

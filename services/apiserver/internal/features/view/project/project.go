@@ -9,6 +9,7 @@ import (
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/composemeta"
 	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/model/inventorymeta"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
@@ -20,7 +21,7 @@ const (
 	Compose Kind = "compose"
 	Git     Kind = "git"
 	Helm    Kind = "helm"
-	// Manifests are the objects of an inventory. They have a record, but no page.
+	// Manifests are the objects of an inventory. The table of applications lists their workloads separately.
 	Manifests Kind = "manifests"
 )
 
@@ -97,8 +98,16 @@ func marksOfRecord(obj metav1.Object) Marks {
 	return Marks{Owner: gitstatus.Target{Inventory: id.Name}.Owner(id.Namespace)}
 }
 
+// Inventory returns the owner that the objects of an application of manifests name.
+func (k Key) Inventory() gitstatus.Owner {
+	return gitstatus.Target{Inventory: k.Name}.Owner(k.Namespace)
+}
+
 // Marker selects the objects that have the project's name. A source's targets have additional markers.
 func (k Key) Marker() *viewv1.Marker {
+	if k.Kind == Manifests {
+		return &viewv1.Marker{Namespace: k.Namespace, Key: inventorymeta.Annotation, Value: k.Inventory().Inventory}
+	}
 	keys := map[Kind]string{Compose: composemeta.ProjectLabel, Git: gitstatus.Label, Helm: releaseName}
 	return &viewv1.Marker{Namespace: k.Namespace, Key: keys[k.Kind], Value: k.Name}
 }

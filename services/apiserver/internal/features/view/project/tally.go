@@ -1,7 +1,7 @@
 package project
 
 import (
-	"strconv"
+	"fmt"
 
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
@@ -21,10 +21,31 @@ type Condition struct {
 	Status string
 }
 
-// Service is the state of a workload in a project.
+// These are the status words of a workload whose pods are being created, or still run although it asks for none.
+const (
+	Starting = "Starting"
+	Stopping = "Stopping"
+)
+
+// Count says how many of the pods or services that are expected to work do so. For a Job, it has the completions.
+type Count struct{ Ready, Desired int32 }
+
+// String returns the count as "2/3".
+func (c Count) String() string { return fmt.Sprintf("%d/%d", c.Ready, c.Desired) }
+
+// Text is String, or "" if nothing is expected to work.
+func (c Count) Text() string {
+	if c.Desired <= 0 {
+		return ""
+	}
+	return Count{min(max(c.Ready, 0), c.Desired), c.Desired}.String()
+}
+
+// Service is the state of a workload in an application.
 type Service struct {
 	Condition
-	// Ready is true if the workload is healthy, apart from failed requests.
+	Pods Count
+	// Ready is true if the workload does its work, apart from failed requests.
 	Ready bool
 	// Stopped is true if a user has stopped the workload, and it has not been scaled up since.
 	Stopped bool
@@ -34,23 +55,32 @@ type Service struct {
 	Job bool
 }
 
-// NewService returns the state of a workload.
-func NewService(c Condition, marks *Marks, job bool) Service {
-	s := Service{Condition: c, OneOff: marks.OneOff, Job: job}
-	if marks.Stopped && (c.Health == inactive || s.isFailedJob()) { // A stop can make a Job fail.
-		s.Condition = Condition{inactive, health.Stopped}
-		s.Stopped = true
+// WithMarks applies what a Compose project says about the workload. marks may be nil.
+func (s Service) WithMarks(marks *Marks) Service {
+	if marks == nil {
+		return s
 	}
+	s.OneOff = marks.OneOff
+	isOver := s.Health == inactive || s.isFailedJob() // A stop can make a Job fail.
+	if !marks.Stopped || (!isOver && s.Status != Stopping) {
+		return s
+	}
+	if isOver {
+		s.Condition = Condition{inactive, health.Stopped}
+	}
+	s.Pods = Count{}
+	s.Ready = false
+	s.Stopped = true
 	return s
 }
 
 func (s Service) isFailedJob() bool { return s.Job && s.Health == failing }
 
-// Tally combines the services of a project. The zero value has none.
+// Tally combines the services of a project, for both its status word and its count. The zero value has none.
 type Tally struct {
 	worst Condition
 	// The services that have finished or are scaled to zero are in none of the counts.
-	ready, unready, failedJobs, stopped int
+	ready, unready, failedJobs, stopped int32
 }
 
 // Add counts a service.
@@ -58,7 +88,7 @@ func (t *Tally) Add(s Service) {
 	switch {
 	case s.OneOff:
 		return
-	case s.Stopped:
+	case s.Stopped && s.Health == inactive:
 		t.stopped++
 	case s.Ready:
 		t.ready++
@@ -72,13 +102,9 @@ func (t *Tally) Add(s Service) {
 	}
 }
 
-// Ready returns the ready services as "2/3", or "" if none is expected to run.
-func (t Tally) Ready() string {
-	total := t.ready + t.unready + t.failedJobs + t.stopped
-	if total == 0 {
-		return ""
-	}
-	return strconv.Itoa(t.ready) + "/" + strconv.Itoa(total)
+// Services counts the ready services.
+func (t Tally) Services() Count {
+	return Count{t.ready, t.ready + t.unready + t.failedJobs + t.stopped}
 }
 
 // Condition combines the services with the condition of the last deployment, which may be zero.
