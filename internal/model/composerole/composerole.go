@@ -113,6 +113,22 @@ func ServiceName(workload metav1.Object, container string) string {
 	return ""
 }
 
+// DependsOn reports whether a service of a workload has a service of another workload in its depends_on.
+func DependsOn(workload, other metav1.Object) bool {
+	if workload.GetLabels()[composemeta.ProjectLabel] != other.GetLabels()[composemeta.ProjectLabel] {
+		return false
+	}
+	provided := servicesOf(other)
+	for _, s := range servicesOf(workload) {
+		for _, d := range s.DependsOn {
+			if slices.ContainsFunc(provided, func(p service) bool { return p.Name == d.Service }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Of is a Finder for the namespace's pods.
 func (n *Namespace) Of(pod *corev1.Pod, container string) Role {
 	c := specOf(pod, container)

@@ -87,6 +87,7 @@ func (s *scan) space(namespace string) *space {
 type podTemplate struct {
 	spec     *corev1.PodTemplateSpec
 	workload metav1.Object
+	ref      ref
 }
 
 func (t podTemplate) Summary() Summary      { return Summary{Labels: labels.Set(t.spec.Labels)} }
@@ -100,7 +101,7 @@ func (s *scan) templates(namespace string) *index {
 	}
 	space.templates = &index{}
 	add := func(k kind, obj metav1.Object, template *corev1.PodTemplateSpec) {
-		space.templates.members = append(space.templates.members, member{Item: podTemplate{template, obj}, problem: s.blamed[k.of(obj)]})
+		space.templates.members = append(space.templates.members, member{Item: podTemplate{template, obj, k.of(obj)}, problem: s.blamed[k.of(obj)]})
 	}
 	for w := range each[appsv1.Deployment](s, deployments, namespace) {
 		add(deployments, w, &w.Spec.Template)

@@ -1,0 +1,233 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/composemeta"
+	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/numbering"
+	"github.com/musterhq/muster/internal/model/rollout"
+)
+
+// reactions are the causes that an application shows when a service that it needs is down. A missing image or Secret, or a
+// lack of memory, is never the effect of another workload.
+var reactions = []finding.Code{
+	finding.CrashLoop, finding.InitStuck, finding.JobFailed, finding.JobFailing, finding.NotReady, finding.ProbeFailed,
+	finding.RouteErrors, finding.SlowStart, finding.Stopped, finding.Unavailable,
+}
+
+// dependencyRules attributes the failures of workloads to the problem of a Service that they use. It looks only within a
+// namespace, so that a tenant cannot add to the incidents of another.
+type dependencyRules struct {
+	*scan
+	// providers has the Services that do not work, by namespace. It is filled on demand.
+	providers map[string][]provider
+	// needs has the providers that explain each problem.
+	needs map[*problem][]need
+}
+
+// provider is a Service that does not work.
+type provider struct {
+	service *corev1.Service
+	// workload is the Service's workload, if the caller can see one.
+	workload *podTemplate
+	// problem is why the Service does not work. It is not reported if a user has stopped the workload, and is nil
+	// while the Service's pods start.
+	problem *problem
+}
+
+// need is a provider that a failing workload uses.
+type need struct {
+	provider
+	client ref
+	// observed is set if the client's log or its Compose file says so, and not only its configuration.
+	observed bool
+}
+
+func (s *dependencyRules) run() {
+	s.providers = map[string][]provider{}
+	s.needs = map[*problem][]need{}
+	var effects []*problem
+	for _, id := range slices.Sorted(maps.Keys(s.found)) {
+		p := s.found[id]
+		if slices.Contains(reactions, p.cause) && !p.risk {
+			s.needs[p] = s.needsOf(p)
+			effects = append(effects, p)
+		}
+	}
+	s.dropContradicted()
+
+	clients := map[*problem][]string{}
+	for _, p := range effects {
+		root, explained := s.rootOf(p, map[*problem]bool{})
+		switch {
+		case !explained:
+		case root.problem == nil: // The Service may yet start, or get a problem of its own.
+			p.tentative = p.tentative || !s.past(p.since, longGrace)
+		default:
+			cause := s.adopt(root.problem, p)
+			clients[cause] = append(clients[cause], s.needs[p][0].client.name)
+		}
+	}
+	for cause, names := range clients {
+		slices.Sort(names)
+		cause.note("dependents", dependentsNote(slices.Compact(names)))
+	}
+}
+
+func dependentsNote(names []string) string {
+	if len(names) == 1 {
+		return fmt.Sprintf("Its dependent %s fails too.", names[0])
+	}
+	return fmt.Sprintf("Its dependents %s fail too.", enumerate(names))
+}
+
+// needsOf returns the providers that the workload of a problem uses, the observed ones first.
+func (s *dependencyRules) needsOf(p *problem) (needs []need) {
+	providers := s.providersIn(p.subject.namespace)
+	providers = slices.DeleteFunc(slices.Clone(providers), func(other provider) bool { return other.problem == p })
+	if len(providers) == 0 {
+		return nil
+	}
+	c := s.clientOf(p)
+	if c == nil {
+		return nil
+	}
+	for _, other := range providers {
+		if c.provides(other) {
+			continue
+		}
+		// The start of a crash loop is known only roughly, so only a much older failure is known to have another cause.
+		isOlder := other.problem != nil && !p.since.IsZero() && other.problem.since.Sub(p.since) > recently
+		switch {
+		case c.complainsOf(other.service), c.declares(other) && !isOlder:
+			needs = slices.Insert(needs, 0, need{provider: other, client: c.workload, observed: true})
+		case c.isConfiguredFor(other.service) && !isOlder:
+			needs = append(needs, need{provider: other, client: c.workload})
+		}
+	}
+	return needs
+}
+
+// dropContradicted drops a configured need if the opposite need was observed. Workloads often share one ConfigMap with all
+// hostnames.
+func (s *dependencyRules) dropContradicted() {
+	for p, needs := range s.needs {
+		s.needs[p] = slices.DeleteFunc(slices.Clone(needs), func(n need) bool {
+			isOpposite := func(back need) bool { return back.observed && back.problem == p }
+			return !n.observed && slices.ContainsFunc(s.needs[n.problem], isOpposite)
+		})
+	}
+}
+
+// rootOf follows the needs of a problem to a provider whose own problem has no needs. Workloads that only need each other
+// have no root, and keep their problems.
+func (s *dependencyRules) rootOf(p *problem, visited map[*problem]bool) (root provider, found bool) {
+	visited[p] = true
+	for _, n := range s.needs[p] {
+		next := n.provider
+		if visited[n.problem] {
+			continue
+		}
+		if len(s.needs[n.problem]) > 0 {
+			var ok bool
+			if next, ok = s.rootOf(n.problem, visited); !ok {
+				continue
+			}
+		}
+		if next.problem != nil {
+			return next, true
+		}
+		root = next
+		found = true
+	}
+	return root, found
+}
+
+// adopt replaces a problem by its cause, and returns the recorded cause.
+func (s *dependencyRules) adopt(cause, effect *problem) *problem {
+	cause = cmp.Or(s.found[cause.id], cause)
+	if s.found[cause.id] == nil {
+		cause.since = effect.since
+		s.report(cause)
+	}
+	delete(s.found, effect.id)
+	cause.health = max(cause.health, effect.health)
+	for _, r := range effect.objects() {
+		if s.blamed[r] == effect {
+			delete(s.blamed, r)
+		}
+		s.blame(cause, r)
+	}
+	return cause
+}
+
+// providersIn returns the Services of a namespace that do not work.
+func (s *dependencyRules) providersIn(namespace string) []provider {
+	all, known := s.providers[namespace]
+	if known || namespace == "" || !s.source.MayList(pods.resource, namespace) {
+		return all
+	}
+	for service := range each[corev1.Service](s.scan, services, namespace) {
+		if p, isDown := s.providerOf(service); isDown {
+			all = append(all, p)
+		}
+	}
+	s.providers[namespace] = all
+	return all
+}
+
+func (s *dependencyRules) providerOf(service *corev1.Service) (p provider, isDown bool) {
+	if len(service.Spec.Selector) == 0 {
+		return p, false
+	}
+	p.service = service
+	for m := range s.templates(service.Namespace).matching(numbering.TemplateSelector(service.Spec.Selector)) {
+		template := m.Item.(podTemplate)
+		p.workload = cmp.Or(p.workload, &template)
+	}
+	if cause := s.blamed[services.of(service)]; cause != nil && cause.cause != finding.LoadBalancerPending {
+		p.problem = cause
+		return p, true
+	}
+	starting := false
+	for m := range s.space(service.Namespace).pods.matching(service.Spec.Selector) {
+		if m.works() {
+			return p, false
+		}
+		starting = true
+	}
+	if p.workload != nil && !starting {
+		p.problem = stoppedProvider(p.workload)
+	}
+	return p, starting || p.problem != nil
+}
+
+// stoppedProvider returns the problem that a stopped workload has if its dependents fail, or nil.
+func stoppedProvider(t *podTemplate) *problem {
+	w := t.ref
+	isScalable := w.kind == deployments || w.kind == statefulSets
+	if !isScalable || rollout.ProgressOf(t.workload).Desired > 0 {
+		return nil
+	}
+	p := &problem{
+		id:          w.id(finding.Stopped),
+		cause:       finding.Stopped,
+		subject:     w,
+		title:       w.name + " is stopped, but is still needed",
+		explanation: fmt.Sprintf("%s %s is scaled to zero.", w.kind.name, w.name),
+		next:        "Start " + w.name + ", or stop its dependents too.",
+		command:     w.needs("patch", w.command("kubectl scale --replicas=1")),
+	}
+	if composemeta.Stopped(t.workload) {
+		project := t.workload.GetLabels()[composemeta.ProjectLabel]
+		p.explanation = "A user has stopped the service."
+		p.command = w.needs("patch", commandLine("muster compose -p %s -n %s start", project, w.namespace))
+	}
+	return p
+}

@@ -1,0 +1,73 @@
+package diagnosis_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
+)
+
+// component returns a Deployment whose container has additional fields, with its Service and its pod.
+func component(name, container, status string) list {
+	const deployment = `apps/v1 Deployment shop/%s spec: {replicas: %d, template: {metadata: {labels: {app: %[1]s}}, spec: {containers: [{name: app, %[3]s}]}}}`
+	if status == "" {
+		return list{fmt.Sprintf(deployment, name, 0, container), service(name, "app: "+name)}
+	}
+	return list{fmt.Sprintf(deployment, name, 1, container), service(name, "app: "+name), pod(name+"-1", "", onNode, status)}
+}
+
+func join(lists ...list) (all list) {
+	for _, l := range lists {
+		all = append(all, l...)
+	}
+	return all
+}
+
+func TestDependentsJoinTheProblemOfTheirDependency(t *testing.T) {
+	crash := crashed("exitCode: 1")
+	uses := func(value string) string { return fmt.Sprintf("env: [{name: TARGET, value: %q}]", value) }
+	db := component("db", "", crash)
+	const shared = "envFrom: [{configMapRef: {name: hosts}}]"
+	hosts := list{"v1 ConfigMap shop/hosts data: {DB: db, API: 'http://api'}"}
+	rules{
+		"two dependents": {join(db, component("api", uses("postgres://app:secret@db:5432/shop"), crash), component("worker", uses("db.shop.svc.cluster.local"), unready("@1h"))),
+			list{"FAILING CrashLoop deployments.apps/db [Service/api Service/db Service/worker Deployment/api Deployment/worker … Its dependents api and worker fail too."}},
+		"a chain": {join(db, component("api", uses("db-0.db"), crash), component("web", "args: [--upstream=http://api/v1]", crash)),
+			list{"FAILING CrashLoop deployments.apps/db … Its dependents api and web fail too."}},
+		"a Secret": {join(db, component("api", "envFrom: [{secretRef: {name: env}}]", crash), list{"v1 Secret shop/env data: {HOST: ZGI=}"}),
+			list{"FAILING CrashLoop deployments.apps/db … Its dependent api fails too."}},
+		"a database without its image": {join(component("db", "", waiting("ImagePullBackOff", "not found")), component("api", uses("db"), crash)),
+			list{"FAILING ImagePull deployments.apps/db … Its dependent api fails too."}},
+		"a stopped database": {join(component("db", "", ""), component("api", uses("db"), crash), component("worker", uses("db"), crash)),
+			list{"FAILING Stopped deployments.apps/db … db is stopped, but is still needed … | kubectl scale --replicas=1 deployment/db -n shop"}},
+		"a stopped database that nothing needs": {join(component("db", "", ""), component("api", uses("db"), ready)), nil},
+		"a working database":                    {join(component("db", "", ready), component("api", uses("db"), crash)), list{"FAILING CrashLoop deployments.apps/api"}},
+		"unrelated":                             {join(db, component("api", uses("/var/lib/db"), crash)), list{"FAILING CrashLoop", "FAILING CrashLoop"}},
+		"another namespace's host":              {join(db, component("api", uses("db.blog"), crash)), list{"FAILING CrashLoop", "FAILING CrashLoop"}},
+		"a failure of its own":                  {join(db, component("api", uses("db"), crashed("exitCode: 137, reason: OOMKilled"))), list{"FAILING", "FAILING"}},
+		"each names the other":                  {join(hosts, component("db", shared, crash), component("api", shared, crash)), list{"FAILING CrashLoop", "FAILING CrashLoop"}},
+	}.run(t)
+
+	for _, line := range []string{
+		"dial tcp db:5432: connect: connection refused",
+		`connection to server at "db" failed`,
+		"Error: getaddrinfo ENOTFOUND db",
+	} {
+		source := parse(t, join(hosts, component("db", shared, crash), component("api", shared, crash))...)
+		source.logs = map[string][]string{"api-1": {line}, "db-1": {"the api of the storage engine has changed"}}
+		expect(t, find(source), "FAILING CrashLoop deployments.apps/db … Its dependent api fails too.")
+	}
+}
+
+func TestADependentAwaitsTheStartOfItsDependency(t *testing.T) {
+	const recent = `phase: Running, conditions: [{type: Ready, status: "False", lastTransitionTime: @1m}], containerStatuses: [{name: app, restartCount: 2,
+		state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: {startedAt: @25s, finishedAt: @20s, exitCode: 1}}}]`
+	api := component("api", "args: [db]", recent)
+	for status, want := range map[string]bool{unready("@10s"): true, ready: false} {
+		db := append(component("db", "", status)[:2], pod("db-1", young, onNode, status))
+		problems := new(diagnosis.Finder).Report(parse(t, join(db, api)...), nil, now).Problems
+		if len(problems) != 1 || problems[0].Tentative != want {
+			t.Errorf("beside a database with the status %s, want one problem with Tentative=%v, got %v", status, want, problems)
+		}
+	}
+}
