@@ -242,12 +242,14 @@ test('leads from Undo to the rollback of the project', { tag }, async ({ page, n
   await inspect(page, 'compose-undo')
   await confirm(page, 'Choose a revision')
   await expect(page.getByRole('table', { name: 'Revisions' })).toContainText('app: variables KEY')
-  await button(page, 'Roll back').click()
+  await button(page, 'Roll back to revision 1').click()
   await expect(dialog(page).getByRole('list', { name: 'Changes' })).toContainText('app: variables KEY')
   await inspect(page, 'compose-rollback')
   await confirm(page, 'Roll back')
   await expectDone(page, 'Rolled back notes')
-  await expect(page.getByRole('row').nth(1)).toContainText(/Succeeded.*rollback to 1/)
+  await expect(page.getByRole('table', { name: 'Revisions' }).getByRole('row').nth(1)).toContainText(
+    /Succeeded.*rollback to 1/,
+  )
   await inspect(page, 'compose-revisions')
   await link(page, 'Update').click()
   await expect(field(page, 'Compose file')).toContainText(/9999.*KEY=old/s)

@@ -44,7 +44,7 @@ export function objectLink(ref: Ref): string {
   if (resource === 'nodes') return path('nodes', name)
   if (resource === 'persistentvolumeclaims') return volumeLink(namespace, name)
   if (Object.hasOwn(workloadKinds, resource)) return path('applications', resource, namespace, name)
-  if (['compose', 'git', 'helm'].includes(resource)) return path('projects', resource, namespace, name)
+  if (['compose', 'git', 'helm', 'manifests'].includes(resource)) return path('projects', resource, namespace, name)
   return detailsLink(ref)
 }
 

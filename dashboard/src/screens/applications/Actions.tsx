@@ -4,7 +4,7 @@ import { History, Pause, Pencil, Play, RotateCw, Scaling, ScrollText, Undo2 } fr
 import { lazy, useState } from 'react'
 import { readHistory } from '../../api/history'
 import { query, request } from '../../api/http'
-import { apiPath, fieldManager, patchObject, useObject } from '../../api/objects'
+import { apiPath, fieldManager, patchObject, type Ref, useObject, useObjects } from '../../api/objects'
 import { count } from '../../lib/format'
 import { configurableResources, configureLink, logsLink } from '../../lib/links'
 import { applicationOf } from '../../objects/application'
@@ -14,8 +14,9 @@ import { Dialog, openDialog } from '../../ui/Dialog'
 import { Field } from '../../ui/Field'
 import { Notice } from '../../ui/States'
 import { toast } from '../../ui/Toasts'
+import { askToRestart } from '../projects/ServiceActions'
 import { type App, autoscalers } from './related'
-import { jobState, manualJob, nameOf, restartAnnotations, stopsForRollout, type Workload } from './workload'
+import { controlledBy, jobState, manualJob, nameOf, type Workload } from './workload'
 
 const RollbackDialog = lazy(() => import('./Rollback'))
 const UndoDialog = lazy(async () => ({ default: (await import('../../objects/Undo')).UndoDialog }))
@@ -104,26 +105,11 @@ function AutoscaleDialog({ app, autoscaler }: { app: App; autoscaler: Horizontal
   )
 }
 
-function RestartDialog({ app: { ref, workload } }: { app: App }) {
-  const { paused, updateStrategy } = workload.spec ?? {}
-  const run = async () => {
-    await patchObject(ref, { spec: { template: { metadata: { annotations: restartAnnotations() } } } })
-    toast(`Restarting ${ref.name}.`)
-  }
-  const warning = paused
-    ? 'The rollout is paused. Resume it first.'
-    : updateStrategy?.type === 'OnDelete'
-      ? 'The update strategy is OnDelete, so each pod is replaced only when you delete it.'
-      : stopsForRollout(workload) && `${ref.name} is unavailable until its first new pod is ready.`
-  return (
-    <Dialog title={`Restart ${ref.name}`} action={{ label: 'Restart', run, disabled: paused }}>
-      <p>A rollout replaces all pods with new pods that have the same configuration.</p>
-      {warning && <Notice tone="warn">{warning}</Notice>}
-    </Dialog>
-  )
-}
-
-function RunDialog({ app: { ref, workload, jobs } }: { app: App }) {
+export function RunDialog({ object: ref }: { object: Ref }) {
+  const workload = useObject<Workload>(ref).data ?? {}
+  const all = useObjects<Job>('jobs.batch', { namespace: ref.namespace })
+  const jobs = controlledBy(workload, all.data)
+  const isLoading = !workload.spec || !(all.data || all.error)
   const run = async () => {
     const body = manualJob(workload, jobs, Date.now())
     await request((await apiPath({ resource: 'jobs.batch', namespace: ref.namespace })) + query({ fieldManager }), {
@@ -132,7 +118,7 @@ function RunDialog({ app: { ref, workload, jobs } }: { app: App }) {
     toast(`Started the Job ${nameOf(body)}.`)
   }
   return (
-    <Dialog title={`Run ${ref.name} now`} action={{ label: 'Run now', run }}>
+    <Dialog title={`Run ${ref.name} now`} action={{ label: 'Run now', run, disabled: isLoading }}>
       <p>This creates a Job from the template of the CronJob. The schedule does not change.</p>
       {jobs.some((job) => jobState(job)[1] === 'Running') && (
         <Notice tone="warn">Another run has not finished. The concurrency policy does not apply to manual runs.</Notice>
@@ -203,7 +189,7 @@ export function Actions({ app }: { app: App }) {
       )}
       {!kind.endsWith('Job') && (
         <>
-          <Button icon={RotateCw} needs={patch} onPress={() => openDialog(<RestartDialog app={app} />)}>
+          <Button icon={RotateCw} needs={patch} onPress={() => askToRestart(ref, app.service)}>
             Restart
           </Button>
           <Button
@@ -219,7 +205,7 @@ export function Actions({ app }: { app: App }) {
         <Button
           icon={Play}
           needs={{ verb: 'create', resource: 'jobs.batch', namespace: ref.namespace }}
-          onPress={() => openDialog(<RunDialog app={app} />)}
+          onPress={() => openDialog(<RunDialog object={ref} />)}
         >
           Run now
         </Button>

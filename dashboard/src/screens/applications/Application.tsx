@@ -6,18 +6,21 @@ import { query } from '../../api/http'
 import { type Ref, useObject } from '../../api/objects'
 import { detailsLink, logsLink, objectLink, workloadKinds } from '../../lib/links'
 import { useParameter } from '../../lib/url'
+import { applicationOf } from '../../objects/application'
 import { ChangeList } from '../../objects/Changes'
 import { Conditions, Metadata } from '../../objects/Metadata'
 import { ObjectTable } from '../../objects/ObjectTable'
 import { ObjectYaml } from '../../objects/ObjectYaml'
-import { ProblemCard, RowStatus } from '../../objects/Problems'
+import { ProblemCard } from '../../objects/Problems'
 import { ButtonLink } from '../../ui/Button'
 import { ReportErrors } from '../../ui/Chart'
 import { Card, Page, Tabs } from '../../ui/Page'
 import { Empty, Loaded, Stale } from '../../ui/States'
+import { Status } from '../../ui/Status'
 import { Age, TimeRangePicker, useRangeSince, useTimeRange } from '../../ui/Time'
 import { LogView } from '../logs/LogView'
-import { projectParents } from '../projects/project'
+import { projectParents, stateAbove } from '../projects/project'
+import { Services } from '../projects/Services'
 import { targetOf } from '../restore/moments'
 import { RestorePoints } from '../restore/RestorePoints'
 import { Actions } from './Actions'
@@ -26,6 +29,7 @@ import { RolloutCard } from './RolloutCard'
 import { type App, useApplication } from './related'
 import { Timeline } from './Timeline'
 import { Topology } from './Topology'
+import { WorkloadRevisions } from './WorkloadRevisions'
 import { images, podTemplate, type Workload } from './workload'
 import './application.css'
 
@@ -46,6 +50,9 @@ function Overview({ app }: { app: App }) {
     <>
       <RolloutCard app={app} />
       <ProblemCard problems={problems} current={app.ref} />
+      {app.service && (
+        <Services namespace={app.ref.namespace} services={[app.service]} problems={app.problems} current />
+      )}
       <Topology app={app} />
       <Timeline app={app} range={range} picker={<TimeRangePicker fallback={fallback} />} />
       <LogView source={{ namespace: app.ref.namespace, ...recordedAs(app) }} range={range} />
@@ -71,12 +78,20 @@ function Pods({ app: { ref, podSelector } }: { app: App }) {
   )
 }
 
+/** A project's workload has no revisions to offer, because a rollback of the workload alone would be drift. */
+function revisionsTabs(app: App): [string, string, ReactNode][] {
+  if (app.kind.endsWith('Job') || applicationOf(app.workload)) return []
+  return [['revisions', 'Revisions', <WorkloadRevisions key="revisions" app={app} />]]
+}
+
 function restoreTabs(object: Required<Ref>, workload: Workload): [string, string, ReactNode][] {
   const target = targetOf(object, workload)
   if (!target) return []
   const title = target.kind === 'application' ? `Restore points of the application ${target.name}` : undefined
   return [['restore', 'Restore points', <RestorePoints key="restore" target={target} title={title} />]]
 }
+
+const recentErrors = { health: 'HEALTH_PROGRESSING', status: 'Recent errors' } as const
 
 function Present({
   object,
@@ -91,10 +106,10 @@ function Present({
   const { problems } = app
   // A chart can have newer samples than the row.
   const [chartHasErrors, setChartHasErrors] = useState(false)
-  const row: App['row'] =
-    chartHasErrors && app.row?.health === 'HEALTH_HEALTHY'
-      ? { ...app.row, health: 'HEALTH_PROGRESSING', status: 'Recent errors' }
-      : app.row
+  const own = app.service ?? app.row
+  const hasRecentErrors = chartHasErrors && own?.health === 'HEALTH_HEALTHY'
+  const state = own && stateAbove(hasRecentErrors ? recentErrors : own, problems)
+  const application = applicationOf(workload)
   const [tab] = useParameter('tab')
   const cronJob = workload.metadata?.ownerReferences?.find(({ kind }) => kind === 'CronJob')?.name
   const details = (
@@ -108,12 +123,18 @@ function Present({
       title={object.name}
       parents={[
         ...parents(object.namespace),
-        ...projectParents(row),
+        ...projectParents(app.row, application),
         ...(cronJob
           ? [[cronJob, objectLink({ ...object, resource: 'cronjobs.batch', name: cronJob })] as [string, string]]
           : []),
       ]}
-      badge={row && <RowStatus problems={problems} row={row} variant="badge" />}
+      badge={
+        state && (
+          <Status health={state.health} variant="badge">
+            {state.status}
+          </Status>
+        )
+      }
       description={
         <>
           {app.kind} · {images(podTemplate(workload))} · created{' '}
@@ -139,6 +160,7 @@ function Present({
               <Overview app={app} />
             </ReportErrors>,
           ],
+          ...revisionsTabs(app),
           ['pods', 'Pods', <Pods key="pods" app={app} />],
           ['logs', 'Logs', <LogView key="logs" source={{ namespace: object.namespace, ...recordedAs(app) }} fill />],
           [

@@ -12,11 +12,19 @@ import { toast } from '../../ui/Toasts'
 import { useRevisions } from './related'
 import { images, type Workload } from './workload'
 
+interface Props {
+  object: Ref
+  /** Shown until the current version has loaded. */
+  workload?: Workload
+  /** The revision that is selected at first. The default is the previous one. */
+  revision?: number
+}
+
 /** Restores the pod template of an earlier revision, as `kubectl rollout undo` does. */
-export default function RollbackDialog({ object, workload: opened }: { object: Ref; workload: Workload }) {
+export default function RollbackDialog({ object, workload: opened = {}, revision }: Props) {
   const workload = useObject<Workload>(object).data ?? opened
   const revisions = useRevisions(workload)
-  const [chosen, choose] = useState<number>()
+  const [chosen, choose] = useState(revision || undefined)
   const target = revisions.data?.slice(1).find(({ number }) => chosen === undefined || number === chosen)
   const run = async () => {
     await patchObject(object, [

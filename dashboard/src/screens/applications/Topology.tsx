@@ -9,6 +9,7 @@ import { count } from '../../lib/format'
 import { detailsLink, objectLink } from '../../lib/links'
 import { healthStyles, Name, Status } from '../../ui/Status'
 import { describePorts } from '../projects/ports'
+import { describePods } from '../projects/project'
 import { type App, autoscalers, columnSize, concerns } from './related'
 import { describeSchedule, type Mount, nameOf, selects } from './workload'
 
@@ -120,10 +121,9 @@ const Column = ({ title, hidden = 0, empty, edges = [], grouped, children }: Col
 const whyEmpty = ({ data, error }: Remote<unknown>, none = '') =>
   data ? none : !error ? '' : error.code === 403 ? 'No access' : 'Unavailable'
 
-function readiness({ kind, workload: { spec, status } }: App): string {
-  if (kind === 'CronJob') return describeSchedule(spec?.schedule ?? '')
-  if (kind === 'Job') return `${status?.succeeded ?? 0} of ${spec?.completions ?? 1} done`
-  return `${status?.readyReplicas ?? status?.numberReady ?? 0} of ${spec?.replicas ?? status?.desiredNumberScheduled ?? 0} ready`
+function readiness({ kind, workload, service }: App): string {
+  if (kind === 'CronJob') return describeSchedule(workload.spec?.schedule ?? '')
+  return service ? describePods(service).replace('/', ' of ') : ''
 }
 
 function podRows({ ref, pods: { data }, shownPods }: App): ReactNode[] {

@@ -5,7 +5,7 @@ import type { Service } from 'kubernetes-types/core/v1'
 import type { Ingress } from 'kubernetes-types/networking/v1'
 import type { view } from '../../api/messages'
 import { type Ref, useObjects } from '../../api/objects'
-import { useProblems, useRow, useTable } from '../../api/views'
+import { useProblems, useProject, useRow, useTable } from '../../api/views'
 import {
   controlledBy,
   type GatewayRoute,
@@ -32,7 +32,9 @@ export function useRevisions(workload: Workload) {
   const { kind = '', metadata, spec } = workload
   const remote = useObjects<ReplicaSet>(
     kind === 'Deployment' ? 'replicasets.apps' : 'controllerrevisions.apps',
-    kind.endsWith('Job') ? null : { namespace: metadata?.namespace, labelSelector: selectorText(spec?.selector ?? {}) },
+    !kind || kind.endsWith('Job')
+      ? null
+      : { namespace: metadata?.namespace, labelSelector: selectorText(spec?.selector ?? {}) },
   )
   const revisions = controlledBy(workload, remote.data).map(toRevision)
   return { ...remote, data: remote.data && revisions.sort((a, b) => b.number - a.number) }
@@ -103,6 +105,8 @@ export function useApplication(ref: Required<Ref>, workload: Workload) {
     kind,
     workload,
     ...useRow(ref),
+    /** The workload as a service, with its state and its addresses. */
+    service: useProject(ref).data?.services[0],
     services,
     allServices,
     routes,

@@ -2,24 +2,24 @@ import { History, SearchX } from 'lucide-react'
 import type { ReactNode } from 'react'
 import { Link, useParams } from 'wouter'
 import { query } from '../../api/http'
-import type { history, view } from '../../api/messages'
+import type { view } from '../../api/messages'
 import { useStream } from '../../api/remote'
 import { useProblems } from '../../api/views'
 import { objectLink, restoreLink } from '../../lib/links'
 import { useParameter } from '../../lib/url'
-import { ChangeList } from '../../objects/Changes'
-import { parseObject } from '../../objects/history'
-import { concerns, ProblemCard, RowStatus } from '../../objects/Problems'
+import { concerns, ProblemCard } from '../../objects/Problems'
 import { ButtonLink } from '../../ui/Button'
 import { Card, Page, Tabs } from '../../ui/Page'
 import { Empty, Loaded } from '../../ui/States'
+import { Status } from '../../ui/Status'
 import { Age } from '../../ui/Time'
 import { applicationTarget } from '../restore/moments'
 import { RestorePoints } from '../restore/RestorePoints'
 import { VolumeTable } from '../volumes/VolumeTable'
 import { ProjectActions } from './actions/ProjectActions'
+import { ProjectChanges } from './ProjectChanges'
 import { ProjectLogs } from './ProjectLogs'
-import { isMarked, type Project, type ProjectKind, projectTitles, scopeOf } from './project'
+import { type Project, type ProjectKind, projectTitles, scopeOf, stateAbove } from './project'
 import { Release } from './Release'
 import { Revisions } from './Revisions'
 import { Services } from './Services'
@@ -27,11 +27,12 @@ import { Commit, Source } from './Source'
 import { TargetPicker } from './TargetPicker'
 import './project.css'
 
-function Description({ project: { kind, git, helm, created } }: { project: Project }) {
+function Description({ project: { kind, git, helm, created, ready } }: { project: Project }) {
   return (
     <>
       {projectTitles[kind]}
-      {kind === 'compose' && git?.source && (
+      {ready && ` · ${ready} services ready`}
+      {kind !== 'git' && git?.source && (
         <>
           {' · deployed by '}
           <Link className="link" href={objectLink(git.source)}>
@@ -60,7 +61,7 @@ const Missing = ({ project: { kind, namespace, name } }: { project: Project }) =
   <Card>
     <Empty
       icon={SearchX}
-      title={`This ${projectTitles[kind]} is not deployed`}
+      title={`This ${kind === 'manifests' ? 'application' : projectTitles[kind]} is not deployed`}
       action={
         kind !== 'git' && (
           <ButtonLink href={restoreLink({ resource: kind, namespace, name })}>Show the restore points</ButtonLink>
@@ -73,11 +74,18 @@ const Missing = ({ project: { kind, namespace, name } }: { project: Project }) =
 )
 
 function Overview({ project, problems }: { project: Project; problems: view.Problem[] | undefined }) {
-  const { kind, namespace, name, exists, volumes, git, helm } = project
+  const { kind, namespace, name, exists, services, servicesTotal, volumes, git, helm } = project
   return (
     <>
       <ProblemCard problems={problems} current={{ resource: kind, namespace, name }} />
-      {exists ? <Services project={project} problems={problems} /> : <Missing project={project} />}
+      {exists ? (
+        <Services namespace={namespace} services={services} total={servicesTotal} problems={problems}>
+          {git?.state === 'Deployed' && ' To create deleted workloads again, choose Force sync.'}
+        </Services>
+      ) : (
+        <Missing project={project} />
+      )}
+      {exists && <Revisions project={project} latest />}
       {volumes.length > 0 && (
         <Card title="Volumes" note={volumes.length} flush>
           <div className="project-table project-volumes">
@@ -88,22 +96,6 @@ function Overview({ project, problems }: { project: Project; problems: view.Prob
       {git && <Source git={git} nested={kind !== 'git'} />}
       {helm && <Release helm={helm} />}
     </>
-  )
-}
-
-function Changes({ project }: { project: Project }) {
-  // Each deployment creates and deletes pods that only pull images.
-  const belongs = ({ resource, before, after }: history.Entry) =>
-    resource !== 'pods' && isMarked(parseObject(after || before), project.markers)
-  return (
-    <Card flush>
-      <ChangeList
-        key={JSON.stringify(project.markers)}
-        namespace={scopeOf(project)}
-        only={belongs}
-        readOnly={project.kind === 'helm'}
-      />
-    </Card>
   )
 }
 
@@ -140,7 +132,9 @@ export default function ProjectPage() {
   const project = remote.data
   const object = { resource: kind, namespace, name }
   const reported = useProblems(project ? scopeOf(project) : null).data
-  const problems = reported?.problems.filter((problem) => concerns(problem, object))
+  const objects = [object, ...(project?.services.flatMap((service) => service.object ?? []) ?? [])]
+  const problems = reported?.problems.filter((problem) => objects.some((one) => concerns(problem, one)))
+  const state = project?.exists && stateAbove(project, problems)
   return (
     <Page
       title={name}
@@ -148,7 +142,13 @@ export default function ProjectPage() {
         ['Applications', '/applications'],
         [namespace, `/applications${query({ ns: namespace })}`],
       ]}
-      badge={project?.exists && <RowStatus problems={problems} row={{ ...project, object }} variant="badge" />}
+      badge={
+        state && (
+          <Status health={state.health} variant="badge">
+            {state.status}
+          </Status>
+        )
+      }
       description={project && <Description project={project} />}
       actions={project && <ProjectActions project={project} />}
       fill={tab === 'logs'}
@@ -161,7 +161,7 @@ export default function ProjectPage() {
               ...(kind === 'helm' ? [] : [revisionsTab(project)]),
               ['restore', 'Restore points', <ProjectRestorePoints key="restore" project={project} />],
               ['logs', 'Logs', <ProjectLogs key="logs" project={project} />],
-              ['changes', 'Changes', <Changes key="changes" project={project} />],
+              ['changes', 'Changes', <ProjectChanges key="changes" project={project} />],
             ]}
           />
         )}

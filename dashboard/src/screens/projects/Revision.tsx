@@ -9,6 +9,7 @@ import './revision.css'
 const unfolded = 4
 
 export function Outcome({ revision: { outcome }, newest }: { revision: view.Revision; newest: boolean }) {
+  if (outcome === 'Replaced') return <Status health="HEALTH_INACTIVE">{outcome}</Status>
   if (outcome) return <Status health={outcome === 'Succeeded' ? 'HEALTH_HEALTHY' : 'HEALTH_FAILING'}>{outcome}</Status>
   // The record cannot tell whether the client is still running.
   return <Status health={newest ? 'HEALTH_PROGRESSING' : 'HEALTH_INACTIVE'}>Not finished</Status>
@@ -26,9 +27,7 @@ export function RevisionChanges({ revision: { changes, changesTotal } }: { revis
           <summary className="link">{count(changesTotal - unfolded, 'more change')}</summary>
           <Lines texts={changes.slice(unfolded)} />
           {changesTotal > changes.length && (
-            <p className="muted">
-              <code>muster history</code> lists the other {changesTotal - changes.length}.
-            </p>
+            <p className="muted">The tab Changes has the other {changesTotal - changes.length}.</p>
           )}
         </details>
       )}

@@ -1,12 +1,18 @@
 import { ExternalLink } from 'lucide-react'
+import type { ReactNode } from 'react'
 import { Link } from 'wouter'
 import type { view } from '../../api/messages'
-import { count } from '../../lib/format'
+import { count, formatBytes, formatCores } from '../../lib/format'
 import { objectLink } from '../../lib/links'
 import { RowStatus } from '../../objects/Problems'
 import { Card, SimpleTable } from '../../ui/Page'
 import { Tag } from '../../ui/Status'
-import { type Project, serviceName } from './project'
+import { describePods, type Service, serviceName } from './project'
+import { ServiceActions } from './ServiceActions'
+import { type Usage, useUsage } from './usage'
+import './project.css'
+
+const none = <span className="muted project-none">–</span>
 
 const Address = ({ address: { text, url, target } }: { address: view.Address }) => (
   <div className="project-address">
@@ -21,61 +27,93 @@ const Address = ({ address: { text, url, target } }: { address: view.Address }) 
   </div>
 )
 
-function addresses({ addresses }: view.ProjectWorkload) {
-  if (addresses.length === 0) return <span className="muted project-none">–</span>
+function addresses({ addresses }: Service) {
+  if (addresses.length === 0) return none
   return addresses.map((address) => <Address key={`${address.text} ${address.target}`} address={address} />)
 }
 
-const images = ({ images }: view.ProjectWorkload) =>
-  [...new Set(images)].map((image) => (
-    <div key={image} className="muted" title={image}>
-      {image.split('@')[0]}
-    </div>
-  ))
-
-const pods = ({ object, ready, stopped }: view.ProjectWorkload) => (
-  <span className="muted number">
-    {!ready || stopped ? '–' : `${ready} ${object?.kind === 'Job' ? 'done' : 'ready'}`}
-  </span>
-)
-
-export function Services({ project, problems }: { project: Project; problems: view.Problem[] | undefined }) {
-  const { services, servicesTotal } = project
-  const name = (service: view.ProjectWorkload) =>
-    service.object && (
-      <span className="row">
-        <Link className="link" href={objectLink(service.object)}>
-          {serviceName(project, service)}
-        </Link>
-        {service.object.kind !== 'Deployment' && <Tag>{service.oneOff ? 'One-off' : service.object.kind}</Tag>}
-      </span>
-    )
-  const status = (service: view.ProjectWorkload) => <RowStatus problems={problems} row={service} />
+function Identity({
+  service: { object, oneOff, images },
+  name,
+  linked,
+}: {
+  service: Service
+  name: string
+  linked: boolean
+}) {
   return (
-    <Card title="Services" note={servicesTotal || ''} flush={services.length > 0}>
+    <>
+      <span className="row">
+        {linked ? (
+          <Link className="link" href={objectLink(object)}>
+            {name}
+          </Link>
+        ) : (
+          <strong>{name}</strong>
+        )}
+        {object.kind !== 'Deployment' && <Tag>{oneOff ? 'One-off' : object.kind}</Tag>}
+      </span>
+      {[...new Set(images)].map((image) => (
+        <div key={image} className="project-image muted small" title={image}>
+          {image.split('@')[0]}
+        </div>
+      ))}
+    </>
+  )
+}
+
+interface Props {
+  /** The application's namespace. */
+  namespace: string
+  services: view.ProjectWorkload[]
+  /** The number of all services, if the list may omit some. */
+  total?: number
+  problems: view.Problem[] | undefined
+  /** Set on the page of the only service, which needs no heading and no link. */
+  current?: boolean
+  /** Advice for an application without services. */
+  children?: ReactNode
+}
+
+/** One row for each service of an application, with what a user does to it every day. */
+export function Services({ namespace, services: all, total = all.length, problems, current, children }: Props) {
+  const services = all.filter((service): service is Service => !!service.object)
+  const usageOf = useUsage(services.map(({ object }) => object))
+  const nameOf = (service: Service) => serviceName({ namespace }, service)
+  const status = (service: Service) => (
+    <>
+      <RowStatus problems={problems} row={service} />
+      <div className="muted small number">{describePods(service)}</div>
+    </>
+  )
+  const usage = (resource: keyof Usage, format: (value: number) => string) => (service: Service) => {
+    // The last samples outlast a stop.
+    const value = service.health === 'HEALTH_INACTIVE' ? undefined : usageOf(service.object)[resource]
+    return value === undefined ? none : <span className="number">{format(value)}</span>
+  }
+  return (
+    <Card title={current ? undefined : 'Services'} note={total || ''} flush={services.length > 0}>
       {services.length === 0 ? (
-        <p className="muted">
-          No workloads are deployed, or you may not list them.
-          {project.git?.state === 'Deployed' && ' To create deleted workloads again, choose Force sync.'}
-        </p>
+        <p className="muted">No workloads are deployed, or you may not list them.{children}</p>
       ) : (
-        <div className="project-table">
+        <div className="project-table project-services">
           <SimpleTable
             label="Services"
             rows={services}
-            rowKey={({ object }) => (object ? objectLink(object) : '')}
+            rowKey={({ object }) => objectLink(object)}
             columns={[
-              ['Name', name],
+              ['Service', (service) => <Identity service={service} name={nameOf(service)} linked={!current} />],
               ['Status', status],
-              ['Image', images],
-              ['Pods', pods],
-              ['URLs and published ports', addresses],
+              ['Addresses', addresses],
+              ['CPU', usage('cpu', formatCores)],
+              ['Memory', usage('memory', formatBytes)],
+              ['', (service) => <ServiceActions service={service} name={nameOf(service)} />],
             ]}
           />
         </div>
       )}
-      {servicesTotal > services.length && (
-        <p className="card-body muted">This list omits {count(servicesTotal - services.length, 'service')}.</p>
+      {total > services.length && (
+        <p className="card-body muted">This list omits {count(total - services.length, 'service')}.</p>
       )}
     </Card>
   )
