@@ -228,10 +228,12 @@ export declare namespace backup {
     keys: string[]
     keyId: string
     clusterId: string
+    file: string
   }
   type GetStatusRequest = {
     volumes: boolean
     hostPaths: boolean
+    destination: boolean
   }
   type GetStatusResponse = {
     inactive: string
@@ -240,6 +242,7 @@ export declare namespace backup {
     places: backup.Place[]
     volumes: backup.Volume[]
     volumesInactive: string
+    destination?: backup.Destination
   }
   type Place = {
     name: string
@@ -255,6 +258,7 @@ export declare namespace backup {
     progress: string
     byAge: boolean
     fallback: string
+    ownDisk: boolean
   }
   type RequestBackupRequest = Record<string, never>
   type RequestBackupResponse = {

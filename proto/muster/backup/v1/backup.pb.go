@@ -155,7 +155,9 @@ type GetStatusRequest struct {
 	// volumes requests the status of each PersistentVolume.
 	Volumes bool `protobuf:"varint,1,opt,name=volumes,proto3" json:"volumes,omitempty"`
 	// host_paths requests the status of each host path that has data or a policy.
-	HostPaths     bool `protobuf:"varint,2,opt,name=host_paths,json=hostPaths,proto3" json:"host_paths,omitempty"`
+	HostPaths bool `protobuf:"varint,2,opt,name=host_paths,json=hostPaths,proto3" json:"host_paths,omitempty"`
+	// destination requests the settings of the destination.
+	Destination   bool `protobuf:"varint,3,opt,name=destination,proto3" json:"destination,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -204,6 +206,13 @@ func (x *GetStatusRequest) GetHostPaths() bool {
 	return false
 }
 
+func (x *GetStatusRequest) GetDestination() bool {
+	if x != nil {
+		return x.Destination
+	}
+	return false
+}
+
 // GetStatusResponse is the backup status.
 type GetStatusResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -220,8 +229,11 @@ type GetStatusResponse struct {
 	Volumes []*Volume `protobuf:"bytes,5,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	// volumes_inactive explains why no volume is backed up. It is empty if volume backups are enabled.
 	VolumesInactive string `protobuf:"bytes,6,opt,name=volumes_inactive,json=volumesInactive,proto3" json:"volumes_inactive,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// destination is that of the server that handles the call, if it was requested. It has no credentials, and its
+	// location is empty if none is configured.
+	Destination   *Destination `protobuf:"bytes,7,opt,name=destination,proto3" json:"destination,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetStatusResponse) Reset() {
@@ -294,6 +306,13 @@ func (x *GetStatusResponse) GetVolumesInactive() string {
 		return x.VolumesInactive
 	}
 	return ""
+}
+
+func (x *GetStatusResponse) GetDestination() *Destination {
+	if x != nil {
+		return x.Destination
+	}
+	return nil
 }
 
 // Volume is the backup status of a PersistentVolume or a host path. With several destinations, it
@@ -684,7 +703,9 @@ type Place struct {
 	ByAge bool `protobuf:"varint,12,opt,name=by_age,json=byAge,proto3" json:"by_age,omitempty"`
 	// fallback is set if the destination is a server's own disk, although the cluster has or had another destination.
 	// It says what to do. Unless other servers still use such a destination, it is also reported as the problem.
-	Fallback      string `protobuf:"bytes,13,opt,name=fallback,proto3" json:"fallback,omitempty"`
+	Fallback string `protobuf:"bytes,13,opt,name=fallback,proto3" json:"fallback,omitempty"`
+	// own_disk is set for a server's default directory, which is used while no destination is configured.
+	OwnDisk       bool `protobuf:"varint,14,opt,name=own_disk,json=ownDisk,proto3" json:"own_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -808,6 +829,13 @@ func (x *Place) GetFallback() string {
 		return x.Fallback
 	}
 	return ""
+}
+
+func (x *Place) GetOwnDisk() bool {
+	if x != nil {
+		return x.OwnDisk
+	}
+	return false
 }
 
 // File is a backup.
@@ -1377,7 +1405,9 @@ type GetKeyResponse struct {
 	// key_id is the fingerprint of the first key.
 	KeyId string `protobuf:"bytes,2,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
 	// cluster_id is the ID of this cluster.
-	ClusterId     string `protobuf:"bytes,3,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,3,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// file has the keys as `muster backup key` writes them.
+	File          string `protobuf:"bytes,4,opt,name=file,proto3" json:"file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1429,6 +1459,13 @@ func (x *GetKeyResponse) GetKeyId() string {
 func (x *GetKeyResponse) GetClusterId() string {
 	if x != nil {
 		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *GetKeyResponse) GetFile() string {
+	if x != nil {
+		return x.File
 	}
 	return ""
 }
@@ -1630,11 +1667,12 @@ var File_muster_backup_v1_backup_proto protoreflect.FileDescriptor
 
 const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1dmuster/backup/v1/backup.proto\x12\x10muster.backup.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"K\n" +
+	"\x1dmuster/backup/v1/backup.proto\x12\x10muster.backup.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"m\n" +
 	"\x10GetStatusRequest\x12\x18\n" +
 	"\avolumes\x18\x01 \x01(\bR\avolumes\x12\x1d\n" +
 	"\n" +
-	"host_paths\x18\x02 \x01(\bR\thostPaths\"\x93\x02\n" +
+	"host_paths\x18\x02 \x01(\bR\thostPaths\x12 \n" +
+	"\vdestination\x18\x03 \x01(\bR\vdestination\"\xd4\x02\n" +
 	"\x11GetStatusResponse\x12\x1a\n" +
 	"\binactive\x18\x01 \x01(\tR\binactive\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12;\n" +
@@ -1642,7 +1680,8 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"keyFetched\x12/\n" +
 	"\x06places\x18\x04 \x03(\v2\x17.muster.backup.v1.PlaceR\x06places\x122\n" +
 	"\avolumes\x18\x05 \x03(\v2\x18.muster.backup.v1.VolumeR\avolumes\x12)\n" +
-	"\x10volumes_inactive\x18\x06 \x01(\tR\x0fvolumesInactive\"\x93\x03\n" +
+	"\x10volumes_inactive\x18\x06 \x01(\tR\x0fvolumesInactive\x12?\n" +
+	"\vdestination\x18\a \x01(\v2\x1d.muster.backup.v1.DestinationR\vdestination\"\x93\x03\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n" +
@@ -1670,7 +1709,7 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x128\n" +
 	"\x06policy\x18\x03 \x01(\x0e2 .muster.backup.v1.HostPathPolicyR\x06policy\"\x1b\n" +
-	"\x19SetHostPathPolicyResponse\"\x8f\x03\n" +
+	"\x19SetHostPathPolicyResponse\"\xaa\x03\n" +
 	"\x05Place\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aservers\x18\x02 \x03(\tR\aservers\x12/\n" +
@@ -1685,7 +1724,8 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	" \x01(\tR\blocation\x12\x1a\n" +
 	"\bprogress\x18\v \x01(\tR\bprogress\x12\x15\n" +
 	"\x06by_age\x18\f \x01(\bR\x05byAge\x12\x1a\n" +
-	"\bfallback\x18\r \x01(\tR\bfallback\"\xf0\x01\n" +
+	"\bfallback\x18\r \x01(\tR\bfallback\x12\x19\n" +
+	"\bown_disk\x18\x0e \x01(\bR\aownDisk\"\xf0\x01\n" +
 	"\x04File\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\x05taken\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05taken\x12\x12\n" +
@@ -1723,12 +1763,13 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\x15RequestBackupResponse\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\")\n" +
 	"\rGetKeyRequest\x12\x18\n" +
-	"\areplace\x18\x01 \x01(\bR\areplace\"Z\n" +
+	"\areplace\x18\x01 \x01(\bR\areplace\"n\n" +
 	"\x0eGetKeyResponse\x12\x12\n" +
 	"\x04keys\x18\x01 \x03(\tR\x04keys\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x03 \x01(\tR\tclusterId\"*\n" +
+	"cluster_id\x18\x03 \x01(\tR\tclusterId\x12\x12\n" +
+	"\x04file\x18\x04 \x01(\tR\x04file\"*\n" +
 	"\x11ConfirmKeyRequest\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\"\x14\n" +
 	"\x12ConfirmKeyResponse\"5\n" +
@@ -1809,40 +1850,41 @@ var file_muster_backup_v1_backup_proto_depIdxs = []int32{
 	24, // 0: muster.backup.v1.GetStatusResponse.key_fetched:type_name -> google.protobuf.Timestamp
 	9,  // 1: muster.backup.v1.GetStatusResponse.places:type_name -> muster.backup.v1.Place
 	4,  // 2: muster.backup.v1.GetStatusResponse.volumes:type_name -> muster.backup.v1.Volume
-	1,  // 3: muster.backup.v1.Volume.state:type_name -> muster.backup.v1.VolumeState
-	24, // 4: muster.backup.v1.Volume.taken:type_name -> google.protobuf.Timestamp
-	4,  // 5: muster.backup.v1.ListHostPathsResponse.host_paths:type_name -> muster.backup.v1.Volume
-	0,  // 6: muster.backup.v1.SetHostPathPolicyRequest.policy:type_name -> muster.backup.v1.HostPathPolicy
-	25, // 7: muster.backup.v1.Place.every:type_name -> google.protobuf.Duration
-	10, // 8: muster.backup.v1.Place.files:type_name -> muster.backup.v1.File
-	24, // 9: muster.backup.v1.Place.next:type_name -> google.protobuf.Timestamp
-	24, // 10: muster.backup.v1.File.taken:type_name -> google.protobuf.Timestamp
-	24, // 11: muster.backup.v1.File.tried:type_name -> google.protobuf.Timestamp
-	11, // 12: muster.backup.v1.ConfigureRequest.destination:type_name -> muster.backup.v1.Destination
-	11, // 13: muster.backup.v1.TestDestinationRequest.destination:type_name -> muster.backup.v1.Destination
-	2,  // 14: muster.backup.v1.BackupService.GetStatus:input_type -> muster.backup.v1.GetStatusRequest
-	16, // 15: muster.backup.v1.BackupService.RequestBackup:input_type -> muster.backup.v1.RequestBackupRequest
-	12, // 16: muster.backup.v1.BackupService.Configure:input_type -> muster.backup.v1.ConfigureRequest
-	14, // 17: muster.backup.v1.BackupService.TestDestination:input_type -> muster.backup.v1.TestDestinationRequest
-	5,  // 18: muster.backup.v1.BackupService.ListHostPaths:input_type -> muster.backup.v1.ListHostPathsRequest
-	7,  // 19: muster.backup.v1.BackupService.SetHostPathPolicy:input_type -> muster.backup.v1.SetHostPathPolicyRequest
-	18, // 20: muster.backup.v1.BackupService.GetKey:input_type -> muster.backup.v1.GetKeyRequest
-	20, // 21: muster.backup.v1.BackupService.ConfirmKey:input_type -> muster.backup.v1.ConfirmKeyRequest
-	22, // 22: muster.backup.v1.BackupService.Save:input_type -> muster.backup.v1.SaveRequest
-	3,  // 23: muster.backup.v1.BackupService.GetStatus:output_type -> muster.backup.v1.GetStatusResponse
-	17, // 24: muster.backup.v1.BackupService.RequestBackup:output_type -> muster.backup.v1.RequestBackupResponse
-	13, // 25: muster.backup.v1.BackupService.Configure:output_type -> muster.backup.v1.ConfigureResponse
-	15, // 26: muster.backup.v1.BackupService.TestDestination:output_type -> muster.backup.v1.TestDestinationResponse
-	6,  // 27: muster.backup.v1.BackupService.ListHostPaths:output_type -> muster.backup.v1.ListHostPathsResponse
-	8,  // 28: muster.backup.v1.BackupService.SetHostPathPolicy:output_type -> muster.backup.v1.SetHostPathPolicyResponse
-	19, // 29: muster.backup.v1.BackupService.GetKey:output_type -> muster.backup.v1.GetKeyResponse
-	21, // 30: muster.backup.v1.BackupService.ConfirmKey:output_type -> muster.backup.v1.ConfirmKeyResponse
-	23, // 31: muster.backup.v1.BackupService.Save:output_type -> muster.backup.v1.SaveResponse
-	23, // [23:32] is the sub-list for method output_type
-	14, // [14:23] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	11, // 3: muster.backup.v1.GetStatusResponse.destination:type_name -> muster.backup.v1.Destination
+	1,  // 4: muster.backup.v1.Volume.state:type_name -> muster.backup.v1.VolumeState
+	24, // 5: muster.backup.v1.Volume.taken:type_name -> google.protobuf.Timestamp
+	4,  // 6: muster.backup.v1.ListHostPathsResponse.host_paths:type_name -> muster.backup.v1.Volume
+	0,  // 7: muster.backup.v1.SetHostPathPolicyRequest.policy:type_name -> muster.backup.v1.HostPathPolicy
+	25, // 8: muster.backup.v1.Place.every:type_name -> google.protobuf.Duration
+	10, // 9: muster.backup.v1.Place.files:type_name -> muster.backup.v1.File
+	24, // 10: muster.backup.v1.Place.next:type_name -> google.protobuf.Timestamp
+	24, // 11: muster.backup.v1.File.taken:type_name -> google.protobuf.Timestamp
+	24, // 12: muster.backup.v1.File.tried:type_name -> google.protobuf.Timestamp
+	11, // 13: muster.backup.v1.ConfigureRequest.destination:type_name -> muster.backup.v1.Destination
+	11, // 14: muster.backup.v1.TestDestinationRequest.destination:type_name -> muster.backup.v1.Destination
+	2,  // 15: muster.backup.v1.BackupService.GetStatus:input_type -> muster.backup.v1.GetStatusRequest
+	16, // 16: muster.backup.v1.BackupService.RequestBackup:input_type -> muster.backup.v1.RequestBackupRequest
+	12, // 17: muster.backup.v1.BackupService.Configure:input_type -> muster.backup.v1.ConfigureRequest
+	14, // 18: muster.backup.v1.BackupService.TestDestination:input_type -> muster.backup.v1.TestDestinationRequest
+	5,  // 19: muster.backup.v1.BackupService.ListHostPaths:input_type -> muster.backup.v1.ListHostPathsRequest
+	7,  // 20: muster.backup.v1.BackupService.SetHostPathPolicy:input_type -> muster.backup.v1.SetHostPathPolicyRequest
+	18, // 21: muster.backup.v1.BackupService.GetKey:input_type -> muster.backup.v1.GetKeyRequest
+	20, // 22: muster.backup.v1.BackupService.ConfirmKey:input_type -> muster.backup.v1.ConfirmKeyRequest
+	22, // 23: muster.backup.v1.BackupService.Save:input_type -> muster.backup.v1.SaveRequest
+	3,  // 24: muster.backup.v1.BackupService.GetStatus:output_type -> muster.backup.v1.GetStatusResponse
+	17, // 25: muster.backup.v1.BackupService.RequestBackup:output_type -> muster.backup.v1.RequestBackupResponse
+	13, // 26: muster.backup.v1.BackupService.Configure:output_type -> muster.backup.v1.ConfigureResponse
+	15, // 27: muster.backup.v1.BackupService.TestDestination:output_type -> muster.backup.v1.TestDestinationResponse
+	6,  // 28: muster.backup.v1.BackupService.ListHostPaths:output_type -> muster.backup.v1.ListHostPathsResponse
+	8,  // 29: muster.backup.v1.BackupService.SetHostPathPolicy:output_type -> muster.backup.v1.SetHostPathPolicyResponse
+	19, // 30: muster.backup.v1.BackupService.GetKey:output_type -> muster.backup.v1.GetKeyResponse
+	21, // 31: muster.backup.v1.BackupService.ConfirmKey:output_type -> muster.backup.v1.ConfirmKeyResponse
+	23, // 32: muster.backup.v1.BackupService.Save:output_type -> muster.backup.v1.SaveResponse
+	24, // [24:33] is the sub-list for method output_type
+	15, // [15:24] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_muster_backup_v1_backup_proto_init() }

@@ -46,6 +46,7 @@ type BackupServiceClient interface {
 	RequestBackup(ctx context.Context, in *RequestBackupRequest, opts ...grpc.CallOption) (*RequestBackupResponse, error)
 	// Configure tests a destination from every server that responds, and then stores it in the cluster's
 	// settings. It returns FAILED_PRECONDITION, and changes nothing, if a test fails. It requires feature level 6.
+	// If an error is about one field, its details have a Kubernetes Status with a cause such as "destination.endpoint".
 	Configure(ctx context.Context, in *ConfigureRequest, opts ...grpc.CallOption) (*ConfigureResponse, error)
 	// TestDestination writes, reads, lists and deletes a file in a destination, from the server that handles the call.
 	TestDestination(ctx context.Context, in *TestDestinationRequest, opts ...grpc.CallOption) (*TestDestinationResponse, error)
@@ -184,6 +185,7 @@ type BackupServiceServer interface {
 	RequestBackup(context.Context, *RequestBackupRequest) (*RequestBackupResponse, error)
 	// Configure tests a destination from every server that responds, and then stores it in the cluster's
 	// settings. It returns FAILED_PRECONDITION, and changes nothing, if a test fails. It requires feature level 6.
+	// If an error is about one field, its details have a Kubernetes Status with a cause such as "destination.endpoint".
 	Configure(context.Context, *ConfigureRequest) (*ConfigureResponse, error)
 	// TestDestination writes, reads, lists and deletes a file in a destination, from the server that handles the call.
 	TestDestination(context.Context, *TestDestinationRequest) (*TestDestinationResponse, error)

@@ -31,7 +31,7 @@ func newBucket(config Config) (*bucket, error) {
 	}
 	name, prefix, _ := strings.Cut(strings.TrimPrefix(config.Location, s3Scheme), "/")
 	if err := s3utils.CheckValidBucketName(name); err != nil {
-		return nil, fmt.Errorf("the bucket in s3://BUCKET/PREFIX: %w", err)
+		return nil, &Fault{Field: FieldLocation, Reason: err.Error(), Err: fmt.Errorf("the bucket in s3://BUCKET/PREFIX: %w", err)}
 	}
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		prefix += "/"

@@ -15,7 +15,6 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/transport/egress"
 	"github.com/musterhq/muster/internal/userfile"
 )
@@ -109,23 +108,27 @@ var addressing = map[string]minio.BucketLookupType{
 // check validates the configuration and returns the endpoint.
 func (c S3Config) check() (*url.URL, error) {
 	if c.Endpoint == "" || !c.HasCredentials() {
-		return nil, errors.New("an S3 bucket needs --backup-s3-endpoint and --backup-s3-credentials-file, or --backup-s3-credential-chain instead of the file")
+		err := errors.New("an S3 bucket needs --backup-s3-endpoint and --backup-s3-credentials-file, or --backup-s3-credential-chain instead of the file")
+		if c.Endpoint == "" {
+			return nil, &Fault{Field: FieldEndpoint, Reason: "a bucket needs an endpoint, or for AWS a region such as eu-central-1", Err: err}
+		}
+		return nil, &Fault{Field: FieldCredentials, Reason: "a bucket needs credentials", Err: err}
 	}
 	if c.CredentialsFile+c.Credentials != "" && c.CredentialChain {
 		return nil, errors.New("set only one of --backup-s3-credentials-file and --backup-s3-credential-chain")
 	}
 	if _, ok := addressing[c.Addressing]; !ok {
-		return nil, badflag.Errorf("backup-s3-addressing", "--backup-s3-addressing must be auto, path or virtual-host")
+		return nil, badFlag(FieldAddressing, "backup-s3-addressing", "must be auto, path or virtual-host")
 	}
 	u, err := url.Parse(c.Endpoint)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
-		return nil, badflag.Errorf("backup-s3-endpoint", "--backup-s3-endpoint must be a URL without a user or a path, such as https://s3.eu-central-1.amazonaws.com")
+		return nil, badFlag(FieldEndpoint, "backup-s3-endpoint", "must be a URL without a user or a path, such as https://s3.eu-central-1.amazonaws.com")
 	}
 	if u.Scheme == "http" && c.CAFile+c.CA != "" {
-		return nil, badflag.Errorf("backup-s3-ca-file", "--backup-s3-ca-file needs an endpoint that begins with https://")
+		return nil, badFlag(FieldCA, "backup-s3-ca-file", "needs an endpoint that begins with https://")
 	}
 	if c.Addressing == "virtual-host" && net.ParseIP(u.Hostname()) != nil {
-		return nil, badflag.Errorf("backup-s3-addressing", "--backup-s3-addressing virtual-host needs an endpoint with a DNS name, not an IP address")
+		return nil, badFlag(FieldAddressing, "backup-s3-addressing", "virtual-host needs an endpoint with a DNS name, not an IP address")
 	}
 	return u, nil
 }
@@ -152,7 +155,8 @@ func (c S3Config) keys() (map[string]string, error) {
 	}
 	keys, err := parseCredentials(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("read S3 credentials from %s: %w", cmp.Or(c.CredentialsFile, "backup-s3-credentials-file"), err)
+		err = fmt.Errorf("read S3 credentials from %s: %w", cmp.Or(c.CredentialsFile, "backup-s3-credentials-file"), err)
+		return nil, &Fault{Field: FieldCredentials, Reason: "the credentials need an access key and a secret key", Err: err}
 	}
 	return keys, nil
 }
@@ -192,7 +196,8 @@ func (c S3Config) authorities() ([]byte, *x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, nil, fmt.Errorf("read S3 CA file: %s contains no PEM certificate", cmp.Or(c.CAFile, "backup-s3-ca-file"))
+		err := fmt.Errorf("read S3 CA file: %s contains no PEM certificate", cmp.Or(c.CAFile, "backup-s3-ca-file"))
+		return nil, nil, &Fault{Field: FieldCA, Reason: "the text contains no PEM certificate", Err: err}
 	}
 	return text, pool, nil
 }

@@ -60,7 +60,7 @@ func (s *Service) Configure(ctx context.Context, r *backupv1.ConfigureRequest) (
 	}
 	outcomes, untested, err := s.testEverywhere(ctx, r.GetDestination(), opened)
 	if err != nil {
-		return nil, status.Error(codes.FailedPrecondition, err.Error())
+		return nil, rejectDestination(codes.FailedPrecondition, err)
 	}
 	out := &backupv1.ConfigureResponse{
 		Tested:   serversWith(outcomes, func(outcome) bool { return true }),
@@ -101,10 +101,22 @@ func parseDestination(d *backupv1.Destination) (settings.Destination, storage.St
 	}
 	opened, err := openChosen(to)
 	if err != nil {
-		return to, nil, status.Error(codes.InvalidArgument, err.Error())
+		return to, nil, rejectDestination(codes.InvalidArgument, err)
 	}
 	to.Location = opened.Location()
 	return to, opened, nil
+}
+
+// withoutCredentials describes a destination for a client that offers to change it.
+func withoutCredentials(c storage.Config) *backupv1.Destination {
+	return &backupv1.Destination{
+		Location:        c.Location,
+		Endpoint:        c.S3.Endpoint,
+		Region:          c.S3.Region,
+		Addressing:      c.S3.Addressing,
+		CredentialChain: c.S3.CredentialChain,
+		Ca:              c.S3.CA,
+	}
 }
 
 // testEverywhere tests a destination on all servers that respond, and returns the names of the others.
@@ -159,7 +171,11 @@ func testFailure(tested storage.Storage, outcomes []outcome) error {
 	hasFailed := func(o outcome) bool { return o.err != nil }
 	if first := slices.IndexFunc(outcomes, hasFailed); first >= 0 {
 		cause := oneLine(errors.New(status.Convert(outcomes[first].err).Message()))
-		return fmt.Errorf("the test of %s failed on %s: %s", tested.Location(), strings.Join(serversWith(outcomes, hasFailed), ", "), cause)
+		err := fmt.Errorf("the test of %s failed on %s: %s", tested.Location(), strings.Join(serversWith(outcomes, hasFailed), ", "), cause)
+		if fault := storage.FaultOf(outcomes[first].err); fault != nil {
+			return &storage.Fault{Field: fault.Field, Reason: fault.Reason, Err: err}
+		}
+		return err
 	}
 	apart := serversWith(outcomes, func(o outcome) bool { return !o.GetShared() })
 	if len(apart) > 0 && storage.IsS3(tested.Location()) {

@@ -77,6 +77,7 @@ func (s *Service) GetKey(ctx context.Context, r *backupv1.GetKeyRequest) (*backu
 		keys = slices.Insert(keys, 0, ring.Next)
 	}
 	out := &backupv1.GetKeyResponse{KeyId: keys[0].ID(), ClusterId: s.config.ClusterID}
+	out.File = string(backup.FormatKeys(s.config.ClusterID, keys))
 	for _, key := range keys {
 		out.Keys = append(out.Keys, string(key))
 	}

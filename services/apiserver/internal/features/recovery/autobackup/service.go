@@ -64,6 +64,9 @@ func (s *Service) GetStatus(_ context.Context, r *backupv1.GetStatusRequest) (*b
 	if r.GetHostPaths() {
 		out.Volumes = append(out.Volumes, s.describeVolumes(view, inlineHostPathsIn(view))...)
 	}
+	if r.GetDestination() {
+		out.Destination = withoutCredentials(s.target().Storage)
+	}
 	servers := s.currentServers(view)
 	sharing := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
@@ -91,6 +94,7 @@ func (s *Service) describe(view state.View, own server, now time.Time) *backupv1
 		Every:    durationpb.New(own.Every),
 		Keep:     uint32(own.Keep),
 		Served:   p.Served,
+		OwnDisk:  own.usesOwnDisk(),
 	}
 	if p.byAge(own) {
 		out.ByAge = true

@@ -93,7 +93,8 @@ func CheckSettings(changed settings.Overrides) error {
 func openChosen(to settings.Destination) (storage.Storage, error) {
 	opened, err := storage.New(configOf(to))
 	if err == nil && !storage.IsS3(to.Location) && !filepath.IsAbs(to.Location) {
-		return nil, errors.New("the backup destination must be s3://BUCKET/PREFIX, or the absolute path of a directory on the servers")
+		err := errors.New("the backup destination must be s3://BUCKET/PREFIX, or the absolute path of a directory on the servers")
+		return nil, &storage.Fault{Field: storage.FieldLocation, Reason: "a directory needs an absolute path, such as /mnt/backups", Err: err}
 	}
 	return opened, err
 }
