@@ -1,44 +1,13 @@
 import { Archive } from 'lucide-react'
-import { rpc } from '../../api/http'
 import type { backup } from '../../api/messages'
-import { count, formatBytes, formatDateTime, formatPeriod } from '../../lib/format'
-import { Button, Command } from '../../ui/Button'
-import { Dialog, openDialog } from '../../ui/Dialog'
+import { count, formatBytes, formatDateTime, formatPeriod, sentence } from '../../lib/format'
+import { Prose } from '../../objects/Problems'
 import { Card, SimpleTable } from '../../ui/Page'
 import { Empty, Notice } from '../../ui/States'
 import { Status } from '../../ui/Status'
 import { Age } from '../../ui/Time'
-import { toast } from '../../ui/Toasts'
-import { AdminDialog } from '../cluster/AdminDialog'
 
 const shownFiles = 5
-
-const Configure = () => (
-  <Dialog title="Configure backups">
-    <p>
-      A backup contains all API objects and the cluster’s keys. With a destination, it also includes the data of local
-      volumes. To survive the loss of all servers, send backups to an S3 bucket or to a directory on a network share:
-    </p>
-    <Command>muster backup setup s3://BUCKET/PREFIX --backup-s3-endpoint https://ENDPOINT</Command>
-    <p>The command asks for the credentials, tests the destination, saves the recovery key and takes a backup.</p>
-  </Dialog>
-)
-
-function BackUp({ reload }: { reload(): void }) {
-  const run = async () => {
-    await rpc('muster.backup.v1.BackupService/RequestBackup', {})
-    toast('A backup has been requested.')
-    reload()
-  }
-  return (
-    <AdminDialog title="Back up now?" action={{ label: 'Back up', run }}>
-      <p>
-        Every destination receives a new backup. After that backup passes its test restore, the oldest backups beyond
-        the destination’s limit are deleted.
-      </p>
-    </AdminDialog>
-  )
-}
 
 function TestRestore({ tried, trialError }: backup.File) {
   if (trialError) return <Status health="HEALTH_FAILING">Failed: {trialError}</Status>
@@ -62,7 +31,11 @@ function Destination({ name, every, keep, byAge, next, running, progress, proble
           {next && ` · next on ${formatDateTime(next)}`}
         </p>
         {progress && <p className="muted small">{progress}</p>}
-        {problem && <Notice tone="bad">{problem}</Notice>}
+        {problem && (
+          <Notice tone="bad">
+            <Prose>{sentence(problem)}</Prose>
+          </Notice>
+        )}
       </div>
       {files.length > 0 && (
         <SimpleTable
@@ -72,7 +45,8 @@ function Destination({ name, every, keep, byAge, next, running, progress, proble
           columns={[
             ['Taken', (file) => <Age time={file.taken} suffix=" ago" />],
             ['Test restore', (file) => <TestRestore {...file} />],
-            ['Size', (file) => formatBytes(Number(file.size))],
+            ['Volumes', (file) => file.volumes || 'None'],
+            ['Size', (file) => formatBytes(Number(file.size) + Number(file.volumesSize))],
             ['File', (file) => <span className="muted">{file.name}</span>],
           ]}
         />
@@ -81,41 +55,15 @@ function Destination({ name, every, keep, byAge, next, running, progress, proble
   )
 }
 
-export function Destinations({
-  inactive,
-  keyId,
-  keyFetched,
-  places,
-  volumesInactive,
-  reload,
-}: backup.GetStatusResponse & { reload(): void }) {
-  const actions = (
-    <>
-      <Button variant="quiet" onPress={() => openDialog(<Configure />)}>
-        Configure
-      </Button>
-      <Button disabled={!!inactive} onPress={() => openDialog(<BackUp reload={reload} />)}>
-        Back up now
-      </Button>
-    </>
-  )
-  return (
-    <Card title="Backups" actions={actions} flush>
-      {keyId && !keyFetched && (
-        <Notice tone="warn">
-          The recovery key has not been saved. Without it, you cannot restore a backup after losing the servers. Run{' '}
-          <code>muster backup key recovery.key</code>, and store the file elsewhere.
-        </Notice>
-      )}
-      {volumesInactive && <Notice tone="warn">Volumes are not backed up, because {volumesInactive}.</Notice>}
-      {(inactive || places.length === 0) && (
-        <Empty icon={Archive} title="Backups are not running">
-          {inactive || 'No server has reported a destination yet.'}
-        </Empty>
-      )}
-      {places.map((place) => (
-        <Destination key={place.name} {...place} />
-      ))}
-    </Card>
-  )
-}
+export const Destinations = ({ inactive, places }: backup.GetStatusResponse) => (
+  <Card title={places.length > 1 ? 'Destinations' : 'Destination'} flush>
+    {(inactive || places.length === 0) && (
+      <Empty icon={Archive} title="Backups are not running">
+        <Prose>{sentence(inactive || 'no server has reported a destination yet')}</Prose>
+      </Empty>
+    )}
+    {places.map((place) => (
+      <Destination key={place.name} {...place} />
+    ))}
+  </Card>
+)

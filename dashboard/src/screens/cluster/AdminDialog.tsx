@@ -1,15 +1,14 @@
 import type { ComponentProps } from 'react'
-import { useUser } from '../../api/permissions'
+import { useAdministrator } from '../../api/permissions'
 import { Dialog } from '../../ui/Dialog'
 import { Notice } from '../../ui/States'
 
-/** A dialog whose action is for administrators only. No RBAC rule can grant such an action. */
+/** A dialog whose action is for administrators only. */
 export function AdminDialog({ action, children, ...rest }: ComponentProps<typeof Dialog>) {
-  const user = useUser().data
-  const denied = user && !user.groups?.includes('system:masters')
+  const denied = useAdministrator() === false
   return (
-    <Dialog {...rest} action={action && { ...action, disabled: denied }}>
-      {denied && <Notice tone="warn">You need to be an administrator, in the group system:masters.</Notice>}
+    <Dialog {...rest} action={action && { ...action, disabled: denied || action.disabled }}>
+      {denied && <Notice tone="warn">You need to be an administrator of the cluster.</Notice>}
       {children}
     </Dialog>
   )

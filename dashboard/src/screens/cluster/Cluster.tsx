@@ -1,9 +1,6 @@
 import type { ReactNode } from 'react'
-import { ApiError } from '../../api/errors'
-import { rpc } from '../../api/http'
+import { Link } from 'wouter'
 import type { view } from '../../api/messages'
-import { allowed, describeDenial } from '../../api/permissions'
-import { sleep, useLoad } from '../../api/remote'
 import { useProblems } from '../../api/views'
 import { count, formatDateTime, formatDuration } from '../../lib/format'
 import { ProblemCard } from '../../objects/Problems'
@@ -11,7 +8,7 @@ import { Card, Facts, Page, SimpleTable } from '../../ui/Page'
 import { Loaded, Notice } from '../../ui/States'
 import { Status } from '../../ui/Status'
 import { Age } from '../../ui/Time'
-import { Destinations } from '../backups/Destinations'
+import { useControlPlane } from './controlPlane'
 import { JoinButton } from './Join'
 import { quorumOf } from './quorum'
 import { Servers } from './Servers'
@@ -19,14 +16,6 @@ import { Upgrade, unfinished, upgradeTitle } from './Upgrade'
 import './cluster.css'
 
 type ControlPlane = view.GetControlPlaneResponse
-
-async function load(signal: AbortSignal) {
-  const permission = { verb: 'get', resource: 'controlplane.muster.io' }
-  // This page must work without quorum, so it does not depend on a response to the review.
-  const verdict = await Promise.race([allowed(permission).catch(() => true), sleep(1000, signal)])
-  if (verdict === false) throw new ApiError(403, describeDenial(permission))
-  return rpc('muster.view.v1.ControlPlaneService/GetControlPlane', {}, signal)
-}
 
 /** A headline value. A missing one is a risk. */
 const Figure = ({ label, value, children }: { label: string; value: ReactNode; children: ReactNode }) => (
@@ -56,7 +45,10 @@ function Summary({ raft, backups, upgrade }: ControlPlane) {
           : explanation}
       </Figure>
       <Figure label="Last backup" value={newest && <Age time={newest.taken} suffix=" ago" />}>
-        {newest ? 'Passed its test restore' : 'No backup has passed a test restore yet'}
+        {newest ? 'Passed its test restore' : 'No backup has passed a test restore yet'} ·{' '}
+        <Link className="link" href="/backups">
+          All backups
+        </Link>
       </Figure>
       <Figure label={versions.length > 1 ? 'Versions' : 'Version'} value={versions.join(', ') || 'Unknown'}>
         {upgrade && !unfinished(upgrade) ? (
@@ -86,7 +78,7 @@ function Validity({ notBefore = '', notAfter = '', renews }: view.Certificate) {
 }
 
 function Sections({ data, reload }: { data: ControlPlane; reload(): void }) {
-  const { raft, server, upgrade, backups, certificates } = data
+  const { raft, server, upgrade, certificates } = data
   const members = raft?.members ?? []
   const network = raft?.networking
   const both = (field: 'podCidr' | 'serviceCidr') =>
@@ -104,7 +96,6 @@ function Sections({ data, reload }: { data: ControlPlane; reload(): void }) {
       <Summary {...data} />
       {upgrade && unfinished(upgrade) && <Upgrade upgrade={upgrade} />}
       <Servers members={members} responding={server} reload={reload} />
-      {backups && <Destinations {...backups} reload={reload} />}
       <div className="columns">
         <Card title="Certificates" flush>
           <SimpleTable
@@ -135,12 +126,12 @@ function Sections({ data, reload }: { data: ControlPlane; reload(): void }) {
 }
 
 export default function Cluster() {
-  const remote = useLoad('control plane', load, { refresh: 2000 })
+  const remote = useControlPlane()
   const quorum = remote.data && !remote.error && quorumOf(remote.data.raft?.members ?? [])
   return (
     <Page
       title="Control plane"
-      description="The servers that store the state of the cluster, and their backups"
+      description="The servers that store the state of the cluster"
       badge={
         quorum && (
           <Status health={quorum.health} variant="badge">

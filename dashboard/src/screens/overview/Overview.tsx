@@ -16,6 +16,7 @@ import { Empty, Loaded, Loading, Notice } from '../../ui/States'
 import { Capacity } from './Capacity'
 import { Legend, NodeMap } from './NodeMap'
 import { Notices } from './Notices'
+import { Protection } from './Protection'
 import './overview.css'
 
 const ChangeList = lazy(async () => ({ default: (await import('../../objects/Changes')).ChangeList }))
@@ -150,6 +151,7 @@ export function Overview() {
             </Card>
           )}
           <Notices notices={problems.data?.notices} />
+          <Protection />
           <Card title="Nodes and pods" actions={<Legend />}>
             <Loaded remote={nodes}>{(data) => <NodeMap nodes={data} namespace={ns} />}</Loaded>
           </Card>
