@@ -3,6 +3,7 @@ import { KeyRound, Plus } from 'lucide-react'
 import { Link } from 'wouter'
 import { listObjects } from '../../api/objects'
 import { useLoad } from '../../api/remote'
+import { useScopes } from '../../api/scopes'
 import { detailsLink } from '../../lib/links'
 import { useNamespace } from '../../lib/url'
 import { Button } from '../../ui/Button'
@@ -17,8 +18,10 @@ import './registries.css'
 
 type Login = Place & { registry: string; username: string }
 
-async function listLogins(namespace: string, signal: AbortSignal): Promise<Login[]> {
-  const secrets = await listObjects<Secret>('secrets', { namespace, fieldSelector: `type=${secretType}` }, signal)
+async function listLogins(scopes: string[], signal: AbortSignal): Promise<Login[]> {
+  const fieldSelector = `type=${secretType}`
+  const lists = scopes.map((namespace) => listObjects<Secret>('secrets', { namespace, fieldSelector }, signal))
+  const secrets = (await Promise.all(lists)).flat()
   return secrets.flatMap((secret) => {
     const { namespace = '', name = '' } = secret.metadata ?? {}
     return loginsIn(secret).map((login) => ({ ...login, namespace, secret: name }))
@@ -73,13 +76,16 @@ const Users = ({ namespace, secret }: Login) => (
 
 export default function Registries() {
   const namespace = useNamespace()
-  const remote = useLoad(['registry logins', namespace], (signal) => listLogins(namespace, signal), { refresh: 10_000 })
+  const scopes = useScopes('secrets', namespace)
+  const key = scopes.data ? ['registry logins', scopes.data] : null
+  const remote = useLoad(key, (signal) => listLogins(scopes.data ?? [], signal), { refresh: 10_000 })
+  const only = scopes.data?.length === 1 ? scopes.data[0] : undefined
   const add = (
     <Button
       variant="primary"
       icon={Plus}
-      needs={storingLogins(namespace)}
-      onPress={() => openDialog(<RegistryLoginDialog namespace={namespace} onSaved={remote.reload} />)}
+      needs={only === undefined ? undefined : storingLogins(only)}
+      onPress={() => openDialog(<RegistryLoginDialog namespace={only} onSaved={remote.reload} />)}
     >
       Add a login
     </Button>
@@ -87,7 +93,7 @@ export default function Registries() {
   return (
     <Page title="Registry logins" description="The credentials with which pods pull private images" actions={add}>
       <Card flush>
-        <Loaded remote={remote}>
+        <Loaded remote={scopes.data ? remote : { ...scopes, data: undefined }}>
           {(logins) =>
             logins.length === 0 ? (
               <Empty icon={KeyRound} title="No registry logins">

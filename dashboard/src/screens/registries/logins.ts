@@ -1,7 +1,8 @@
 import type { Namespace, Pod, Secret, ServiceAccount } from 'kubernetes-types/core/v1'
 import { deleteObject, findObject, getObject, type KubeObject, listObjects } from '../../api/objects'
 import { apply } from '../edit/apply'
-import { type Credentials, covers, secretType, withLogin, withoutLogin } from './config'
+import { type Credentials, secretType, withLogin, withoutLogin } from './config'
+import { accountName, isReplaceable, lists, waitsFor } from './pods'
 
 /** The Secret with a namespace's logins, which the ServiceAccount default passes to its pods. */
 export const sharedSecret = 'registry-logins'
@@ -12,20 +13,6 @@ export interface Place {
   secret: string
   /** The labels of the namespace, if it has to be created. */
   namespaceLabels?: Record<string, string>
-}
-
-const lists = (holder: Pick<ServiceAccount, 'imagePullSecrets'> | undefined, secret: string) =>
-  !!holder?.imagePullSecrets?.some(({ name }) => name === secret)
-
-const accountName = (pod: Pod) => pod.spec?.serviceAccountName || 'default'
-
-/** Whether a pod waits for an image from a registry. */
-function waitsFor(registry: string, { metadata, spec, status }: Pod) {
-  const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])]
-  const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
-  const waiting = statuses.filter(({ state }) => /^(ErrImagePull|ImagePullBackOff)$/.test(state?.waiting?.reason ?? ''))
-  const images = containers.filter(({ name }) => waiting.some((other) => other.name === name)).map(({ image }) => image)
-  return !metadata?.deletionTimestamp && images.some((image = '') => covers(registry, image))
 }
 
 /** Returns the objects that pass the shared Secret to the pods of ServiceAccounts, with the namespace if it is missing. */
@@ -48,17 +35,6 @@ async function attach({ namespace, namespaceLabels }: Place, accounts: string[])
     })
   }
   return objects
-}
-
-/**
- * Whether deleting a waiting pod loses nothing, and makes its controller create a pod that has the login. A pod's
- * imagePullSecrets cannot change, and a pod with a list of its own does not get the list of its ServiceAccount.
- */
-export function isReplaceable(pod: Pod, secret: string, account: ServiceAccount | undefined): boolean {
-  const controlled = pod.metadata?.ownerReferences?.some(({ controller }) => controller)
-  const serves = pod.status?.containerStatuses?.some(({ state }) => state?.running)
-  const inherited = (pod.spec?.imagePullSecrets ?? []).every(({ name = '' }) => lists(account, name))
-  return !!controlled && !serves && (lists(pod.spec, secret) || (inherited && lists(account, secret)))
 }
 
 export interface Retries {

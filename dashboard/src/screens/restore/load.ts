@@ -1,10 +1,7 @@
-import { type RequestOf, type ResponseOf, rpc } from '../../api/http'
+import { rpc } from '../../api/http'
 import type { recovery } from '../../api/messages'
 import { sleep, useRemote } from '../../api/remote'
 import { Store, useStore } from '../../lib/store'
-
-export const listPoints = 'muster.recovery.v1.RecoveryService/ListPoints'
-const listMoments = 'muster.recovery.v1.RecoveryService/ListMoments'
 
 const changes = new Store(0)
 
@@ -12,23 +9,23 @@ const changes = new Store(0)
 export const reloadPoints = () => changes.set(changes.get() + 1)
 
 /** Lists restore points. Each list queries all nodes, so lists become rarer until `changed` changes. */
-export const useListing = <M extends typeof listPoints | typeof listMoments>(
-  method: M,
-  request: RequestOf<M> | null,
-  changed?: unknown,
-) => {
+export function useListing<T>(key: unknown, list: (signal: AbortSignal) => Promise<T>, changed?: unknown) {
   const reloads = useStore(changes)
-  return useRemote<ResponseOf<M>>(
-    request && [request, changed, reloads],
+  return useRemote<T>(
+    key ? [key, changed, reloads] : null,
     async (publish, signal) => {
-      for (let delay = 2000; request && !signal.aborted; delay = Math.min(1.5 * delay, 60_000)) {
-        publish(await rpc(method, request, signal))
+      for (let delay = 2000; !signal.aborted; delay = Math.min(1.5 * delay, 60_000)) {
+        publish(await list(signal))
         await sleep(delay, signal)
       }
     },
-    { refresh: 2000, keepWhile: request },
+    { refresh: 2000, keepWhile: key },
   )
 }
 
 export const useMoments = (target: recovery.Target | null, changed?: unknown) =>
-  useListing(listMoments, target && { target }, changed)
+  useListing(
+    target,
+    (signal) => rpc('muster.recovery.v1.RecoveryService/ListMoments', { target: target ?? {} }, signal),
+    changed,
+  )

@@ -7,6 +7,7 @@ import { formatBytes } from '../../lib/format'
 import { detailsLink, objectLink } from '../../lib/links'
 import { ButtonLink } from '../../ui/Button'
 import { Card, Facts } from '../../ui/Page'
+import { lacksDestination } from '../backups/outcome'
 import { Backup, Standby, Usage } from './Cells'
 import { useUsage, type useVolumes } from './load'
 import { PromoteButton, useReadyHosts } from './Promote'
@@ -82,9 +83,18 @@ export function Protection({ volume, admin, mayWatch, backups }: { volume: Volum
     </>
   )
   const unknown = admin === false ? 'Only administrators can see backups.' : backups.error?.message
-  const backup = unknown ? <span className="muted">{unknown}</span> : <Backup backup={volume.backup} />
+  const common = backups.data && lacksDestination(backups.data) ? backups.data.volumesInactive : undefined
+  const backup = unknown ? <span className="muted">{unknown}</span> : <Backup backup={volume.backup} common={common} />
   return (
-    <Card title="Protection" actions={<PromoteButton volume={volume} readyHosts={readyHosts} />}>
+    <Card
+      title="Protection"
+      actions={
+        <>
+          {common && <ButtonLink href="/backups?setup=yes">Set up backups</ButtonLink>}
+          <PromoteButton volume={volume} readyHosts={readyHosts} />
+        </>
+      }
+    >
       <Facts
         facts={[
           ['Backup', backup],

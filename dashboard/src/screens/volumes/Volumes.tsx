@@ -1,18 +1,23 @@
 import type { PersistentVolumeClaim } from 'kubernetes-types/core/v1'
 import { ArchiveRestore, HardDrive } from 'lucide-react'
-import { useObjects } from '../../api/objects'
+import type { ReactNode } from 'react'
+import { Link } from 'wouter'
+import { useScopes } from '../../api/scopes'
 import { count, formatBytes, sentence } from '../../lib/format'
 import { useNamespace, useParameter } from '../../lib/url'
+import { Prose } from '../../objects/Problems'
 import { SearchField } from '../../ui/Field'
 import { Card, Page, SimpleTable } from '../../ui/Page'
 import { Empty, Loaded, Notice } from '../../ui/States'
-import { listPoints, useListing } from '../restore/load'
+import { lacksDestination } from '../backups/outcome'
 import { Backup, Claim, Standby, Usage, VolumeStatus } from './Cells'
 import { DeletedVolumes } from './Deleted'
-import { useUsage, useVolumes } from './load'
+import { useClaims, useDeleted, useUsage, useVolumes } from './load'
 import { PromoteButton, useReadyHosts } from './Promote'
 import { groupByClaim } from './points'
 import { keyOf, maxRows, type Volume } from './volumes'
+
+type Column = [heading: string, cell: (volume: Volume) => ReactNode]
 
 function Existing({ claims, namespace }: { claims: PersistentVolumeClaim[]; namespace: string }) {
   const [search, setSearch] = useParameter('q')
@@ -24,30 +29,35 @@ function Existing({ claims, namespace }: { claims: PersistentVolumeClaim[]; name
   const inactive = backups.data?.volumesInactive
   const rows = volumes.filter((v) => `${keyOf(v)} ${v.node ?? ''}`.includes(search.trim().toLowerCase()))
   const shown = `${rows.length > maxRows ? `The first ${maxRows} of ` : ''}${count(rows.length, 'volume')}`
+  const node: Column = ['Node', (v) => v.node ?? '–']
+  const backup: Column = ['Backup', (v) => <Backup backup={v.backup} common={inactive} />]
   return (
     <>
       {deleted > 0 && (
         <Notice tone="bad">
           {count(deleted, 'volume is', 'volumes are')} being deleted. To keep the data, set the reclaim policy to Retain
-          before a pod is replaced. The problems in the overview have the commands.
+          before a pod is replaced. The problems in the overview say how.
         </Notice>
       )}
       {(unprotected > 0 || inactive) && (
         <Notice tone="warn">
           {unprotected > 0 &&
             `${count(unprotected, 'volume is', 'volumes are')} unprotected, with neither a backup nor a standby copy. `}
-          {inactive && sentence(`volumes are not backed up, because ${inactive}`)}
-        </Notice>
-      )}
-      {(mayWatch === false || admin === false) && (
-        <Notice>
-          Only administrators can see backups.
-          {mayWatch === false && ' Nodes and moves need permission to watch PersistentVolumes.'}
+          {backups.data && lacksDestination(backups.data) ? (
+            <>
+              Backups omit volumes until they have a destination.{' '}
+              <Link className="volume-link" href="/backups?setup=yes">
+                Set up backups
+              </Link>
+            </>
+          ) : (
+            inactive && <Prose>{sentence(`volumes are not backed up, because ${inactive}`)}</Prose>
+          )}
         </Notice>
       )}
       {pvs.error && <Notice tone="warn">Nodes and standbys may be missing: {pvs.error.message}</Notice>}
       {backups.error && <Notice tone="warn">Backups may be missing: {backups.error.message}</Notice>}
-      {usage.error && <Notice>Usage is not available: {usage.error.message}</Notice>}
+      {usage.error && usage.error.code !== 403 && <Notice>Usage is not available: {usage.error.message}</Notice>}
       <Card
         title="PersistentVolumeClaims"
         note={shown}
@@ -61,7 +71,7 @@ function Existing({ claims, namespace }: { claims: PersistentVolumeClaim[]; name
           columns={[
             ['Name', (v) => <Claim {...v} />],
             ['Status', (v) => <VolumeStatus {...v} />],
-            ['Node', (v) => v.node ?? '–'],
+            ...(mayWatch ? [node] : []),
             ['Size', (v) => (v.size ? formatBytes(v.size) : '–')],
             ['Used', (v) => <Usage used={used.get(keyOf(v))} size={v.size} />],
             [
@@ -73,7 +83,7 @@ function Existing({ claims, namespace }: { claims: PersistentVolumeClaim[]; name
                 </>
               ),
             ],
-            ['Backup', (v) => <Backup backup={v.backup} common={inactive} />],
+            ...(admin ? [backup] : []),
           ]}
         />
       </Card>
@@ -83,8 +93,9 @@ function Existing({ claims, namespace }: { claims: PersistentVolumeClaim[]; name
 
 export default function Volumes() {
   const namespace = useNamespace()
-  const claims = useObjects<PersistentVolumeClaim>('persistentvolumeclaims', { namespace })
-  const deleted = useListing(listPoints, claims.data ? { namespace, deleted: true } : null, claims.data?.length)
+  const scopes = useScopes('persistentvolumeclaims', namespace)
+  const claims = useClaims(scopes.data)
+  const deleted = useDeleted(claims.data && scopes.data, claims.data?.length)
   const recoverable = groupByClaim(deleted.data?.points ?? []).length
   return (
     <Page
@@ -99,7 +110,7 @@ export default function Volumes() {
         )
       }
     >
-      <Loaded remote={claims}>
+      <Loaded remote={scopes.data ? claims : { ...scopes, data: undefined }}>
         {(data) =>
           data.length > 0 ? (
             <Existing claims={data} namespace={namespace} />
