@@ -31,16 +31,6 @@ export const scopeOf = ({ markers, namespace }: Project) =>
 export const serviceName = ({ namespace }: { namespace: string }, { object }: view.ProjectWorkload) =>
   object?.namespace === namespace ? object.name : `${object?.namespace}/${object?.name}`
 
-const severities: view.Health[] = ['HEALTH_DEGRADED', 'HEALTH_FAILING']
-
-/** Returns the state for the badge above a list of problems, which is never better than the worst of them. */
-export function stateAbove({ health, status }: Pick<view.Row, 'health' | 'status'>, problems: view.Problem[] = []) {
-  const worst = severities.findLast((severity) => problems.some((problem) => problem.health === severity))
-  if (!worst || health === 'HEALTH_INACTIVE' || health === 'HEALTH_FAILING') return { health, status }
-  // The word of a degraded application names its failure, and any other word would deny it.
-  return { health: worst, status: health === 'HEALTH_DEGRADED' && worst === health ? status : '' }
-}
-
 export function isMarked(object: KubeObject | undefined, markers: view.Marker[]) {
   const { namespace, labels, annotations } = object?.metadata ?? {}
   return markers.some(

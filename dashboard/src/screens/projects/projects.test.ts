@@ -1,9 +1,9 @@
 import type { Pod } from 'kubernetes-types/core/v1'
 import { expect, test } from 'vitest'
 import type { history, view } from '../../api/messages'
-import { stateAbove } from './project'
 import { groupByRun, type Run, revisionOf } from './runs'
 import { shellsOf } from './shells'
+import { stateAbove } from './state'
 
 const problems = (...healths: view.Health[]) => healths.map((health) => ({ health }) as view.Problem)
 
