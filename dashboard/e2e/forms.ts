@@ -15,6 +15,21 @@ export async function paste(page: Page, editor: string, text: string) {
   await page.keyboard.press('ControlOrMeta+v')
 }
 
+/** Adds the variables of a .env text to the editor of a form or of a project's page. */
+export async function pasteVariables(page: Page, text: string) {
+  await button(page, 'Paste .env').click()
+  await field(page, 'Text of the .env file').fill(text)
+  await confirm(page, 'Add the variables')
+}
+
+/** Adds a domain on a project's page, and waits for its deployment. */
+export async function addDomain(page: Page, service: string, host: string) {
+  await field(page, 'Hostname').fill(host)
+  await page.getByRole('combobox', { name: 'Service', exact: true }).selectOption(service)
+  await button(page, 'Add domain').click()
+  await expect(page.getByText(`Added ${host}.`)).toBeVisible({ timeout: 100_000 })
+}
+
 export async function reviewAndDeploy(page: Page) {
   await button(page, 'Review changes').click()
   await confirm(page, 'Deploy')

@@ -7,7 +7,6 @@ import { type Ref, useObject } from '../../api/objects'
 import { useLoad } from '../../api/remote'
 import { configurableResources, configureLink, editLink, objectLink, repairLink } from '../../lib/links'
 import { useObjectRef, useParameter } from '../../lib/url'
-import { hidden } from '../../objects/secrets'
 import { Button, ButtonLink } from '../../ui/Button'
 import { openDialog } from '../../ui/Dialog'
 import { Field, Select, SelectField } from '../../ui/Field'
@@ -21,17 +20,12 @@ import { EditReview } from '../edit/EditReview'
 import { equal } from '../edit/merge'
 import { ownerWarning } from '../edit/objects'
 import { DiscardButton } from '../edit/Review'
-import {
-  type Bind,
-  CommandFields,
-  focusFirstError,
-  HttpsFields,
-  LimitFields,
-  RegistryFields,
-  VariableFields,
-} from './Fields'
+import { registryOf } from '../registries/config'
+import { ContainerVariables } from './ContainerVariables'
+import { type Bind, CommandFields, focusFirstError, HttpsFields, LimitFields } from './Fields'
 import { references } from './literal'
 import { checkValues, completeValues, plan, readValues, type Values } from './plan'
+import { RegistryLoginButton } from './RegistryLoginButton'
 import { anotherDomain, domainsOf, needsIssuer, type Routing, readSite } from './routing'
 import { loadSnapshot, type Snapshot } from './snapshot'
 import { containerOf, containersOf, type Target } from './target'
@@ -109,13 +103,14 @@ function ConfigureForm({ object, snapshot, typed, onChange, onChooseDomain }: Fo
   const current = typed ?? stored
   const values = completeValues(current)
   const errors = checkValues(values, stored, snapshot)
+  const change = (fields: Partial<Values>) => {
+    const next = { ...current, ...fields }
+    onChange(equal(next, stored) ? undefined : next)
+  }
   const bind: Bind = (key) => ({
     value: current[key],
     error: visited.includes(key) ? errors[key] : undefined,
-    onChange(value) {
-      const next = { ...current, [key]: value }
-      onChange(equal(next, stored) ? undefined : next)
-    },
+    onChange: (value) => change({ [key]: value }),
     onBlur: () => setVisited([...visited, key]),
   })
   const review = () => {
@@ -129,7 +124,6 @@ function ConfigureForm({ object, snapshot, typed, onChange, onChooseDomain }: Fo
     }
     openDialog(<EditReview edits={() => edits} deletions={deletions} warnings={warnings} onApplied={onApplied} />)
   }
-  const pullSecrets = podTemplate(target.workload).spec?.imagePullSecrets?.map(({ name }) => name)
   return (
     <form
       ref={element}
@@ -143,16 +137,10 @@ function ConfigureForm({ object, snapshot, typed, onChange, onChooseDomain }: Fo
     >
       <div className="deploy-fields">
         <Field label="Image" {...bind('image')} />
-        <RegistryFields bind={bind} hint={pullSecrets && `Logins in use: ${pullSecrets.join(', ')}.`} />
+        <RegistryLoginButton namespace={object.namespace} registry={registryOf(values.image)} />
       </div>
       <div className="deploy-fields">
-        <VariableFields
-          bind={bind}
-          plainHint={variablesHint(target)}
-          secretHint={
-            stored.secrets && `Replace ${hidden} to change a value, and delete a line to remove the variable.`
-          }
-        />
+        <ContainerVariables texts={current} errors={errors} onChange={change} hint={variablesHint(target)} />
       </div>
       {target.workload.kind !== 'CronJob' && (
         <div className="deploy-fields">

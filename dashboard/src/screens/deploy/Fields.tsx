@@ -1,7 +1,5 @@
 // The fields that the form has both for a new and for an existing application.
-import type { ReactNode } from 'react'
 import { Checkbox, Field, TextArea } from '../../ui/Field'
-import { registryOf } from './registry'
 import type { Settings } from './settings'
 import type { Site } from './site'
 
@@ -37,44 +35,10 @@ export const CommandFields = ({ bind }: { bind: Bind }) => (
   </div>
 )
 
-export const VariableFields = (props: { bind: Bind; plainHint?: ReactNode; secretHint?: ReactNode }) => (
-  <>
-    <TextArea
-      label="Variables"
-      placeholder="NAME=value"
-      hint={<>Type or paste a .env file. Anyone who can view the application can read the values. {props.plainHint}</>}
-      {...props.bind('env')}
-    />
-    <TextArea
-      label="Secret variables"
-      placeholder="PASSWORD=value"
-      hint={<>These values are stored in a Secret. {props.secretHint}</>}
-      {...props.bind('secrets')}
-    />
-  </>
-)
-
 export const LimitFields = ({ bind }: { bind: Bind }) => (
   <div className="deploy-halves">
     <Field label="CPU limit" placeholder="None" hint="Such as 500m or 2." {...bind('cpu')} />
     <Field label="Memory limit" placeholder="None" hint="Such as 512Mi or 2Gi." {...bind('memory')} />
-  </div>
-)
-
-export const RegistryFields = ({ bind, hint }: { bind: Bind; hint?: ReactNode }) => (
-  <div className="deploy-halves">
-    <Field
-      label="Registry user name"
-      hint={`Only for a private image on ${registryOf(bind('image').value.trim())}.`}
-      {...bind('username')}
-    />
-    <Field
-      label="Registry password or token"
-      type="password"
-      autoComplete="new-password"
-      hint={hint}
-      {...bind('password')}
-    />
   </div>
 )
 

@@ -12,14 +12,17 @@ import { Loading, Notice } from '../../ui/States'
 import { toast } from '../../ui/Toasts'
 import { apply } from '../edit/apply'
 import { useTargetNamespace } from '../edit/namespace'
+import { registryOf } from '../registries/config'
 import { check, complete, type Form, fieldNames, manifests } from './application'
-import { CommandFields, focusFirstError, HttpsFields, LimitFields, RegistryFields, VariableFields } from './Fields'
+import { ContainerVariables } from './ContainerVariables'
+import { CommandFields, focusFirstError, HttpsFields, LimitFields } from './Fields'
 import { Preview } from './Preview'
 import { Progress } from './Progress'
+import { RegistryLoginButton } from './RegistryLoginButton'
 import { privateNames } from './settings'
 
 const example = { image: 'jwilder/whoami', port: '8000' }
-const folded = ['namespace', 'replicas', 'issuer', 'cpu', 'memory', 'username', ...privateNames] as const
+const folded = ['namespace', 'replicas', 'issuer', 'cpu', 'memory', 'command', 'args'] as const
 
 /** The fields that are not in the URL. */
 type Private = Partial<Form>
@@ -127,11 +130,14 @@ function DeployForm({ typed, form, setPrivate }: { typed: Form; form: Form; setP
             <Field label="Size in GiB" inputMode="numeric" placeholder="1" disabled={!volume} {...field('size')} />
           </div>
         </div>
+        <div className="deploy-fields">
+          <ContainerVariables texts={typed} errors={errors} onChange={setPrivate} />
+        </div>
         <details open={open} onToggle={(event) => setOpen(event.currentTarget.open)}>
           <summary className="row">
             <ChevronRight />
             <strong>More options</strong>
-            <span className="muted truncate">Namespace, variables, command, limits, registry login</span>
+            <span className="muted truncate">Namespace, command, limits, registry login</span>
           </summary>
           <div className="deploy-fields">
             <div className="deploy-pair">
@@ -149,10 +155,12 @@ function DeployForm({ typed, form, setPrivate }: { typed: Form; form: Form; setP
                 {...(volume && { value: '1', disabled: true, hint: 'With a volume.' })}
               />
             </div>
-            <VariableFields bind={field} />
             <CommandFields bind={field} />
             <LimitFields bind={field} />
-            <RegistryFields bind={field} />
+            <RegistryLoginButton
+              namespace={errors.namespace ? undefined : namespace}
+              registry={registryOf(form.image)}
+            />
             <HttpsFields bind={field} site={form} automatic />
           </div>
         </details>

@@ -3,7 +3,7 @@ import type { Namespace, PersistentVolumeClaim, Service } from 'kubernetes-types
 import type { KubeObject } from '../../api/objects'
 import { checkSettings, configure, messages, settingNames, trimmed } from './settings'
 import { checkSite, completeSite, dnsLabel, newIngress, within } from './site'
-import { secretNames } from './target'
+import { secretName } from './target'
 
 export const fieldNames = [
   ...settingNames,
@@ -131,9 +131,9 @@ export function manifests(form: Form, newNamespace: boolean): KubeObject[] {
     container: name,
     secrets: [],
     foreignUses: [],
-    inheritedPullSecrets: [],
+    variablesSecret: secretName(name, name),
   }
-  const { workload, secrets } = configure({ ...bare, ...secretNames(name, name) }, form)
+  const { workload, secrets } = configure(bare, form)
   const ingress = newIngress(metadata, { name, port: { name: 'main' } }, form)
   const all = [newNamespace && space, secrets, form.volume && claim, service, workload, domain && ingress]
   return all.flatMap((object): KubeObject | KubeObject[] => object || [])

@@ -91,12 +91,12 @@ test('later steps wait', () => {
   expect(siteUrl(observed)).toBe('http://[fd00::1]:30080')
 })
 
-test('creates Secrets for secret variables and a registry login, and restarts nothing', () => {
-  const objects = manifests(form({ secrets: 'KEY="é"', username: 'me', password: ' p ', memory: '64Mi' }), false)
-  expect(objects.map(({ metadata }) => metadata?.name)).toEqual(['nginx-registry', 'nginx-env', 'nginx', 'nginx'])
-  expect(objects[1]).toHaveProperty('data', { KEY: 'w6k=' })
-  expect(objects[3]).not.toHaveProperty('spec.template.metadata.annotations')
-  expect(objects[3]).toHaveProperty('spec.template.spec.containers.0.resources', {
+test('creates a Secret for secret variables, and restarts nothing', () => {
+  const objects = manifests(form({ secrets: 'KEY="é"', memory: '64Mi' }), false)
+  expect(objects.map(({ metadata }) => metadata?.name)).toEqual(['nginx-env', 'nginx', 'nginx'])
+  expect(objects[0]).toHaveProperty('data', { KEY: 'w6k=' })
+  expect(objects[2]).not.toHaveProperty('spec.template.metadata.annotations')
+  expect(objects[2]).toHaveProperty('spec.template.spec.containers.0.resources', {
     requests: { cpu: '100m', memory: '64Mi' },
     limits: { memory: '64Mi' },
   })

@@ -1,15 +1,13 @@
 import type { Container, Secret, Service } from 'kubernetes-types/core/v1'
 import type { Ingress, IngressSpec } from 'kubernetes-types/networking/v1'
 import { expect, test } from 'vitest'
-import { decodeBase64 } from '../../lib/format'
 import type { Workload } from '../applications/workload'
 import { jsonPatch } from '../edit/merge'
 import { checkValues, completeValues, plan, readValues, type Values } from './plan'
-import { registryOf } from './registry'
 import { anotherDomain, needsIssuer } from './routing'
 import { workloadUses } from './sharing'
 import type { Snapshot } from './snapshot'
-import { containerOf, secretNames } from './target'
+import { containerOf, secretName } from './target'
 
 const labels = { app: 'web' }
 
@@ -59,8 +57,7 @@ function snapshot(spec?: IngressSpec, annotations?: Record<string, string>): Req
       container: 'web',
       secrets,
       foreignUses: [],
-      ...secretNames('web', 'web'),
-      inheritedPullSecrets: [{ name: 'shared' }],
+      variablesSecret: secretName('web', 'web'),
     },
     routing: { workload, services: [service], ingresses },
   }
@@ -188,22 +185,6 @@ test.each<Partial<Values>>([
   expect(Object.keys(checkValues(completeValues({ ...stored, ...change }), stored, snapshot()))).toEqual(
     Object.keys(change),
   )
-})
-
-test('a registry login keeps other logins, and those of the ServiceAccount', () => {
-  const from = snapshot()
-  from.target.secrets.push(secret('web-registry', { '.dockerconfigjson': btoa('{"auths":{"quay.io":{}}}') }))
-  const changed = changes({ username: 'me', password: 'p' }, from)
-  expect(changed['web/spec/imagePullSecrets']).toEqual([{ name: 'shared' }, { name: 'web-registry' }])
-  expect(JSON.parse(decodeBase64(String(changed['web-registry/data/.dockerconfigjson'])))).toEqual({
-    auths: { 'quay.io': {}, 'ghcr.io': { username: 'me', password: 'p', auth: btoa('me:p') } },
-  })
-  expect(['nginx:1.2', 'me/app', 'localhost/a', 'r:5000/a'].map(registryOf)).toEqual([
-    'docker.io',
-    'docker.io',
-    'localhost',
-    'r:5000',
-  ])
 })
 
 test('a first domain uses the Service that leads to the port, or gets a new Service', () => {

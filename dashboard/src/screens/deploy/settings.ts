@@ -3,15 +3,14 @@ import { parseQuantity } from '../../lib/format'
 import { hidden } from '../../objects/secrets'
 import { podTemplate, restartAnnotations } from '../applications/workload'
 import { formatWords, parseWords, toWords } from './command'
-import { formatDotenv, parseDotenv } from './dotenv'
-import { addCredentials } from './registry'
+import { formatDotenv, parseDotenv, readLines } from './dotenv'
 import { containerOf, type Target } from './target'
 import { plainVariables, secretSources, setVariables } from './variables'
 
 /** These may hold passwords, so they are never in a URL, and are not trimmed. */
-export const privateNames = ['command', 'args', 'env', 'secrets', 'password'] as const
+export const privateNames = ['command', 'args', 'env', 'secrets'] as const
 
-export const settingNames = ['image', 'cpu', 'memory', 'username', ...privateNames] as const
+export const settingNames = ['image', 'cpu', 'memory', ...privateNames] as const
 
 /** The fields that describe a container, both of a new and of an existing application. */
 export type Settings = Record<(typeof settingNames)[number], string>
@@ -54,23 +53,26 @@ function imageError(image: string) {
 function variableErrors(settings: Settings, stored: Settings) {
   const [plain, secret] = [parseDotenv(settings.env), parseDotenv(settings.secrets)]
   const [oldPlain, oldSecret] = [parseDotenv(stored.env).variables, parseDotenv(stored.secrets).variables]
-  const twice = [...secret.variables.keys()].find((name) => plain.variables.has(name))
+  const names = [settings.env, settings.secrets].flatMap((text) =>
+    readLines(text, 'container').flatMap(({ name }) => name ?? []),
+  )
+  const twice = names.find((name, index) => names.indexOf(name) < index)
   const placeholder = (variables: Map<string, string>, old: Map<string, string>) => {
     const [name] = [...variables].find(([name, value]) => value.includes(hidden) && old.get(name) !== value) ?? []
-    return name && `Replace ${hidden} with the value of ${name}.`
+    return name && `Enter the value of ${name}.`
   }
   return {
     env: plain.error ?? placeholder(plain.variables, oldPlain),
     secrets:
       secret.error ??
       placeholder(secret.variables, oldSecret) ??
-      (twice && `${twice} is also under Variables. Remove one of the two.`),
+      (twice && `Two variables have the name ${twice}. Remove one of them.`),
   }
 }
 
 /** Returns a message for each field that is not valid. A field that keeps its stored value is always valid. */
 export function checkSettings(settings: Settings, stored = noSettings): Partial<Settings> {
-  const { image, command, args, cpu, memory, username, password } = settings
+  const { image, command, args, cpu, memory } = settings
   const isNew = (key: keyof Settings) => settings[key] !== stored[key] && settings[key] !== ''
   return messages({
     image: (isNew('image') || !image) && imageError(image),
@@ -85,8 +87,6 @@ export function checkSettings(settings: Settings, stored = noSettings): Partial<
       isNew('memory') &&
       !(/[MGT]i?$/.test(memory) && parseQuantity(memory) >= 1e6) &&
       'Enter a size with its unit, such as 512Mi or 2Gi.',
-    username: password && !username && 'Enter the user name for this password.',
-    password: username && !password && 'Enter the password or token for this user name.',
   })
 }
 
@@ -108,7 +108,6 @@ export function configure(original: Target, settings: Settings): Target {
   if (settings.image !== stored.image) container.image = settings.image
   for (const key of changed('command', 'args')) container[key] = toWords(settings[key], container[key])
   for (const key of changed('cpu', 'memory')) setLimit(container, key, settings[key])
-  if (settings.username) addCredentials(target, settings.image, settings.username, settings.password)
   const outdated = setVariables(target, parseDotenv(settings.env).variables, parseDotenv(settings.secrets).variables)
   if (outdated && target.workload.kind !== 'CronJob') {
     const template = podTemplate(target.workload)

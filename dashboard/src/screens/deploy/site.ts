@@ -11,9 +11,24 @@ export const dnsLabel = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/
 
 export const within = (text: string, most: number) => /^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= most
 
+/** Reduces a pasted address such as https://Shop.example.com/ to its hostname. A path or another port stays. */
+export function hostnameOf(typed: string): string {
+  const host = typed
+    .trim()
+    .toLowerCase()
+    .replace(/^https?:\/\/|\.?(:80|:443)?\/*$/g, '')
+  const isInternational = /^[\p{L}\p{M}\d.-]+$/u.test(host) && /[^ -~]/.test(host)
+  return isInternational && URL.canParse(`http://${host}`) ? new URL(`http://${host}`).hostname : host
+}
+
+export function checkHostname(host: string): string | undefined {
+  const isValid = host.length < 254 && host.split('.').every((part) => dnsLabel.test(part)) && /[a-z]/.test(host)
+  return isValid ? undefined : 'Enter a hostname such as shop.example.com, without a port or a path.'
+}
+
 /** Cleans the domain, and fills in the defaults for HTTPS. */
 export function completeSite(typed: Site): Site {
-  const domain = typed.domain.toLowerCase().replace(/^https?:\/\/|\.?\/?$/g, '')
+  const domain = hostnameOf(typed.domain)
   const isPublic = /\./.test(domain) && !/(^|\.)(test|local|localhost|internal|lan|arpa|example(\.\w+)?)$/.test(domain)
   return {
     domain,
@@ -25,11 +40,9 @@ export function completeSite(typed: Site): Site {
 
 /** Returns a message for each field of a completed site that is not valid. */
 export function checkSite({ domain, port, https, issuer }: Site): Partial<Site> {
-  const isHostname =
-    domain.length < 254 && domain.split('.').every((part) => dnsLabel.test(part)) && /[a-z]/.test(domain)
   return messages({
     port: !within(port, 65535) && 'Enter a port from 1 to 65535.',
-    domain: domain && !isHostname && 'Enter a hostname such as shop.example.com, without a port or a path.',
+    domain: domain && checkHostname(domain),
     issuer: domain && https === 'yes' && !dnsLabel.test(issuer) && 'Enter the name of an ACME issuer.',
   })
 }

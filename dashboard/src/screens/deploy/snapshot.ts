@@ -1,4 +1,4 @@
-import type { Secret, Service, ServiceAccount } from 'kubernetes-types/core/v1'
+import type { Secret, Service } from 'kubernetes-types/core/v1'
 import type { Ingress } from 'kubernetes-types/networking/v1'
 import { toApiError } from '../../api/errors'
 import { findObject, getObject, listObjects, type Ref } from '../../api/objects'
@@ -6,7 +6,7 @@ import { configurableResources, workloadKinds } from '../../lib/links'
 import { nameOf, podTemplate, type Workload } from '../applications/workload'
 import type { Routing } from './routing'
 import { type SecretUse, workloadUses } from './sharing'
-import { containerOf, containersOf, isOwnSecret, secretNames, type Target } from './target'
+import { containerOf, containersOf, isOwnSecret, secretName, type Target } from './target'
 
 /** An application as it was stored when the user began to edit it. */
 export interface Snapshot {
@@ -42,11 +42,9 @@ async function loadForeignUses({ metadata }: Workload, signal: AbortSignal): Pro
 
 async function loadTarget(workload: Workload, container: string, signal: AbortSignal): Promise<Target> {
   const namespace = workload.metadata?.namespace
-  const find = <T>(resource: string, name: string) =>
-    findObject<T>({ resource, namespace, name }, signal).catch(unlessDenied)
   const secrets = new Map<string, Secret>()
   const load = async (name: string) => {
-    const secret = await find<Secret>('secrets', name)
+    const secret = await findObject<Secret>({ resource: 'secrets', namespace, name }, signal).catch(unlessDenied)
     if (secret) secrets.set(name, secret)
     return secret
   }
@@ -58,14 +56,10 @@ async function loadTarget(workload: Workload, container: string, signal: AbortSi
   }
   const { env = [], envFrom = [] } = containerOf({ workload, container })
   const used = [...env.map(({ valueFrom }) => valueFrom?.secretKeyRef), ...envFrom.map(({ secretRef }) => secretRef)]
-  const usual = secretNames(nameOf(workload), container)
-  const [variablesSecret, registrySecret, account] = await Promise.all([
-    ownName(usual.variablesSecret),
-    ownName(usual.registrySecret),
-    find<ServiceAccount>('serviceaccounts', podTemplate(workload).spec?.serviceAccountName ?? 'default'),
+  const [variablesSecret] = await Promise.all([
+    ownName(secretName(nameOf(workload), container)),
     ...[...new Set(used.flatMap((reference) => reference?.name ?? []))].map(load),
   ])
-  const inheritedPullSecrets = account?.imagePullSecrets ?? []
   const foreignUses = secrets.size > 0 ? await loadForeignUses(workload, signal) : []
   return {
     workload,
@@ -73,8 +67,6 @@ async function loadTarget(workload: Workload, container: string, signal: AbortSi
     secrets: [...secrets.values()],
     foreignUses,
     variablesSecret,
-    registrySecret,
-    inheritedPullSecrets,
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Container, LocalObjectReference, Secret } from 'kubernetes-types/core/v1'
+import type { Container, Secret } from 'kubernetes-types/core/v1'
 import { nameOf, podTemplate, type Workload } from '../applications/workload'
 import type { SecretUse } from './sharing'
 
@@ -6,15 +6,12 @@ import type { SecretUse } from './sharing'
 export interface Target {
   workload: Workload
   container: string
-  /** Those of the container's Secrets and the two below that exist, and that the user may read. */
+  /** Those of the container's Secrets and the Secret below that exist, and that the user may read. */
   secrets: Secret[]
   /** How the other workloads of the namespace use Secrets. */
   foreignUses: SecretUse[]
-  /** The Secrets for new secret variables, and for registry credentials. */
+  /** The Secret for new secret variables. */
   variablesSecret: string
-  registrySecret: string
-  /** The pull secrets of the ServiceAccount, which a pod inherits only while it has none. */
-  inheritedPullSecrets: LocalObjectReference[]
 }
 
 const [managedBy, dashboard] = ['app.kubernetes.io/managed-by', 'muster-dashboard']
@@ -32,11 +29,9 @@ export function containerOf({ workload, container }: Pick<Target, 'workload' | '
   return found
 }
 
-/** Returns the usual names of the form's Secrets. A container's name has no dot, so workloads do not share a name. */
-export const secretNames = (workload: string, container: string) => ({
-  variablesSecret: `${workload}${container === workload ? '' : `.${container}`}-env`,
-  registrySecret: `${workload}-registry`,
-})
+/** Returns the usual name of the form's Secret. A container's name has no dot, so workloads do not share a name. */
+export const secretName = (workload: string, container: string) =>
+  `${workload}${container === workload ? '' : `.${container}`}-env`
 
 /** Returns name, or name with a number if name is taken. */
 export function freeName(name: string, taken: (string | undefined)[]) {
@@ -48,11 +43,11 @@ export function freeName(name: string, taken: (string | undefined)[]) {
 export const findSecret = ({ secrets }: Target, name: string) => secrets.find((secret) => nameOf(secret) === name)
 
 /** Returns a Secret of the target, and adds the Secret if it does not exist. */
-export function ensureSecret(target: Target, name: string, type = 'Opaque'): Secret {
+export function ensureSecret(target: Target, name: string): Secret {
   const found = findSecret(target, name)
   if (found) return found
   const metadata = { name, namespace: target.workload.metadata?.namespace, labels: { [managedBy]: dashboard } }
-  const created: Secret = { apiVersion: 'v1', kind: 'Secret', metadata, type }
+  const created: Secret = { apiVersion: 'v1', kind: 'Secret', metadata, type: 'Opaque' }
   target.secrets.push(created)
   return created
 }

@@ -85,7 +85,7 @@ const removedKeys = (target: Target, plain: Variables, secret: Variables) =>
 export function removalError(target: Target, plain: Variables, secret: Variables): string | undefined {
   for (const [name, source] of removedKeys(target, plain, secret)) {
     const reason = protection(target, name, source)
-    if (reason) return `Keep the line ${name}=${hidden}. The form cannot remove the variable, because ${reason}.`
+    if (reason) return `The form cannot remove ${name}, because ${reason}. Select Discard to get the row back.`
   }
   return undefined
 }

@@ -1,5 +1,5 @@
 import { FileUp } from 'lucide-react'
-import { type DragEvent, useEffect, useEffectEvent, useRef, useState } from 'react'
+import { type DragEvent, useEffect, useEffectEvent, useMemo, useRef, useState } from 'react'
 import { FileTrigger } from 'react-aria-components'
 import { flushSync } from 'react-dom'
 import { Link } from 'wouter'
@@ -17,15 +17,21 @@ import { useHandover } from '../../edit/handover'
 import type { Run } from '../../projects/actions/run'
 import { deployCompose, start } from '../../projects/actions/workflow'
 import { focusFirstError } from '../Fields'
+import { nameErrors } from '../lines'
 import { ComposeFields } from './ComposeFields'
 import { type ComposeForm, composeForm, composeRequest, isRepeated, placeFiles } from './composeForm'
+import { checkDomains, isValid } from './domains'
 import { type Existing, useCheck, useDefaultNamespace, useForm } from './form'
 import { Findings, Footer } from './ProjectFields'
 import { ProjectProgress, useDeployment } from './ProjectProgress'
 import { ProjectReview } from './ProjectReview'
 import { StoredNotices } from './StoredNotices'
+import { registryInFile, servicesInFile } from './services'
 
 const hint = 'Paste a Compose file, or drop compose.yaml here with its .env and configuration files.'
+
+/** The default namespace of a project, such as my-shop for My_Shop. */
+const namespaceOf = (name: string) => (name.toLowerCase().match(/[a-z0-9]+/g) ?? []).join('-')
 
 const EmptyVolumesNotice = ({ namespace }: { namespace: string }) => (
   <Notice>
@@ -47,6 +53,7 @@ function useCompose(existing: Existing | undefined) {
   const element = useRef<HTMLFormElement>(null)
   const [found, setFound] = useState<project.Result>()
   const [reviewed, setReviewed] = useState<Run>()
+  const [checked, setChecked] = useState(false)
   const [submitted, setSubmitted] = useState<ComposeForm>()
   const [rejectedRevision, setRejectedRevision] = useState<number>()
   const { deployment, follow, isRetry, back } = useDeployment(state)
@@ -56,6 +63,14 @@ function useCompose(existing: Existing | undefined) {
   const requestOf = (form: ComposeForm) => ({ ...composeRequest(form, initial), namespace, baseRevision })
   const dryRun = (form: ComposeForm) => (signal: AbortSignal) =>
     start(deployCompose, { ...requestOf(form), dryRun: true }, signal)
+
+  const { text } = state.form
+  const services = useMemo(() => servicesInFile(text, found?.services), [text, found])
+  const registry = useMemo(() => registryInFile(text), [text])
+  const hasMistakes = ({ files, variables, domains }: ComposeForm) =>
+    files.some((file) => isRepeated(file, files)) ||
+    nameErrors(variables, 'compose').size > 0 ||
+    !isValid(...checkDomains(domains, services))
 
   const isStale = ({ error }: Run) => !!existing && error?.code === 409
   const rejectRevision = () => {
@@ -75,7 +90,8 @@ function useCompose(existing: Existing | undefined) {
   const review = async (form: ComposeForm) => {
     const moved = handOver(form.text)
     if (moved || !form.text) return
-    if (form.files.some((file) => isRepeated(file, form.files))) return focusFirstError(element.current)
+    flushSync(() => setChecked(true))
+    if (hasMistakes(form)) return focusFirstError(element.current)
     const run = await check(dryRun(form))
     if (!run) return
     if (isStale(run)) return rejectRevision()
@@ -116,11 +132,19 @@ function useCompose(existing: Existing | undefined) {
     submitted,
     rejected: rejectedRevision === baseRevision,
   }
-  return { state, notices, namespace, element, found, reviewed, pending, deployment, inspect, review, back }
+  const fields = {
+    found,
+    services,
+    registry,
+    checked,
+    rejected: !!reviewed?.error,
+    namespace: namespace || namespaceOf(state.form.name) || (found?.namespace ?? ''),
+  }
+  return { state, notices, namespace, element, fields, reviewed, pending, deployment, inspect, review, back }
 }
 
 export default function Compose({ existing }: { existing?: Existing }) {
-  const { state, notices, namespace, element, found, reviewed, pending, deployment, inspect, review, back } =
+  const { state, notices, namespace, element, fields, reviewed, pending, deployment, inspect, review, back } =
     useCompose(existing)
   const { form, field, ready } = state
   const inspectDraft = useEffectEvent(() => state.dirty && inspect(form))
@@ -182,7 +206,7 @@ export default function Compose({ existing }: { existing?: Existing }) {
               <Field label="Namespace" placeholder={namespace || "The project's name"} {...field('namespace')} />
             </div>
           )}
-          <ComposeFields key={state.stored?.revision} state={state} found={found} rejected={!!reviewed?.error} />
+          <ComposeFields key={state.stored?.revision} state={state} {...fields} />
           <Footer
             state={state}
             pending={pending}

@@ -1,58 +1,19 @@
 import { FilePlus, X } from 'lucide-react'
-import { useState } from 'react'
 import type { project } from '../../../api/messages'
 import { Button } from '../../../ui/Button'
 import { Checkbox, Field, TextArea } from '../../../ui/Field'
-import { type ComposeForm, isRepeated, type TextFile } from './composeForm'
+import { RegistryLoginButton } from '../RegistryLoginButton'
+import { VariablesEditor } from '../VariablesEditor'
+import { type ComposeForm, isRepeated, type TextFile, unusedNote } from './composeForm'
+import { DomainsEditor } from './DomainFields'
+import type { ServiceChoice } from './domains'
 import type { FormState } from './form'
-import { DomainsField, FlagFields, Folded } from './ProjectFields'
+import { FlagFields, Folded, variablesHint } from './ProjectFields'
 
 interface Props {
   state: FormState<ComposeForm>
   /** The result of the last dry run. */
   found?: project.Result
-}
-
-/** rejected says whether the user's last review has failed. */
-function VariableFields({ state: { form, change, field }, found, rejected }: Props & { rejected: boolean }) {
-  const [visible, setVisible] = useState(false)
-  const [hadEnv] = useState(form.env !== '')
-  const missing = new Map(found?.missingVariables.map(({ name, required }) => [name, required]))
-  const values = new Map(Object.entries(form.variables))
-  const names = [...new Set([...missing.keys(), ...values.keys()])].sort()
-  const hint = (name: string) => {
-    if (!missing.has(name)) return 'Overrides the .env file.'
-    return missing.get(name) ? 'The file requires this variable.' : 'The file uses this variable without a default.'
-  }
-  return (
-    <div className="deploy-fields">
-      {names.map((name) => (
-        <Field
-          key={name}
-          label={name}
-          type={visible ? 'text' : 'password'}
-          autoComplete={visible ? 'off' : 'new-password'}
-          value={values.get(name) ?? ''}
-          hint={hint(name)}
-          error={rejected && missing.get(name) && !values.get(name) ? hint(name) : undefined}
-          onChange={(value) => change({ variables: { ...form.variables, [name]: value } })}
-        />
-      ))}
-      {(names.length > 0 || hadEnv) && (
-        <Checkbox checked={visible} onChange={setVisible}>
-          Show the values{hadEnv && ' and the .env file'}
-        </Checkbox>
-      )}
-      {(visible || !hadEnv) && (
-        <TextArea
-          label="Variables"
-          placeholder="NAME=value"
-          hint="Optional. Type or paste a .env file. The cluster stores your files and variables in a Secret."
-          {...field('env')}
-        />
-      )}
-    </div>
-  )
 }
 
 function FileFields({ state: { form, change } }: Props) {
@@ -89,12 +50,40 @@ function FileFields({ state: { form, change } }: Props) {
   )
 }
 
-export const ComposeFields = ({ state, found, rejected }: Props & { rejected: boolean }) => (
+interface FieldsProps extends Props {
+  services: ServiceChoice[]
+  /** It is empty while the project's name is unknown. */
+  namespace: string
+  registry?: string
+  /** Whether the user has tried to submit the form, and whether the last review has failed. */
+  checked: boolean
+  rejected: boolean
+}
+
+export const ComposeFields = ({ state, found, services, namespace, registry, checked, rejected }: FieldsProps) => (
   <>
-    <VariableFields state={state} found={found} rejected={rejected} />
+    <div className="deploy-fields">
+      <VariablesEditor
+        dialect="compose"
+        lines={state.form.variables}
+        onChange={(variables) => state.change({ variables })}
+        missing={found?.missingVariables}
+        rejected={rejected}
+        noteOf={unusedNote(state.form, state.form.variables)}
+        hint={variablesHint}
+      />
+    </div>
+    <div className="deploy-fields">
+      <DomainsEditor
+        domains={state.form.domains}
+        services={services}
+        checked={checked}
+        onChange={(domains) => state.change({ domains })}
+      />
+    </div>
     <FileFields state={state} />
     <div className="deploy-fields">
-      <DomainsField field={state.field} />
+      <RegistryLoginButton namespace={namespace} registry={registry} />
     </div>
     <Folded title="More options" note="Profiles, skipped services, node, new images">
       <FlagFields field={state.field} profiles={found?.profiles} />

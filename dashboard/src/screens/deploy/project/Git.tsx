@@ -1,5 +1,7 @@
 import { useRef, useState } from 'react'
+import { flushSync } from 'react-dom'
 import type { RequestOf } from '../../../api/http'
+import { useProject } from '../../../api/views'
 import { Button } from '../../../ui/Button'
 import { openDialog } from '../../../ui/Dialog'
 import { Facts } from '../../../ui/Page'
@@ -7,12 +9,15 @@ import { Loading } from '../../../ui/States'
 import type { Run } from '../../projects/actions/run'
 import { addGitSource, start } from '../../projects/actions/workflow'
 import { focusFirstError } from '../Fields'
+import { nameErrors } from '../lines'
+import { checkDomains, isValid } from './domains'
 import { type Existing, useCheck, useDefaultNamespace, useForm } from './form'
 import { DeployKey, GitFields } from './GitFields'
 import { gitForm, gitRequest, intervalError } from './gitForm'
 import { Findings, Footer } from './ProjectFields'
 import { type Deployment, ProjectProgress, useDeployment } from './ProjectProgress'
 import { ProjectReview } from './ProjectReview'
+import { useDeployedServices } from './useDeployedServices'
 
 type Request = RequestOf<typeof addGitSource>
 
@@ -78,10 +83,16 @@ export default function Git({ existing }: { existing?: Existing }) {
   const [reviewed, setReviewed] = useState<Run>()
   const { deployment: attempt, follow: proceed, isRetry, back } = useDeployment<Attempt>(state)
   const { pending, check } = useCheck()
+  const [checked, setChecked] = useState(false)
+  const source = useProject(existing ? { resource: 'git', namespace, name: existing.name } : null)
+  const services = useDeployedServices(namespace, source.data?.markers) ?? []
 
   const review = async () => {
-    if (intervalError(form)) return focusFirstError(element.current)
-    const input = { ...gitRequest(form), namespace }
+    flushSync(() => setChecked(true))
+    const hasBadRows =
+      nameErrors(form.variables, 'compose').size > 0 || !isValid(...checkDomains(form.domains, services))
+    if (intervalError(form) || hasBadRows) return focusFirstError(element.current)
+    const input = { ...gitRequest(form, state.initial), namespace }
     const run = await check((signal) => start(addGitSource, { ...input, dryRun: true }, signal))
     setReviewed(run)
     if (!run || run.error) return
@@ -120,7 +131,7 @@ export default function Git({ existing }: { existing?: Existing }) {
           review()
         }}
       >
-        <GitFields state={state} existing={existing} namespace={namespace} />
+        <GitFields state={state} existing={existing} namespace={namespace} services={services} checked={checked} />
         <Footer
           state={state}
           pending={pending}

@@ -1,9 +1,13 @@
 import { useAllowed } from '../../../api/permissions'
 import { CopyButton } from '../../../ui/Button'
 import { Checkbox, Field, TextArea } from '../../../ui/Field'
+import { RegistryLoginButton } from '../RegistryLoginButton'
+import { VariablesEditor } from '../VariablesEditor'
+import { DomainsEditor } from './DomainFields'
+import type { ServiceChoice } from './domains'
 import type { Existing, FormState } from './form'
 import { type GitForm, intervalError, nameFromUrl, usesSsh } from './gitForm'
-import { DomainsField, FlagFields, Folded } from './ProjectFields'
+import { FlagFields, Folded, variablesHint } from './ProjectFields'
 
 interface Props {
   state: FormState<GitForm>
@@ -92,7 +96,17 @@ const HttpsOptions = ({ state: { field, checkbox }, existing }: Props) => (
   </>
 )
 
-export function GitFields({ namespace, ...props }: Props & { namespace: string }) {
+/** The server sets these only on a namespace that it creates for a source. */
+const sourceNamespaceLabels = { 'pod-security.kubernetes.io/enforce': 'baseline' }
+
+interface FieldsProps extends Props {
+  namespace: string
+  services: ServiceChoice[]
+  /** Whether the user has tried to submit the form. */
+  checked: boolean
+}
+
+export function GitFields({ namespace, services, checked, ...props }: FieldsProps) {
   const { state, existing } = props
   const { form, field, checkbox } = state
   const mayGrantAll = useAllowed({ verb: 'create', resource: 'clusterrolebindings.rbac.authorization.k8s.io' })
@@ -141,15 +155,34 @@ export function GitFields({ namespace, ...props }: Props & { namespace: string }
           {...field('paths')}
         />
       </div>
-      <Folded title="Compose options" note="Variables, domains, profiles">
-        <TextArea
-          label="Variables"
-          placeholder={existing ? 'Unchanged' : 'NAME=value'}
-          hint={`Type or paste a .env file. It ${existing ? 'replaces all stored variables' : 'is stored in a Secret'}.`}
-          {...field('env')}
+      <div className="deploy-fields">
+        <VariablesEditor
+          dialect="compose"
+          lines={form.variables}
+          onChange={(variables) => state.change({ variables })}
+          hint={`For Compose files. ${variablesHint}`}
         />
-        {existing && <Checkbox {...checkbox('forgetEnv')}>Delete the stored variables</Checkbox>}
-        <DomainsField field={field} />
+        {existing && existing.stored.gitEnvFile === undefined && (
+          <Checkbox {...checkbox('forgetEnv')}>
+            The stored variables cannot be read. Replace them with this list.
+          </Checkbox>
+        )}
+      </div>
+      <div className="deploy-fields">
+        <DomainsEditor
+          domains={form.domains}
+          services={services}
+          checked={checked}
+          onChange={(domains) => state.change({ domains })}
+        />
+      </div>
+      <div className="deploy-fields">
+        <RegistryLoginButton
+          namespace={form.clusterAdmin ? undefined : namespace || form.name.trim() || nameFromUrl(form.url)}
+          namespaceLabels={form.clusterAdmin ? undefined : sourceNamespaceLabels}
+        />
+      </div>
+      <Folded title="Compose options" note="File names, profiles, skipped services, node">
         <TextArea
           label="Compose files"
           placeholder="compose.yaml"

@@ -3,24 +3,19 @@ import { ChevronRight, GitCompareArrows } from 'lucide-react'
 import { type ReactNode, useEffect, useRef } from 'react'
 import type { Permission } from '../../../api/permissions'
 import { Button } from '../../../ui/Button'
-import { Field, TextArea } from '../../../ui/Field'
+import { Field } from '../../../ui/Field'
 import { DiscardButton } from '../../edit/Review'
 import { Rejection, Warnings } from '../../projects/actions/RunReport'
 import type { Run } from '../../projects/actions/run'
 import type { FlagsForm } from './flags'
 import type { FormState } from './form'
+import '../deploy.css'
 import './project.css'
 
 type Bind = FormState<FlagsForm>['field']
 
-export const DomainsField = ({ field }: { field: Bind }) => (
-  <TextArea
-    label="Domains"
-    placeholder="web:8080=shop.example.com"
-    hint="Optional. One SERVICE[:PORT]=HOST on each line, as for --domain. HTTPS uses Let's Encrypt, and you accept its terms of service."
-    {...field('domains')}
-  />
-)
+export const variablesHint =
+  'A service gets a variable where its file has $NAME or env_file: .env. The values are stored in a Secret.'
 
 export const FlagFields = ({ field, profiles = [] }: { field: Bind; profiles?: string[] }) => (
   <>

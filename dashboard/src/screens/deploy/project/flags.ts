@@ -1,22 +1,20 @@
 import type { project } from '../../../api/messages'
-
-/** The flags of `muster compose up`, as the user types them. */
-export type FlagsForm = Record<keyof project.ComposeFlags, string>
-
-/** The value of --domain that discards a project's remembered domains. */
-export const noDomains = 'none'
+import { readDomains, writeDomains } from './domains'
 
 const words = (text: string) => text.split(/[\s,]+/).filter(Boolean)
 
-export const flagsForm = (flags: project.ComposeFlags | null | undefined): FlagsForm => ({
-  domains: flags?.domains.filter((domain) => domain !== noDomains).join('\n') ?? '',
+/** The flags of `muster compose up`, as the user enters them. */
+export const flagsForm = (flags: project.ComposeFlags | null | undefined, domains = flags?.domains ?? []) => ({
+  domains: readDomains(domains),
   profiles: flags?.profiles.join(', ') ?? '',
   skip: flags?.skip.join(', ') ?? '',
   node: flags?.node ?? '',
 })
 
+export type FlagsForm = ReturnType<typeof flagsForm>
+
 export const flagsOf = ({ domains, profiles, skip, node }: FlagsForm): project.ComposeFlags => ({
-  domains: words(domains),
+  domains: writeDomains(domains),
   profiles: words(profiles),
   skip: words(skip),
   node: node.trim(),

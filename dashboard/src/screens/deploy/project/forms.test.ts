@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
+import type { project as api } from '../../../api/messages'
 import { formatOf } from '../../edit/manifests'
-import { composeForm, composeRequest, placeFiles } from './composeForm'
+import { readLines } from '../dotenv'
+import { composeForm, composeRequest, placeFiles, unusedNote } from './composeForm'
 import { gitForm, gitRequest, nameFromUrl, usesSsh } from './gitForm'
 
 const project = 'services:\n  web: {image: nginx}\n'
@@ -24,8 +26,16 @@ test('assigns files to fields', () => {
     { path: 'kong.yml', text: 'services: []' },
   ]
   const chosen = [...others, { path: '.env', text: 'A=1' }, { path: 'docker-compose.yml', text: project }]
-  expect(placeFiles(composeForm(), chosen)).toEqual({ text: project, env: 'A=1', files: others })
-  expect(placeFiles({ ...composeForm(), text: project }, others)).toEqual({ text: project, env: '', files: others })
+  expect(placeFiles(composeForm(), chosen)).toEqual({
+    text: project,
+    variables: [{ name: 'A', value: '1', source: 'A=1' }],
+    files: others,
+  })
+  expect(placeFiles({ ...composeForm(), text: project }, others)).toEqual({
+    text: project,
+    variables: [],
+    files: others,
+  })
   expect(placeFiles(composeForm(), [{ path: 'stack.yml', text: project }]).text).toBe(project)
 })
 
@@ -34,18 +44,38 @@ test('a file keeps its directory when it is chosen again', () => {
   expect(placeFiles(form, [{ path: 'app.conf', text: 'new' }]).files).toEqual([{ path: 'etc/app.conf', text: 'new' }])
 })
 
-test('an empty variable field overrides nothing', () => {
-  const form = { ...composeForm(), variables: { A: '', B: ' b ' } }
-  expect(composeRequest(form, composeForm()).input.variables).toEqual({ B: ' b ' })
+const stored = (compose: Partial<api.ComposeInput>, domains: string[] = []) =>
+  composeForm({ compose: { files: {}, ...compose }, domains } as api.GetInputResponse)
+
+test('a stored input with a .env file and overriding variables loses nothing', () => {
+  const form = stored({ envFile: '# Database\nURL=db://$KEY\nKEY=old # rotated\n', variables: { KEY: 'a$b', NEW: '' } })
+  const envFile = `KEY='a$b' # rotated\nNEW=''\n# Database\nURL=db://$KEY\n`
+  expect(composeRequest(form, form).input).toMatchObject({ envFile, variables: {} })
 })
 
-test('a domain that has left the field is removed', () => {
-  const initial = { ...composeForm(), domains: 'a=a.test\nb=b.test' }
-  expect(composeRequest({ ...initial, domains: 'a=a.test' }, initial).input.flags?.domains).toEqual([
-    'none',
-    'a=a.test',
-  ])
-  expect(composeRequest(composeForm(), composeForm()).input.flags?.domains).toEqual([])
+test('keeps the domains that the CLI has added, and removes those that have left the form', () => {
+  const initial = stored({}, ['a:81=a.test', 'b=b.test'])
+  const sent = (domains: typeof initial.domains) =>
+    composeRequest({ ...initial, domains }, initial).input.flags?.domains
+  const added = { service: 'a', port: '', host: ' https://New.test/' }
+  expect(sent([...initial.domains, added, { ...added, host: '' }])).toEqual(['a:81=a.test', 'a=new.test', 'b=b.test'])
+  expect(sent(initial.domains.slice(1))).toEqual(['none', 'b=b.test'])
+  expect(sent([])).toEqual(['none'])
+})
+
+test('notes the variables that reach no service', () => {
+  const variables = readLines('HOST=db\nURL=http://$HOST\nOTHER=1\nCOMPOSE_PROFILES=a', 'compose')
+  const unused = (text: string) =>
+    variables.flatMap(({ name = '' }) => (unusedNote({ ...composeForm(), text }, variables)(name) ? name : []))
+  expect(unused('environment: [URL]')).toEqual(['OTHER'])
+  expect(unused('env_file: ./.env')).toEqual([])
+  expect(unused('env_file: db.env')).toEqual(['URL', 'OTHER'])
+})
+
+test("sends a source's variables only if they have changed", () => {
+  const initial = gitForm({ gitEnvFile: 'A=1\n' } as api.GetInputResponse)
+  expect(gitRequest(initial, initial).credentials).toEqual({})
+  expect(gitRequest({ ...initial, variables: [] }, initial).credentials).toEqual({ env: '' })
 })
 
 test.each([
@@ -59,8 +89,8 @@ test.each([
 
 test('sends only the credentials that change', () => {
   const form = { ...gitForm(), url: 'https://example.com/shop' }
-  expect(gitRequest(form).credentials).toEqual({})
-  expect(gitRequest({ ...form, token: ' t ', sshKey: 'hidden', forgetEnv: true }).credentials).toEqual({
+  expect(gitRequest(form, form).credentials).toEqual({})
+  expect(gitRequest({ ...form, token: ' t ', sshKey: 'hidden', forgetEnv: true }, form).credentials).toEqual({
     token: 't',
     env: '',
   })

@@ -1,7 +1,8 @@
 import type { project } from '../../../api/messages'
+import { readLines, writeLines } from '../dotenv'
 import { flagsForm, flagsOf } from './flags'
 
-/** The form for a source's settings, or for a new source. The server never returns credentials. */
+/** The form for a source's settings, or for a new source. The server returns no credentials but the variables. */
 export const gitForm = (stored?: project.GetInputResponse) => ({
   name: stored?.name ?? '',
   namespace: '',
@@ -16,7 +17,7 @@ export const gitForm = (stored?: project.GetInputResponse) => ({
   username: '',
   token: '',
   proxy: '',
-  env: '',
+  variables: readLines(stored?.gitEnvFile ?? '', 'compose'),
   sshKey: '',
   knownHosts: '',
   forgetLogin: false,
@@ -55,13 +56,14 @@ export const intervalError = ({ interval }: GitForm) =>
   /^([1-9]\d{0,8})?$/.test(interval.trim()) ? undefined : 'Enter a whole number of seconds.'
 
 /** An omitted credential keeps its stored value, and an empty one is deleted. Hidden fields are not sent. */
-function credentialsOf(form: GitForm) {
+function credentialsOf(form: GitForm, initial: GitForm) {
   const credentials: Record<string, string> = {}
   const put = (key: string, value: string, forget: boolean) => {
     if (value.trim()) credentials[key] = value
     else if (forget) credentials[key] = ''
   }
-  put('env', form.env, form.forgetEnv)
+  const env = writeLines(form.variables, 'compose')
+  if (form.forgetEnv || env !== writeLines(initial.variables, 'compose')) put('env', env, true)
   if (usesSsh(form.url)) {
     put('ssh-key', form.sshKey, false)
   } else {
@@ -72,7 +74,8 @@ function credentialsOf(form: GitForm) {
   return credentials
 }
 
-export function gitRequest(form: GitForm) {
+/** initial is the form before the user's changes. */
+export function gitRequest(form: GitForm, initial: GitForm) {
   const ssh = usesSsh(form.url)
   const settings: project.GitSettings = {
     url: form.url.trim(),
@@ -87,7 +90,7 @@ export function gitRequest(form: GitForm) {
   return {
     name: form.name.trim() || nameFromUrl(form.url),
     settings,
-    credentials: credentialsOf(form),
+    credentials: credentialsOf(form, initial),
     knownHosts: ssh ? form.knownHosts : '',
     newKey: ssh && form.newKey,
     rescan: ssh && form.rescan,

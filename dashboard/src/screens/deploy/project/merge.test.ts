@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
+import { readLines } from '../dotenv'
 import { composeForm } from './composeForm'
+import { readDomains } from './domains'
 import { mergeForm, sameInput } from './mergeForm'
 import { mergeText } from './mergeText'
 
@@ -20,35 +22,52 @@ test.each([
   expect(mergeText(lines(base), lines(mine), lines(theirs))).toEqual({ merged: lines(merged), conflict }),
 )
 
+const env = (text: string) => readLines(text, 'compose')
+
 const base = {
   ...composeForm(),
   text: 'image: a:1\nuser: me',
-  env: 'A=1\nB=1',
-  variables: { KEY: 'old', GONE: 'old' },
+  variables: env('A=1\nB=1\nGONE=1'),
+  domains: readDomains(['web=a.test']),
   files: [{ path: 'a.conf', text: 'a' }],
 }
 
 test("keeps both users' edits", () => {
-  const mine = { ...base, text: 'image: a:2\nuser: me', env: 'A=2\nB=1', files: [], pull: true }
+  const mine = {
+    ...base,
+    text: 'image: a:2\nuser: me',
+    variables: env('A=2\nB=1\nGONE=1\nMINE=1'),
+    domains: [],
+    files: [],
+    pull: true,
+  }
   const added = { path: 'b.conf', text: 'b' }
-  const theirs = { ...base, env: 'A=1\nB=2', variables: { KEY: 'new' }, files: [...base.files, added], node: 'n1' }
+  const theirs = {
+    ...base,
+    variables: env('A=1\nB=2\n# Why\nTHEIRS=1'),
+    domains: readDomains(['web=a.test', 'web:81=b.test']),
+    files: [...base.files, added],
+    node: 'n1',
+  }
+  const variables = env('A=2\nB=2\nMINE=1\n# Why\nTHEIRS=1')
   expect(mergeForm(base, mine, theirs)).toEqual({
-    merged: { ...mine, env: 'A=2\nB=2', variables: { KEY: 'new' }, files: [added], node: 'n1' },
+    merged: { ...mine, variables, domains: theirs.domains.slice(1), files: [added], node: 'n1' },
     conflicts: [],
   })
 })
 
 test('names what both users have changed, without its value', () => {
-  const mine = { ...base, env: 'A=mine\nB=1', variables: { ...base.variables, KEY: 'mine' }, files: [] }
+  const mine = { ...base, variables: env('A=mine'), domains: readDomains(['mine=a.test']), files: [] }
   const files = [{ path: 'a.conf', text: 'theirs' }]
-  const theirs = { ...base, env: 'A=theirs\nB=1', variables: { ...base.variables, KEY: 'theirs' }, files }
+  const theirs = { ...base, variables: env('A=theirs\nB=1'), domains: readDomains(['theirs=a.test']), files }
   expect(mergeForm(base, mine, theirs)).toEqual({
     merged: mine,
-    conflicts: ['lines of the .env file', 'the variable KEY', 'the file a.conf'],
+    conflicts: ['the variable A', 'the file a.conf', 'the domain a.test'],
   })
 })
 
-test('options are not part of the input', () => {
-  expect(sameInput(base, { ...base, pull: true, variables: { ...base.variables, EMPTY: '' } })).toBe(true)
-  expect(sameInput(base, { ...base, env: '' })).toBe(false)
+test('options and unfilled rows are not part of the input', () => {
+  const variables = [...base.variables, { name: 'MISSING', value: '', suggested: true }, { name: '', value: '' }]
+  expect(sameInput(base, { ...base, pull: true, variables })).toBe(true)
+  expect(sameInput(base, { ...base, variables: [] })).toBe(false)
 })

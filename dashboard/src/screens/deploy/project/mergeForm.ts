@@ -1,12 +1,17 @@
 import { equal } from '../../edit/merge'
+import { mergeLines } from '../lines'
 import { type ComposeForm, composeRequest } from './composeForm'
+import { readDomains, writeDomains } from './domains'
 import { mergeText } from './mergeText'
 
 type Texts = Record<string, string>
 
-const labels = { domains: 'Domains', profiles: 'Profiles', skip: 'Skipped services', node: 'Node' }
+const labels = { profiles: 'Profiles', skip: 'Skipped services', node: 'Node' }
 
 const filesOf = ({ files }: ComposeForm): Texts => Object.fromEntries(files.map(({ path, text }) => [path, text]))
+
+const domainsOf = ({ domains }: ComposeForm): Texts =>
+  Object.fromEntries(writeDomains(domains).map((value) => [value.split('=')[1], value]))
 
 export const sameInput = (a: ComposeForm, b: ComposeForm) =>
   equal(composeRequest(a, a).input, composeRequest(b, b).input)
@@ -27,23 +32,24 @@ export function mergeForm(base: ComposeForm, mine: ComposeForm, theirs: ComposeF
     if (conflict) conflicts.push(label)
     return merged
   }
-  const entries = (kind: 'variable' | 'file', of: (form: ComposeForm) => Texts) => {
+  const entries = (kind: 'domain' | 'file', of: (form: ComposeForm) => Texts) => {
     const all = [base, mine, theirs].map((form) => new Map(Object.entries(of(form))))
     return [...new Set(all.flatMap((texts) => [...texts.keys()]))].flatMap((name) => {
       const [old, my, their] = all.map((texts) => texts.get(name))
       const label = `the ${kind} ${name}`
-      const merged = kind === 'file' && old && my && their ? text(label, old, my, their) : value(label, old, my, their)
+      const merged = old && my && their ? text(label, old, my, their) : value(label, old, my, their)
       return merged === undefined ? [] : [[name, merged] as const]
     })
   }
+  const variables = mergeLines(base.variables, mine.variables, theirs.variables)
+  conflicts.push(...variables.conflicts.map((name) => `the variable ${name}`))
   const flag = (key: keyof typeof labels) => value(`the field ${labels[key]}`, base[key], mine[key], theirs[key])
   const merged: ComposeForm = {
     ...mine,
     text: text('lines of the Compose file', base.text, mine.text, theirs.text),
-    env: text('lines of the .env file', base.env, mine.env, theirs.env),
-    variables: Object.fromEntries(entries('variable', (form) => form.variables)),
+    variables: variables.merged,
     files: entries('file', filesOf).map(([path, text]) => ({ path, text })),
-    domains: flag('domains'),
+    domains: readDomains(entries('domain', domainsOf).map(([, value]) => value)),
     profiles: flag('profiles'),
     skip: flag('skip'),
     node: flag('node'),
