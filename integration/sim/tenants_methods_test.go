@@ -73,7 +73,8 @@ agent.AgentService: ReachMajority Health
 api.ObjectService: Kinds
 cluster.ClusterService: Join Renew ListMembers
 rotation.RotationService: Sync Exchange
-session.SessionService: CreateLoginCode GetLoginOptions Login Logout
+session.SessionService: CreateLoginCode GetLoginOptions GetInvitation AcceptInvitation Login Logout
+session.UserService: GetAccount RenewPassword
 view.ControlPlaneService: GetControlPlane`
 
 // probe is a request for something of the victim's.
@@ -169,6 +170,12 @@ func (c tenants) probes(t *testing.T) map[string][]probe {
 		"view.ViewService/WatchNodes":            each(named),
 		"view.ViewService/Search":                {{request: `{"text": "x"}`, filters: true}},
 		"view.ViewService/ListNamespaces":        {{request: anywhere, filters: true}},
+
+		"session.UserService/ListUsers":    each(anywhere),
+		"session.UserService/InviteUser":   each(`{"name": "victim"}`),
+		"session.UserService/ReinviteUser": each(`{"name": "victim"}`),
+		"session.UserService/SetRoles":     each(`{"name": "victim"}`),
+		"session.UserService/RemoveUser":   each(`{"name": "victim"}`),
 
 		"view.ViewService/WatchProject": each(`{"kind": "compose", "namespace": "victim", "name": "x"}`, `{"kind": "helm", "namespace": "victim", "name": "x"}`),
 

@@ -19,8 +19,8 @@ import (
 
 // wireAccess creates the authenticator, the authorizer and the audit log.
 func (s *Server) wireAccess() (err error) {
-	s.tokens = auth.NewTokens(s.replica).WithSessions(s.config.KeyPair)
 	s.authorizer = auth.NewAuthorizer(s.replica.Store())
+	s.tokens = auth.NewTokens(s.replica).WithSessions(s.config.KeyPair, s.authorizer)
 	s.config.Audit.Eviction = s.config.Eviction
 	if s.audit, err = audit.Open(s.config.Audit, s.authorizer, s.config.Logger); err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/users"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
 )
 
@@ -30,12 +31,16 @@ func (s *Server) auditMethods(ctx context.Context, request any, info *grpc.Unary
 	case *viewv1.ExplainPodRequest:
 		namespace, name := fmt.Sprintf("%.253s", r.GetNamespace()), fmt.Sprintf("%.253s", r.GetName())
 		as = auth.Request{Verb: "get", Resource: corev1.Resource("pods"), Namespace: namespace, Name: name}
-	case *backupv1.GetStatusRequest:
+	case *backupv1.GetStatusRequest, *sessionv1.GetAccountRequest:
 		as = auth.Request{Verb: "get", Path: info.FullMethod}
 	case *backupv1.RequestBackupRequest, *clusterv1.CreateTokenRequest, *clusterv1.TransferLeadershipRequest,
 		*backupv1.ConfigureRequest, *backupv1.GetKeyRequest, *backupv1.ConfirmKeyRequest,
-		*sessionv1.CreateLoginCodeRequest, *sessionv1.LoginRequest, *sessionv1.LogoutRequest:
+		*sessionv1.CreateLoginCodeRequest, *sessionv1.LoginRequest, *sessionv1.LogoutRequest,
+		*sessionv1.GetInvitationRequest, *sessionv1.AcceptInvitationRequest, *sessionv1.RenewPasswordRequest:
 		as = auth.Request{Verb: "post", Path: info.FullMethod}
+	case *sessionv1.ListUsersRequest, *sessionv1.InviteUserRequest, *sessionv1.ReinviteUserRequest, *sessionv1.SetRolesRequest,
+		*sessionv1.RemoveUserRequest:
+		as = users.Audited(request)
 	case *alertsv1.ListRequest, *alertsv1.AddReceiverRequest, *alertsv1.RemoveReceiverRequest, *alertsv1.TestReceiverRequest,
 		*alertsv1.AddSilenceRequest, *alertsv1.RemoveSilenceRequest, *alertsv1.HistoryRequest:
 		as = alerts.Audited(request)

@@ -20,6 +20,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/jsonrpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/login"
 	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/streams"
+	"github.com/musterhq/muster/services/apiserver/internal/features/dashboard/users"
 	"github.com/musterhq/muster/services/apiserver/internal/features/edit"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/undo"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view/controlplane"
@@ -94,6 +95,9 @@ func (s *Server) registerDashboard() {
 	sessionv1.RegisterSessionServiceServer(s.grpc, login.New(login.Config{
 		Authenticator: s.authn, Tokens: s.tokens, Issuers: s.issuers, URLs: s.dashboardURLs, Started: s.features.dashboard.opened,
 		Logger: s.config.Logger,
+	}))
+	sessionv1.RegisterUserServiceServer(s.grpc, users.New(users.Config{
+		Replica: s.replica, Tokens: s.tokens, Authorizer: s.authorizer, API: s.rpc, Logger: s.config.Logger,
 	}))
 	viewv1.RegisterControlPlaneServiceServer(s.grpc, s.controlPlane())
 	viewv1.RegisterViewServiceServer(s.grpc, s.features.views)

@@ -35,8 +35,17 @@ export interface Methods {
   'muster.transfer.v1.TransferService/Export': [transfer.ExportRequest, transfer.ExportResponse]
   'muster.session.v1.SessionService/CreateLoginCode': [session.CreateLoginCodeRequest, session.CreateLoginCodeResponse]
   'muster.session.v1.SessionService/GetLoginOptions': [session.GetLoginOptionsRequest, session.GetLoginOptionsResponse]
+  'muster.session.v1.SessionService/GetInvitation': [session.GetInvitationRequest, session.GetInvitationResponse]
+  'muster.session.v1.SessionService/AcceptInvitation': [session.AcceptInvitationRequest, session.AcceptInvitationResponse]
   'muster.session.v1.SessionService/Login': [session.LoginRequest, session.LoginResponse]
   'muster.session.v1.SessionService/Logout': [session.LogoutRequest, session.LogoutResponse]
+  'muster.session.v1.UserService/GetAccount': [session.GetAccountRequest, session.GetAccountResponse]
+  'muster.session.v1.UserService/RenewPassword': [session.RenewPasswordRequest, session.RenewPasswordResponse]
+  'muster.session.v1.UserService/ListUsers': [session.ListUsersRequest, session.ListUsersResponse]
+  'muster.session.v1.UserService/InviteUser': [session.InviteUserRequest, session.InviteUserResponse]
+  'muster.session.v1.UserService/ReinviteUser': [session.ReinviteUserRequest, session.ReinviteUserResponse]
+  'muster.session.v1.UserService/SetRoles': [session.SetRolesRequest, session.SetRolesResponse]
+  'muster.session.v1.UserService/RemoveUser': [session.RemoveUserRequest, session.RemoveUserResponse]
   'muster.view.v1.ControlPlaneService/GetControlPlane': [view.GetControlPlaneRequest, view.GetControlPlaneResponse]
   'muster.view.v1.ControlPlaneService/ExplainPod': [view.ExplainPodRequest, view.ExplainPodResponse]
   'muster.view.v1.ViewService/WatchProblems': [view.WatchProblemsRequest, view.WatchProblemsResponse]
@@ -831,15 +840,52 @@ export declare namespace scheduler {
 }
 
 export declare namespace session {
+  type AcceptInvitationRequest = {
+    code: string
+  }
+  type AcceptInvitationResponse = {
+    password?: session.Password
+  }
   type CreateLoginCodeRequest = Record<string, never>
   type CreateLoginCodeResponse = {
     code: string
     urls: string[]
     sessionExpires?: string
   }
+  type GetAccountRequest = Record<string, never>
+  type GetAccountResponse = {
+    name: string
+    tokenExpires?: string
+    renewable: boolean
+    needsPassword: boolean
+    managesUsers: boolean
+  }
+  type GetInvitationRequest = {
+    code: string
+  }
+  type GetInvitationResponse = {
+    user: string
+    invitedBy: string
+    replaces: boolean
+  }
   type GetLoginOptionsRequest = Record<string, never>
   type GetLoginOptionsResponse = {
     providers: session.Provider[]
+  }
+  type Invitation = {
+    code: string
+    expires?: string
+  }
+  type InviteUserRequest = {
+    name: string
+    roles: session.RoleGrant[]
+  }
+  type InviteUserResponse = {
+    invitation?: session.Invitation
+  }
+  type ListUsersRequest = Record<string, never>
+  type ListUsersResponse = {
+    users: session.User[]
   }
   type LoginRequest = {
     loginCode: string
@@ -848,6 +894,8 @@ export declare namespace session {
     codeVerifier: string
     redirectUri: string
     refreshToken: string
+    user: string
+    password: string
   }
   type LoginResponse = {
     token: string
@@ -856,10 +904,52 @@ export declare namespace session {
   }
   type LogoutRequest = Record<string, never>
   type LogoutResponse = Record<string, never>
+  type Password = {
+    user: string
+    token: string
+    expires?: string
+  }
   type Provider = {
     issuer: string
     authorizationUrl: string
   }
+  type ReinviteUserRequest = {
+    name: string
+  }
+  type ReinviteUserResponse = {
+    invitation?: session.Invitation
+  }
+  type RemoveUserRequest = {
+    name: string
+    confirmSelf: boolean
+  }
+  type RemoveUserResponse = Record<string, never>
+  type RenewPasswordRequest = {
+    password: string
+  }
+  type RenewPasswordResponse = {
+    password?: session.Password
+  }
+  type RoleGrant = {
+    role: string
+    namespace: string
+    custom: boolean
+  }
+  type SetRolesRequest = {
+    name: string
+    roles: session.RoleGrant[]
+    confirmSelf: boolean
+  }
+  type SetRolesResponse = Record<string, never>
+  type User = {
+    name: string
+    roles: session.RoleGrant[]
+    groups: string[]
+    state: session.UserState
+    expires?: string
+    hasInvitation: boolean
+  }
+  type UserState = 'USER_STATE_UNSPECIFIED' | 'USER_STATE_NO_PASSWORD' | 'USER_STATE_EXPIRED' | 'USER_STATE_INVITED' | 'USER_STATE_ACTIVE'
 }
 
 export declare namespace transfer {

@@ -31,7 +31,7 @@ func newTokenList() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List valid tokens",
-		Long: `List the join tokens, user tokens and dashboard sessions that are currently valid.
+		Long: `List the valid join tokens, user tokens, invitations and dashboard sessions.
 
 Token IDs are not secret. The tokens themselves cannot be shown, because the cluster
 stores only their hashes. Service account tokens and OIDC tokens are not stored, and
@@ -117,7 +117,7 @@ func tokenRevocationPlan(request *credentialv1.RevokeTokensRequest, valid []*cre
 		}
 	}
 	for _, user := range request.GetUsers() {
-		plan += fmt.Sprintf("\n  all tokens and dashboard sessions of the user %q", user)
+		plan += fmt.Sprintf("\n  all tokens and dashboard sessions of the user %q, and the invitations for and by that user", user)
 	}
 	return plan
 }
@@ -175,6 +175,9 @@ func holderOf(t *credentialv1.Token) string {
 	text := t.GetUser() + strings.Join(t.GetRoles(), ",")
 	if groups := slices.Concat(t.GetGroups(), t.GetNodes()); len(groups) > 0 {
 		text += " (" + strings.Join(groups, ",") + ")"
+	}
+	if by := t.GetInvitedBy(); by != "" {
+		text += " (invited by " + by + ")"
 	}
 	if strings.ContainsFunc(text, unicode.IsControl) {
 		return fmt.Sprintf("%q", text)

@@ -35,6 +35,8 @@ const (
 	TokenKind_TOKEN_KIND_USER TokenKind = 2
 	// TOKEN_KIND_DASHBOARD is the token of a dashboard session, or the login code that starts one.
 	TokenKind_TOKEN_KIND_DASHBOARD TokenKind = 3
+	// TOKEN_KIND_INVITATION is a code that can be exchanged for a user token once.
+	TokenKind_TOKEN_KIND_INVITATION TokenKind = 4
 )
 
 // Enum value maps for TokenKind.
@@ -44,12 +46,14 @@ var (
 		1: "TOKEN_KIND_JOIN",
 		2: "TOKEN_KIND_USER",
 		3: "TOKEN_KIND_DASHBOARD",
+		4: "TOKEN_KIND_INVITATION",
 	}
 	TokenKind_value = map[string]int32{
 		"TOKEN_KIND_UNSPECIFIED": 0,
 		"TOKEN_KIND_JOIN":        1,
 		"TOKEN_KIND_USER":        2,
 		"TOKEN_KIND_DASHBOARD":   3,
+		"TOKEN_KIND_INVITATION":  4,
 	}
 )
 
@@ -96,7 +100,9 @@ type Token struct {
 	// groups are the user's groups.
 	Groups []string `protobuf:"bytes,6,rep,name=groups,proto3" json:"groups,omitempty"`
 	// nodes are the node names that a join token is restricted to. Empty means any name.
-	Nodes         []string `protobuf:"bytes,7,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Nodes []string `protobuf:"bytes,7,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// invited_by is the user who created an invitation.
+	InvitedBy     string `protobuf:"bytes,8,opt,name=invited_by,json=invitedBy,proto3" json:"invited_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -178,6 +184,13 @@ func (x *Token) GetNodes() []string {
 		return x.Nodes
 	}
 	return nil
+}
+
+func (x *Token) GetInvitedBy() string {
+	if x != nil {
+		return x.InvitedBy
+	}
+	return ""
 }
 
 // ListTokensRequest is empty.
@@ -268,7 +281,7 @@ type RevokeTokensRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// tokens are the tokens to revoke, each given as its ID or as the full token.
 	Tokens []string `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`
-	// users are the users whose tokens are all revoked.
+	// users are the users whose tokens are all revoked, with the invitations that they created.
 	Users         []string `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -562,7 +575,7 @@ var File_muster_credential_v1_credential_proto protoreflect.FileDescriptor
 
 const file_muster_credential_v1_credential_proto_rawDesc = "" +
 	"\n" +
-	"%muster/credential/v1/credential.proto\x12\x14muster.credential.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\xda\x01\n" +
+	"%muster/credential/v1/credential.proto\x12\x14muster.credential.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\xf9\x01\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.muster.credential.v1.TokenKindR\x04kind\x124\n" +
@@ -570,7 +583,9 @@ const file_muster_credential_v1_credential_proto_rawDesc = "" +
 	"\x05roles\x18\x04 \x03(\tR\x05roles\x12\x12\n" +
 	"\x04user\x18\x05 \x01(\tR\x04user\x12\x16\n" +
 	"\x06groups\x18\x06 \x03(\tR\x06groups\x12\x14\n" +
-	"\x05nodes\x18\a \x03(\tR\x05nodes\"\x13\n" +
+	"\x05nodes\x18\a \x03(\tR\x05nodes\x12\x1d\n" +
+	"\n" +
+	"invited_by\x18\b \x01(\tR\tinvitedBy\"\x13\n" +
 	"\x11ListTokensRequest\"I\n" +
 	"\x12ListTokensResponse\x123\n" +
 	"\x06tokens\x18\x01 \x03(\v2\x1b.muster.credential.v1.TokenR\x06tokens\"C\n" +
@@ -587,12 +602,13 @@ const file_muster_credential_v1_credential_proto_rawDesc = "" +
 	"\acsr_der\x18\x01 \x01(\fR\x06csrDer\"Z\n" +
 	"\x18RenewCertificateResponse\x12'\n" +
 	"\x0fcertificate_pem\x18\x01 \x01(\fR\x0ecertificatePem\x12\x15\n" +
-	"\x06ca_pem\x18\x02 \x01(\fR\x05caPem*k\n" +
+	"\x06ca_pem\x18\x02 \x01(\fR\x05caPem*\x86\x01\n" +
 	"\tTokenKind\x12\x1a\n" +
 	"\x16TOKEN_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fTOKEN_KIND_JOIN\x10\x01\x12\x13\n" +
 	"\x0fTOKEN_KIND_USER\x10\x02\x12\x18\n" +
-	"\x14TOKEN_KIND_DASHBOARD\x10\x032\xcb\x03\n" +
+	"\x14TOKEN_KIND_DASHBOARD\x10\x03\x12\x19\n" +
+	"\x15TOKEN_KIND_INVITATION\x10\x042\xcb\x03\n" +
 	"\x11CredentialService\x12f\n" +
 	"\n" +
 	"ListTokens\x12'.muster.credential.v1.ListTokensRequest\x1a(.muster.credential.v1.ListTokensResponse\"\x05\xba\xeb\x18\x01\x02\x12l\n" +

@@ -266,7 +266,273 @@ func (x *Provider) GetAuthorizationUrl() string {
 	return ""
 }
 
-// LoginRequest has exactly one of login_code, authorization_code and refresh_token.
+// GetInvitationRequest holds the code.
+type GetInvitationRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// code is from an Invitation.
+	Code          string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetInvitationRequest) Reset() {
+	*x = GetInvitationRequest{}
+	mi := &file_muster_session_v1_session_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetInvitationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetInvitationRequest) ProtoMessage() {}
+
+func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_session_v1_session_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetInvitationRequest.ProtoReflect.Descriptor instead.
+func (*GetInvitationRequest) Descriptor() ([]byte, []int) {
+	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GetInvitationRequest) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+// GetInvitationResponse describes the invitation.
+type GetInvitationResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// user is the invited user.
+	User string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	// invited_by is the user who created the invitation.
+	InvitedBy string `protobuf:"bytes,2,opt,name=invited_by,json=invitedBy,proto3" json:"invited_by,omitempty"`
+	// replaces is true if the user has a user token, which ends when the invitation is accepted.
+	Replaces      bool `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetInvitationResponse) Reset() {
+	*x = GetInvitationResponse{}
+	mi := &file_muster_session_v1_session_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetInvitationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetInvitationResponse) ProtoMessage() {}
+
+func (x *GetInvitationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_session_v1_session_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetInvitationResponse.ProtoReflect.Descriptor instead.
+func (*GetInvitationResponse) Descriptor() ([]byte, []int) {
+	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *GetInvitationResponse) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *GetInvitationResponse) GetInvitedBy() string {
+	if x != nil {
+		return x.InvitedBy
+	}
+	return ""
+}
+
+func (x *GetInvitationResponse) GetReplaces() bool {
+	if x != nil {
+		return x.Replaces
+	}
+	return false
+}
+
+// AcceptInvitationRequest holds the code.
+type AcceptInvitationRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// code is from an Invitation.
+	Code          string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptInvitationRequest) Reset() {
+	*x = AcceptInvitationRequest{}
+	mi := &file_muster_session_v1_session_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptInvitationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptInvitationRequest) ProtoMessage() {}
+
+func (x *AcceptInvitationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_session_v1_session_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptInvitationRequest.ProtoReflect.Descriptor instead.
+func (*AcceptInvitationRequest) Descriptor() ([]byte, []int) {
+	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *AcceptInvitationRequest) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+// AcceptInvitationResponse holds the password.
+type AcceptInvitationResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// password cannot be retrieved again.
+	Password      *Password `protobuf:"bytes,1,opt,name=password,proto3" json:"password,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptInvitationResponse) Reset() {
+	*x = AcceptInvitationResponse{}
+	mi := &file_muster_session_v1_session_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptInvitationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptInvitationResponse) ProtoMessage() {}
+
+func (x *AcceptInvitationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_session_v1_session_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptInvitationResponse.ProtoReflect.Descriptor instead.
+func (*AcceptInvitationResponse) Descriptor() ([]byte, []int) {
+	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *AcceptInvitationResponse) GetPassword() *Password {
+	if x != nil {
+		return x.Password
+	}
+	return nil
+}
+
+// Password is a user token that was issued for an invitation. It has no groups, and lasts a year.
+type Password struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// user is the user that the token authenticates.
+	User string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	// token is the secret.
+	Token string `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`
+	// expires is when the token expires.
+	Expires       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires,proto3" json:"expires,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Password) Reset() {
+	*x = Password{}
+	mi := &file_muster_session_v1_session_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Password) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Password) ProtoMessage() {}
+
+func (x *Password) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_session_v1_session_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Password.ProtoReflect.Descriptor instead.
+func (*Password) Descriptor() ([]byte, []int) {
+	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Password) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Password) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *Password) GetExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Expires
+	}
+	return nil
+}
+
+// LoginRequest has exactly one of login_code, password, authorization_code and refresh_token.
 type LoginRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// login_code is from CreateLoginCode.
@@ -280,14 +546,18 @@ type LoginRequest struct {
 	// redirect_uri is the one with which authorization_code was requested.
 	RedirectUri string `protobuf:"bytes,5,opt,name=redirect_uri,json=redirectUri,proto3" json:"redirect_uri,omitempty"`
 	// refresh_token is from an earlier response.
-	RefreshToken  string `protobuf:"bytes,6,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`
+	RefreshToken string `protobuf:"bytes,6,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`
+	// user is the name that belongs to password.
+	User string `protobuf:"bytes,7,opt,name=user,proto3" json:"user,omitempty"`
+	// password is any user token. The session ends when that token does.
+	Password      string `protobuf:"bytes,8,opt,name=password,proto3" json:"password,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_muster_session_v1_session_proto_msgTypes[5]
+	mi := &file_muster_session_v1_session_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -299,7 +569,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_session_v1_session_proto_msgTypes[5]
+	mi := &file_muster_session_v1_session_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -312,7 +582,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{5}
+	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LoginRequest) GetLoginCode() string {
@@ -357,6 +627,20 @@ func (x *LoginRequest) GetRefreshToken() string {
 	return ""
 }
 
+func (x *LoginRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *LoginRequest) GetPassword() string {
+	if x != nil {
+		return x.Password
+	}
+	return ""
+}
+
 // LoginResponse holds the credentials.
 type LoginResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -373,7 +657,7 @@ type LoginResponse struct {
 
 func (x *LoginResponse) Reset() {
 	*x = LoginResponse{}
-	mi := &file_muster_session_v1_session_proto_msgTypes[6]
+	mi := &file_muster_session_v1_session_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -385,7 +669,7 @@ func (x *LoginResponse) String() string {
 func (*LoginResponse) ProtoMessage() {}
 
 func (x *LoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_session_v1_session_proto_msgTypes[6]
+	mi := &file_muster_session_v1_session_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -398,7 +682,7 @@ func (x *LoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginResponse.ProtoReflect.Descriptor instead.
 func (*LoginResponse) Descriptor() ([]byte, []int) {
-	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{6}
+	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LoginResponse) GetToken() string {
@@ -431,7 +715,7 @@ type LogoutRequest struct {
 
 func (x *LogoutRequest) Reset() {
 	*x = LogoutRequest{}
-	mi := &file_muster_session_v1_session_proto_msgTypes[7]
+	mi := &file_muster_session_v1_session_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +727,7 @@ func (x *LogoutRequest) String() string {
 func (*LogoutRequest) ProtoMessage() {}
 
 func (x *LogoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_session_v1_session_proto_msgTypes[7]
+	mi := &file_muster_session_v1_session_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,7 +740,7 @@ func (x *LogoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogoutRequest.ProtoReflect.Descriptor instead.
 func (*LogoutRequest) Descriptor() ([]byte, []int) {
-	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{7}
+	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{12}
 }
 
 // LogoutResponse is empty.
@@ -468,7 +752,7 @@ type LogoutResponse struct {
 
 func (x *LogoutResponse) Reset() {
 	*x = LogoutResponse{}
-	mi := &file_muster_session_v1_session_proto_msgTypes[8]
+	mi := &file_muster_session_v1_session_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -480,7 +764,7 @@ func (x *LogoutResponse) String() string {
 func (*LogoutResponse) ProtoMessage() {}
 
 func (x *LogoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_session_v1_session_proto_msgTypes[8]
+	mi := &file_muster_session_v1_session_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -493,7 +777,7 @@ func (x *LogoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogoutResponse.ProtoReflect.Descriptor instead.
 func (*LogoutResponse) Descriptor() ([]byte, []int) {
-	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{8}
+	return file_muster_session_v1_session_proto_rawDescGZIP(), []int{13}
 }
 
 var File_muster_session_v1_session_proto protoreflect.FileDescriptor
@@ -511,7 +795,22 @@ const file_muster_session_v1_session_proto_rawDesc = "" +
 	"\tproviders\x18\x01 \x03(\v2\x1b.muster.session.v1.ProviderR\tproviders\"O\n" +
 	"\bProvider\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12+\n" +
-	"\x11authorization_url\x18\x02 \x01(\tR\x10authorizationUrl\"\xe1\x01\n" +
+	"\x11authorization_url\x18\x02 \x01(\tR\x10authorizationUrl\"*\n" +
+	"\x14GetInvitationRequest\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\"f\n" +
+	"\x15GetInvitationResponse\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1d\n" +
+	"\n" +
+	"invited_by\x18\x02 \x01(\tR\tinvitedBy\x12\x1a\n" +
+	"\breplaces\x18\x03 \x01(\bR\breplaces\"-\n" +
+	"\x17AcceptInvitationRequest\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\"S\n" +
+	"\x18AcceptInvitationResponse\x127\n" +
+	"\bpassword\x18\x01 \x01(\v2\x1b.muster.session.v1.PasswordR\bpassword\"j\n" +
+	"\bPassword\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token\x124\n" +
+	"\aexpires\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\"\x91\x02\n" +
 	"\fLoginRequest\x12\x1d\n" +
 	"\n" +
 	"login_code\x18\x01 \x01(\tR\tloginCode\x12\x16\n" +
@@ -519,16 +818,20 @@ const file_muster_session_v1_session_proto_rawDesc = "" +
 	"\x12authorization_code\x18\x03 \x01(\tR\x11authorizationCode\x12#\n" +
 	"\rcode_verifier\x18\x04 \x01(\tR\fcodeVerifier\x12!\n" +
 	"\fredirect_uri\x18\x05 \x01(\tR\vredirectUri\x12#\n" +
-	"\rrefresh_token\x18\x06 \x01(\tR\frefreshToken\"\x80\x01\n" +
+	"\rrefresh_token\x18\x06 \x01(\tR\frefreshToken\x12\x12\n" +
+	"\x04user\x18\a \x01(\tR\x04user\x12\x1a\n" +
+	"\bpassword\x18\b \x01(\tR\bpassword\"\x80\x01\n" +
 	"\rLoginResponse\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x124\n" +
 	"\aexpires\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12#\n" +
 	"\rrefresh_token\x18\x03 \x01(\tR\frefreshToken\"\x0f\n" +
 	"\rLogoutRequest\"\x10\n" +
-	"\x0eLogoutResponse2\x9d\x03\n" +
+	"\x0eLogoutResponse2\xfc\x04\n" +
 	"\x0eSessionService\x12p\n" +
 	"\x0fCreateLoginCode\x12).muster.session.v1.CreateLoginCodeRequest\x1a*.muster.session.v1.CreateLoginCodeResponse\"\x06\xba\xeb\x18\x02\x02\a\x12o\n" +
-	"\x0fGetLoginOptions\x12).muster.session.v1.GetLoginOptionsRequest\x1a*.muster.session.v1.GetLoginOptionsResponse\"\x05\xba\xeb\x18\x01\x01\x12Q\n" +
+	"\x0fGetLoginOptions\x12).muster.session.v1.GetLoginOptionsRequest\x1a*.muster.session.v1.GetLoginOptionsResponse\"\x05\xba\xeb\x18\x01\x01\x12i\n" +
+	"\rGetInvitation\x12'.muster.session.v1.GetInvitationRequest\x1a(.muster.session.v1.GetInvitationResponse\"\x05\xba\xeb\x18\x01\x01\x12r\n" +
+	"\x10AcceptInvitation\x12*.muster.session.v1.AcceptInvitationRequest\x1a+.muster.session.v1.AcceptInvitationResponse\"\x05\xba\xeb\x18\x01\x01\x12Q\n" +
 	"\x05Login\x12\x1f.muster.session.v1.LoginRequest\x1a .muster.session.v1.LoginResponse\"\x05\xba\xeb\x18\x01\x01\x12U\n" +
 	"\x06Logout\x12 .muster.session.v1.LogoutRequest\x1a!.muster.session.v1.LogoutResponse\"\x06\xba\xeb\x18\x02\x02\aB>Z<github.com/musterhq/muster/proto/muster/session/v1;sessionv1b\x06proto3"
 
@@ -544,36 +847,47 @@ func file_muster_session_v1_session_proto_rawDescGZIP() []byte {
 	return file_muster_session_v1_session_proto_rawDescData
 }
 
-var file_muster_session_v1_session_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_muster_session_v1_session_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_muster_session_v1_session_proto_goTypes = []any{
-	(*CreateLoginCodeRequest)(nil),  // 0: muster.session.v1.CreateLoginCodeRequest
-	(*CreateLoginCodeResponse)(nil), // 1: muster.session.v1.CreateLoginCodeResponse
-	(*GetLoginOptionsRequest)(nil),  // 2: muster.session.v1.GetLoginOptionsRequest
-	(*GetLoginOptionsResponse)(nil), // 3: muster.session.v1.GetLoginOptionsResponse
-	(*Provider)(nil),                // 4: muster.session.v1.Provider
-	(*LoginRequest)(nil),            // 5: muster.session.v1.LoginRequest
-	(*LoginResponse)(nil),           // 6: muster.session.v1.LoginResponse
-	(*LogoutRequest)(nil),           // 7: muster.session.v1.LogoutRequest
-	(*LogoutResponse)(nil),          // 8: muster.session.v1.LogoutResponse
-	(*timestamppb.Timestamp)(nil),   // 9: google.protobuf.Timestamp
+	(*CreateLoginCodeRequest)(nil),   // 0: muster.session.v1.CreateLoginCodeRequest
+	(*CreateLoginCodeResponse)(nil),  // 1: muster.session.v1.CreateLoginCodeResponse
+	(*GetLoginOptionsRequest)(nil),   // 2: muster.session.v1.GetLoginOptionsRequest
+	(*GetLoginOptionsResponse)(nil),  // 3: muster.session.v1.GetLoginOptionsResponse
+	(*Provider)(nil),                 // 4: muster.session.v1.Provider
+	(*GetInvitationRequest)(nil),     // 5: muster.session.v1.GetInvitationRequest
+	(*GetInvitationResponse)(nil),    // 6: muster.session.v1.GetInvitationResponse
+	(*AcceptInvitationRequest)(nil),  // 7: muster.session.v1.AcceptInvitationRequest
+	(*AcceptInvitationResponse)(nil), // 8: muster.session.v1.AcceptInvitationResponse
+	(*Password)(nil),                 // 9: muster.session.v1.Password
+	(*LoginRequest)(nil),             // 10: muster.session.v1.LoginRequest
+	(*LoginResponse)(nil),            // 11: muster.session.v1.LoginResponse
+	(*LogoutRequest)(nil),            // 12: muster.session.v1.LogoutRequest
+	(*LogoutResponse)(nil),           // 13: muster.session.v1.LogoutResponse
+	(*timestamppb.Timestamp)(nil),    // 14: google.protobuf.Timestamp
 }
 var file_muster_session_v1_session_proto_depIdxs = []int32{
-	9, // 0: muster.session.v1.CreateLoginCodeResponse.session_expires:type_name -> google.protobuf.Timestamp
-	4, // 1: muster.session.v1.GetLoginOptionsResponse.providers:type_name -> muster.session.v1.Provider
-	9, // 2: muster.session.v1.LoginResponse.expires:type_name -> google.protobuf.Timestamp
-	0, // 3: muster.session.v1.SessionService.CreateLoginCode:input_type -> muster.session.v1.CreateLoginCodeRequest
-	2, // 4: muster.session.v1.SessionService.GetLoginOptions:input_type -> muster.session.v1.GetLoginOptionsRequest
-	5, // 5: muster.session.v1.SessionService.Login:input_type -> muster.session.v1.LoginRequest
-	7, // 6: muster.session.v1.SessionService.Logout:input_type -> muster.session.v1.LogoutRequest
-	1, // 7: muster.session.v1.SessionService.CreateLoginCode:output_type -> muster.session.v1.CreateLoginCodeResponse
-	3, // 8: muster.session.v1.SessionService.GetLoginOptions:output_type -> muster.session.v1.GetLoginOptionsResponse
-	6, // 9: muster.session.v1.SessionService.Login:output_type -> muster.session.v1.LoginResponse
-	8, // 10: muster.session.v1.SessionService.Logout:output_type -> muster.session.v1.LogoutResponse
-	7, // [7:11] is the sub-list for method output_type
-	3, // [3:7] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	14, // 0: muster.session.v1.CreateLoginCodeResponse.session_expires:type_name -> google.protobuf.Timestamp
+	4,  // 1: muster.session.v1.GetLoginOptionsResponse.providers:type_name -> muster.session.v1.Provider
+	9,  // 2: muster.session.v1.AcceptInvitationResponse.password:type_name -> muster.session.v1.Password
+	14, // 3: muster.session.v1.Password.expires:type_name -> google.protobuf.Timestamp
+	14, // 4: muster.session.v1.LoginResponse.expires:type_name -> google.protobuf.Timestamp
+	0,  // 5: muster.session.v1.SessionService.CreateLoginCode:input_type -> muster.session.v1.CreateLoginCodeRequest
+	2,  // 6: muster.session.v1.SessionService.GetLoginOptions:input_type -> muster.session.v1.GetLoginOptionsRequest
+	5,  // 7: muster.session.v1.SessionService.GetInvitation:input_type -> muster.session.v1.GetInvitationRequest
+	7,  // 8: muster.session.v1.SessionService.AcceptInvitation:input_type -> muster.session.v1.AcceptInvitationRequest
+	10, // 9: muster.session.v1.SessionService.Login:input_type -> muster.session.v1.LoginRequest
+	12, // 10: muster.session.v1.SessionService.Logout:input_type -> muster.session.v1.LogoutRequest
+	1,  // 11: muster.session.v1.SessionService.CreateLoginCode:output_type -> muster.session.v1.CreateLoginCodeResponse
+	3,  // 12: muster.session.v1.SessionService.GetLoginOptions:output_type -> muster.session.v1.GetLoginOptionsResponse
+	6,  // 13: muster.session.v1.SessionService.GetInvitation:output_type -> muster.session.v1.GetInvitationResponse
+	8,  // 14: muster.session.v1.SessionService.AcceptInvitation:output_type -> muster.session.v1.AcceptInvitationResponse
+	11, // 15: muster.session.v1.SessionService.Login:output_type -> muster.session.v1.LoginResponse
+	13, // 16: muster.session.v1.SessionService.Logout:output_type -> muster.session.v1.LogoutResponse
+	11, // [11:17] is the sub-list for method output_type
+	5,  // [5:11] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_muster_session_v1_session_proto_init() }
@@ -587,7 +901,7 @@ func file_muster_session_v1_session_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_session_v1_session_proto_rawDesc), len(file_muster_session_v1_session_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,10 +21,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	SessionService_CreateLoginCode_FullMethodName = "/muster.session.v1.SessionService/CreateLoginCode"
-	SessionService_GetLoginOptions_FullMethodName = "/muster.session.v1.SessionService/GetLoginOptions"
-	SessionService_Login_FullMethodName           = "/muster.session.v1.SessionService/Login"
-	SessionService_Logout_FullMethodName          = "/muster.session.v1.SessionService/Logout"
+	SessionService_CreateLoginCode_FullMethodName  = "/muster.session.v1.SessionService/CreateLoginCode"
+	SessionService_GetLoginOptions_FullMethodName  = "/muster.session.v1.SessionService/GetLoginOptions"
+	SessionService_GetInvitation_FullMethodName    = "/muster.session.v1.SessionService/GetInvitation"
+	SessionService_AcceptInvitation_FullMethodName = "/muster.session.v1.SessionService/AcceptInvitation"
+	SessionService_Login_FullMethodName            = "/muster.session.v1.SessionService/Login"
+	SessionService_Logout_FullMethodName           = "/muster.session.v1.SessionService/Logout"
 )
 
 // SessionServiceClient is the client API for SessionService service.
@@ -35,13 +37,17 @@ const (
 type SessionServiceClient interface {
 	// CreateLoginCode returns a code that Login accepts once, for a minute, on any server. It rejects
 	// impersonated callers, service accounts, Muster's components and the tokens that Login issues for
-	// login codes.
+	// login codes and passwords.
 	CreateLoginCode(ctx context.Context, in *CreateLoginCodeRequest, opts ...grpc.CallOption) (*CreateLoginCodeResponse, error)
 	// GetLoginOptions returns the OpenID Connect providers at which users can log in.
 	GetLoginOptions(ctx context.Context, in *GetLoginOptionsRequest, opts ...grpc.CallOption) (*GetLoginOptionsResponse, error)
-	// Login exchanges a login code, an authorization code or a refresh token for a bearer token.
+	// GetInvitation describes an invitation without using it. It returns UNAUTHENTICATED if the code is not valid.
+	GetInvitation(ctx context.Context, in *GetInvitationRequest, opts ...grpc.CallOption) (*GetInvitationResponse, error)
+	// AcceptInvitation exchanges an invitation for a password, once. The user's earlier user tokens end.
+	AcceptInvitation(ctx context.Context, in *AcceptInvitationRequest, opts ...grpc.CallOption) (*AcceptInvitationResponse, error)
+	// Login exchanges a login code, a password, an authorization code or a refresh token for a bearer token.
 	Login(ctx context.Context, in *LoginRequest, opts ...grpc.CallOption) (*LoginResponse, error)
-	// Logout revokes the caller's token, if Login issued it for a login code.
+	// Logout revokes the caller's token, if Login issued it for a login code or a password.
 	Logout(ctx context.Context, in *LogoutRequest, opts ...grpc.CallOption) (*LogoutResponse, error)
 }
 
@@ -67,6 +73,26 @@ func (c *sessionServiceClient) GetLoginOptions(ctx context.Context, in *GetLogin
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetLoginOptionsResponse)
 	err := c.cc.Invoke(ctx, SessionService_GetLoginOptions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *sessionServiceClient) GetInvitation(ctx context.Context, in *GetInvitationRequest, opts ...grpc.CallOption) (*GetInvitationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetInvitationResponse)
+	err := c.cc.Invoke(ctx, SessionService_GetInvitation_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *sessionServiceClient) AcceptInvitation(ctx context.Context, in *AcceptInvitationRequest, opts ...grpc.CallOption) (*AcceptInvitationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AcceptInvitationResponse)
+	err := c.cc.Invoke(ctx, SessionService_AcceptInvitation_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -101,13 +127,17 @@ func (c *sessionServiceClient) Logout(ctx context.Context, in *LogoutRequest, op
 type SessionServiceServer interface {
 	// CreateLoginCode returns a code that Login accepts once, for a minute, on any server. It rejects
 	// impersonated callers, service accounts, Muster's components and the tokens that Login issues for
-	// login codes.
+	// login codes and passwords.
 	CreateLoginCode(context.Context, *CreateLoginCodeRequest) (*CreateLoginCodeResponse, error)
 	// GetLoginOptions returns the OpenID Connect providers at which users can log in.
 	GetLoginOptions(context.Context, *GetLoginOptionsRequest) (*GetLoginOptionsResponse, error)
-	// Login exchanges a login code, an authorization code or a refresh token for a bearer token.
+	// GetInvitation describes an invitation without using it. It returns UNAUTHENTICATED if the code is not valid.
+	GetInvitation(context.Context, *GetInvitationRequest) (*GetInvitationResponse, error)
+	// AcceptInvitation exchanges an invitation for a password, once. The user's earlier user tokens end.
+	AcceptInvitation(context.Context, *AcceptInvitationRequest) (*AcceptInvitationResponse, error)
+	// Login exchanges a login code, a password, an authorization code or a refresh token for a bearer token.
 	Login(context.Context, *LoginRequest) (*LoginResponse, error)
-	// Logout revokes the caller's token, if Login issued it for a login code.
+	// Logout revokes the caller's token, if Login issued it for a login code or a password.
 	Logout(context.Context, *LogoutRequest) (*LogoutResponse, error)
 	mustEmbedUnimplementedSessionServiceServer()
 }
@@ -124,6 +154,12 @@ func (UnimplementedSessionServiceServer) CreateLoginCode(context.Context, *Creat
 }
 func (UnimplementedSessionServiceServer) GetLoginOptions(context.Context, *GetLoginOptionsRequest) (*GetLoginOptionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetLoginOptions not implemented")
+}
+func (UnimplementedSessionServiceServer) GetInvitation(context.Context, *GetInvitationRequest) (*GetInvitationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetInvitation not implemented")
+}
+func (UnimplementedSessionServiceServer) AcceptInvitation(context.Context, *AcceptInvitationRequest) (*AcceptInvitationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AcceptInvitation not implemented")
 }
 func (UnimplementedSessionServiceServer) Login(context.Context, *LoginRequest) (*LoginResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Login not implemented")
@@ -188,6 +224,42 @@ func _SessionService_GetLoginOptions_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SessionService_GetInvitation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetInvitationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SessionServiceServer).GetInvitation(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SessionService_GetInvitation_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SessionServiceServer).GetInvitation(ctx, req.(*GetInvitationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _SessionService_AcceptInvitation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AcceptInvitationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SessionServiceServer).AcceptInvitation(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SessionService_AcceptInvitation_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SessionServiceServer).AcceptInvitation(ctx, req.(*AcceptInvitationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _SessionService_Login_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(LoginRequest)
 	if err := dec(in); err != nil {
@@ -238,6 +310,14 @@ var SessionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetLoginOptions",
 			Handler:    _SessionService_GetLoginOptions_Handler,
+		},
+		{
+			MethodName: "GetInvitation",
+			Handler:    _SessionService_GetInvitation_Handler,
+		},
+		{
+			MethodName: "AcceptInvitation",
+			Handler:    _SessionService_AcceptInvitation_Handler,
 		},
 		{
 			MethodName: "Login",

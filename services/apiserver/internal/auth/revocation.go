@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/internal/security/access"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
+	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -34,7 +35,7 @@ var ErrRevoked = errors.New("the token was revoked or has expired")
 // TokenID is the ID of a bearer token.
 func TokenID(secret string) string { return tokenKey(secret).Name[:idLength] }
 
-// List returns the bearer tokens and login codes in a view, by their keys.
+// List returns the bearer tokens, login codes and invitations in a view, by their keys. Some may have expired.
 func (t *Tokens) List(view state.View) (map[state.Key]*credentialv1.Token, error) {
 	out := map[state.Key]*credentialv1.Token{}
 	for entry := range view.List(tokenTable, "") {
@@ -43,18 +44,50 @@ func (t *Tokens) List(view state.View) (map[state.Key]*credentialv1.Token, error
 		if err := json.Unmarshal(entry.Value(), &g); err != nil {
 			return nil, fmt.Errorf("read token %s: %w", id, err)
 		}
-		if t.orphaned(view, g.Session) {
+		if t.orphaned(view, g) {
 			continue
 		}
-		kind := credentialv1.TokenKind_TOKEN_KIND_USER
-		if g.Session != nil {
-			kind = credentialv1.TokenKind_TOKEN_KIND_DASHBOARD
+		token := &credentialv1.Token{
+			Id: id, Kind: credentialv1.TokenKind_TOKEN_KIND_USER, Expires: timestamppb.New(g.Expires), User: g.User, Groups: g.Groups,
 		}
-		out[state.Key{Resource: tokenTable, Name: entry.Key.Name}] = &credentialv1.Token{
-			Id: id, Kind: kind, Expires: timestamppb.New(g.Expires), User: g.User, Groups: g.Groups,
+		if g.isInvitation() {
+			token.Kind, token.InvitedBy = credentialv1.TokenKind_TOKEN_KIND_INVITATION, g.Session.Inviter.Name
+		} else if g.Session != nil {
+			token.Kind = credentialv1.TokenKind_TOKEN_KIND_DASHBOARD
 		}
+		out[state.Key{Resource: tokenTable, Name: entry.Key.Name}] = token
 	}
 	return out, nil
+}
+
+// RevokeUser revokes a user's tokens, sessions and invitations, and the invitations that the user created. It reports
+// whether there were any. Errors have a gRPC status.
+func (t *Tokens) RevokeUser(ctx context.Context, name string) (found bool, _ error) {
+	// The next round finds a password that was issued for an invitation during the previous round.
+	for ; ; found = true {
+		view, err := t.read(ctx)
+		if err != nil {
+			return found, err
+		}
+		deletions := deletionsOf(view, func(g grant) bool {
+			return g.User == name || (g.isInvitation() && g.Session.Inviter.Name == name)
+		})
+		if len(deletions) == 0 {
+			return found, nil
+		}
+		if err := t.commit(ctx, nil, deletions...); err != nil {
+			return found, err
+		}
+	}
+}
+
+func deletionsOf(view state.View, selected func(grant) bool) (deletions []*storev1.Operation) {
+	for entry, g := range grants(view) {
+		if selected(g) {
+			deletions = append(deletions, deletion(entry))
+		}
+	}
+	return deletions
 }
 
 // While returns a context for the user's call that is cancelled with ErrRevoked when the user's bearer token
@@ -92,7 +125,7 @@ func presentedTokenID(user access.User) (string, bool) {
 	return "", false
 }
 
-// awaitChange returns false immediately if a token is revoked. Otherwise it waits until that may have changed.
+// awaitChange returns false immediately if a token is revoked or has expired. Otherwise it waits until that may have changed.
 func (t *Tokens) awaitChange(ctx context.Context, id string) bool {
 	var rotated <-chan struct{}
 	if t.pair != nil {
@@ -100,12 +133,12 @@ func (t *Tokens) awaitChange(ctx context.Context, id string) bool {
 	}
 	view := t.replica.Store().View()
 	g, ok := grantOf(findToken(view, id))
-	if !ok || t.orphaned(view, g.Session) {
+	if !ok || !t.valid(view, g) {
 		return false
 	}
 	var group sync.WaitGroup
 	defer group.Wait()
-	ctx, stop := context.WithCancel(ctx)
+	ctx, stop := context.WithDeadline(ctx, g.Expires) // An expired password keeps its entry.
 	defer stop()
 	if g.Session != nil {
 		group.Go(func() {

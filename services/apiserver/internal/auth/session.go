@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -15,7 +14,6 @@ import (
 	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
-	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -30,7 +28,10 @@ const (
 	maxSessionBytes = 16 << 10
 )
 
-var errLoginCode = status.Error(codes.Unauthenticated, "this login link was already used, or has expired: run `muster dashboard` for a new link")
+var (
+	errLoginCode   = status.Error(codes.Unauthenticated, "this login link was already used, or has expired: run `muster dashboard` for a new link")
+	errSessionSize = status.Errorf(codes.InvalidArgument, "your name, groups and attributes exceed a session's limit of %d KiB", maxSessionBytes>>10)
+)
 
 // session is the part of a grant that only dashboard tokens and their login codes have.
 type session struct {
@@ -41,21 +42,38 @@ type session struct {
 	Parent string `json:"parent,omitempty"`
 	// CA is the pin of the CA that signed the creator's certificate, or else the server's.
 	CA string `json:"ca"`
+	// Inviter marks a code as an invitation, which is exchanged for a password instead of a session.
+	Inviter *inviter `json:"inviter,omitempty"`
 }
 
-// WithSessions enables dashboard sessions, which end when pair stops trusting their CA. It returns t, and must
-// be called before t is used.
-func (t *Tokens) WithSessions(pair *pki.KeyPair) *Tokens {
-	t.pair = pair
+// WithSessions enables dashboard sessions and invitations, which end when pair stops trusting their CA. It returns t,
+// and must be called before t is used.
+func (t *Tokens) WithSessions(pair *pki.KeyPair, authorizer *Authorizer) *Tokens {
+	t.pair, t.authorizer = pair, authorizer
 	return t
 }
 
-// orphaned reports whether a session has lost the credential that created it.
-func (t *Tokens) orphaned(view state.View, s *session) bool {
-	if s == nil {
+// orphaned reports whether a session has lost the credential that created it, or an invitation the permission.
+func (t *Tokens) orphaned(view state.View, g grant) bool {
+	switch s := g.Session; {
+	case s == nil:
 		return false
+	case t.pair == nil || !t.pair.Trusted().Has(s.CA):
+		return true
+	case s.Inviter != nil:
+		return t.authorizer.AuthorizeImpersonation(access.User{Name: s.Inviter.Name, Groups: s.Inviter.Groups}, g.User) != nil
+	default:
+		return s.Parent != "" && findToken(view, s.Parent) == nil
 	}
-	return t.pair == nil || !t.pair.Trusted().Has(s.CA) || s.Parent != "" && findToken(view, s.Parent) == nil
+}
+
+// read returns a linearizable view. Its error has a gRPC status.
+func (t *Tokens) read(ctx context.Context) (state.View, error) {
+	view, err := t.replica.Read(ctx)
+	if err != nil {
+		return view, status.Error(codes.Unavailable, err.Error())
+	}
+	return view, nil
 }
 
 // CreateLoginCode returns a login code for the caller of an RPC, and when the code's session will end. Errors
@@ -63,9 +81,9 @@ func (t *Tokens) orphaned(view state.View, s *session) bool {
 func (a *Authenticator) CreateLoginCode(ctx context.Context) (string, time.Time, error) {
 	t := a.config.Tokens
 	user, _ := access.UserFrom(ctx)
-	view, err := t.replica.Read(ctx)
+	view, err := t.read(ctx)
 	if err != nil {
-		return "", time.Time{}, status.Error(codes.Unavailable, err.Error())
+		return "", time.Time{}, err
 	}
 	if view.Level() < level.Sessions {
 		return "", time.Time{}, status.Error(codes.FailedPrecondition, "login links need feature level 3: upgrade all servers, then run `muster upgrade confirm`")
@@ -76,17 +94,23 @@ func (a *Authenticator) CreateLoginCode(ctx context.Context) (string, time.Time,
 	}
 	now := time.Now()
 	s.Code, s.Until = true, earlier(s.Until, now.Add(sessionLife))
-	code, put, err := grant{
+	code, err := t.start(ctx, view, grant{
 		User: user.Name, Groups: user.Groups, UID: user.UID, Extra: user.Extra, Expires: earlier(s.Until, now.Add(codeLife)), Session: s,
-	}.put()
+	})
+	return code, s.Until, err
+}
+
+// start stores a session or its login code within the limits, and returns the secret.
+func (t *Tokens) start(ctx context.Context, view state.View, g grant) (string, error) {
+	secret, put, err := g.put()
 	if err != nil || len(put.GetValue()) > maxSessionBytes {
-		return "", time.Time{}, status.Errorf(codes.InvalidArgument, "your name, groups and attributes exceed a session's limit of %d KiB", maxSessionBytes>>10)
+		return "", errSessionSize
 	}
-	evictions, err := t.evictions(view, user)
+	evictions, err := t.evictions(view, authenticated(access.User{Name: g.User, Groups: g.Groups}))
 	if err != nil {
-		return "", time.Time{}, err
+		return "", err
 	}
-	return code, s.Until, t.commit(ctx, append(evictions, put)...)
+	return secret, t.commit(ctx, nil, append(evictions, put)...)
 }
 
 // sessionOf returns a session that is bound to the caller's credential, and lasts as long.
@@ -108,7 +132,7 @@ func (a *Authenticator) sessionOf(ctx context.Context, view state.View, user acc
 	if end, ok := a.oidcExpiry(ctx); ok {
 		return &session{Until: end, CA: pair.Issuer()}, nil
 	}
-	if p, ok := peer.FromContext(ctx); ok && strings.HasPrefix(strings.Join(user.Extra[credentialID], ""), certificateIDPrefix) {
+	if p, ok := peer.FromContext(ctx); ok && namesCertificate(user.Extra) {
 		if info, ok := p.AuthInfo.(credentials.TLSInfo); ok && len(info.State.PeerCertificates) > 0 {
 			leaf := info.State.PeerCertificates[0]
 			ca, err := pair.Trusted().IssuerOf(leaf)
@@ -126,8 +150,8 @@ func (a *Authenticator) sessionOf(ctx context.Context, view state.View, user acc
 func (t *Tokens) evictions(view state.View, user access.User) ([]*storev1.Operation, error) {
 	var own []*state.Entry
 	total := 0
-	for entry := range view.List(tokenTable, "") {
-		if g, ok := grantOf(entry); ok && g.Session != nil {
+	for entry, g := range grants(view) {
+		if g.Session != nil && !g.isInvitation() {
 			if total++; g.User == user.Name {
 				own = append(own, entry)
 			}
@@ -138,29 +162,26 @@ func (t *Tokens) evictions(view state.View, user access.User) ([]*storev1.Operat
 	for _, entry := range own[:max(0, len(own)+1-maxUserSessions)] {
 		out = append(out, deletion(entry))
 	}
-	if total-len(out) >= maxSessions && user.Role() != accessv1.Role_ROLE_ADMIN {
+	if total-len(out) >= maxSessions && !t.authorizer.IsClusterAdmin(user) {
 		return nil, status.Errorf(codes.ResourceExhausted, "the cluster has reached its limit of %d dashboard sessions: an administrator can end sessions with `muster token revoke`", maxSessions)
 	}
 	return out, nil
 }
 
-// HasLoginCode reports whether this server knows a valid login code. It does not block.
-func (t *Tokens) HasLoginCode(code string) bool {
-	view := t.replica.Store().View()
-	entry, _ := view.Get(tokenKey(code))
-	g, ok := grantOf(entry)
-	return ok && g.isCode() && t.valid(view, g)
+// HasCode reports whether this server knows a valid login code or invitation. It does not block.
+func (t *Tokens) HasCode(code string) bool {
+	_, _, ok := t.lookUp(t.replica.Store().View(), code, grant.isCode)
+	return ok
 }
 
 // Redeem exchanges a login code for a token, and returns the token's expiry. Errors have a gRPC status.
 func (t *Tokens) Redeem(ctx context.Context, code string) (string, time.Time, error) {
-	view, err := t.replica.Read(ctx)
+	view, err := t.read(ctx)
 	if err != nil {
-		return "", time.Time{}, status.Error(codes.Unavailable, err.Error())
+		return "", time.Time{}, err
 	}
-	entry, _ := view.Get(tokenKey(code))
-	g, ok := grantOf(entry)
-	if !ok || !g.isCode() || !t.valid(view, g) {
+	entry, g, ok := t.lookUp(view, code, grant.isLoginCode)
+	if !ok {
 		return "", time.Time{}, errLoginCode
 	}
 	g.Session.Code, g.Expires = false, g.Session.Until
@@ -168,9 +189,7 @@ func (t *Tokens) Redeem(ctx context.Context, code string) (string, time.Time, er
 	if err != nil {
 		return "", time.Time{}, status.Error(codes.Internal, err.Error())
 	}
-	use := deletion(entry)
-	use.Precondition = storev1.Precondition_PRECONDITION_PRESENT // Only one of several concurrent logins succeeds.
-	if err := t.commit(ctx, use, put); err != nil {
+	if err := t.commit(ctx, errLoginCode, consumption(entry), put); err != nil {
 		return "", time.Time{}, err
 	}
 	return token, g.Expires, nil
@@ -186,24 +205,31 @@ func (t *Tokens) EndSession(ctx context.Context, user access.User) error {
 	if g, ok := grantOf(entry); !ok || g.Session == nil {
 		return nil
 	}
-	return t.commit(ctx, deletion(entry))
+	return t.commit(ctx, nil, deletion(entry))
 }
 
-// commit applies operations of which only the use of a login code has a precondition. The transaction's ID lets
-// the replica retry it after a leader failover.
-func (t *Tokens) commit(ctx context.Context, operations ...*storev1.Operation) error {
+// commit applies operations, and returns conflict if a precondition fails. The transaction's ID lets the replica
+// retry it after a leader failover.
+func (t *Tokens) commit(ctx context.Context, conflict error, operations ...*storev1.Operation) error {
 	result, err := t.replica.Apply(ctx, &storev1.Transaction{Id: random(16), Operations: operations})
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}
 	if result.GetFailedOperation() >= 0 {
-		return errLoginCode
+		return conflict
 	}
 	return nil
 }
 
 func deletion(entry *state.Entry) *storev1.Operation {
 	return &storev1.Operation{Key: &storev1.Key{Resource: tokenTable, Name: entry.Key.Name}, Action: storev1.Action_ACTION_DELETE}
+}
+
+// consumption is a deletion that succeeds in only one of several concurrent transactions.
+func consumption(entry *state.Entry) *storev1.Operation {
+	use := deletion(entry)
+	use.Precondition = storev1.Precondition_PRECONDITION_PRESENT
+	return use
 }
 
 func earlier(a, b time.Time) time.Time {

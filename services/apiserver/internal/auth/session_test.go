@@ -49,7 +49,7 @@ func withSessions(t *testing.T, test func(*testing.T, *sessions)) {
 		both, err := pki.ParseBundle(slices.Concat(newCA.CertificatePEM(), s.oldCA.CertificatePEM()))
 		s.check(err)
 		s.check(s.pair.Trust(both))
-		s.Tokens = auth.NewTokens(s.replica).WithSessions(s.pair)
+		s.Tokens = auth.NewTokens(s.replica).WithSessions(s.pair, auth.NewAuthorizer(s.replica.Store()))
 		s.authn = auth.NewAuthenticator(auth.AuthenticatorConfig{Tokens: s.Tokens})
 		test(t, s)
 	})

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"time"
 
@@ -39,6 +40,8 @@ type grant struct {
 	Extra   map[string][]string `json:"extra,omitempty"`
 	Expires time.Time           `json:"expires"`
 	Session *session            `json:"session,omitempty"`
+	// Password marks a user token that was issued for an invitation, and that its holder may renew.
+	Password bool `json:"password,omitempty"`
 }
 
 // grantOf decodes an entry. It returns false if the entry is nil or corrupt.
@@ -47,7 +50,22 @@ func grantOf(entry *state.Entry) (g grant, ok bool) {
 	return g, ok
 }
 
+// isCode reports whether the grant is a login code or an invitation, which are not bearer tokens.
 func (g grant) isCode() bool { return g.Session != nil && g.Session.Code }
+
+func (g grant) isInvitation() bool { return g.isCode() && g.Session.Inviter != nil }
+
+func (g grant) isLoginCode() bool { return g.isCode() && !g.isInvitation() }
+
+func (g grant) isUserToken() bool { return g.Session == nil }
+
+// keptUntil returns when the grant's entry is deleted.
+func (g grant) keptUntil() time.Time {
+	if g.Password || g.isInvitation() {
+		return g.Expires.Add(keepExpired)
+	}
+	return g.Expires
+}
 
 // put returns a new secret, and the operation that stores the grant under the secret's hash.
 func (g grant) put() (string, *storev1.Operation, error) {
@@ -55,7 +73,7 @@ func (g grant) put() (string, *storev1.Operation, error) {
 	value, err := json.Marshal(g)
 	return secret, &storev1.Operation{
 		Key: &storev1.Key{Resource: tokenTable, Name: tokenKey(secret).Name}, Action: storev1.Action_ACTION_PUT,
-		Value: value, ExpiresUnix: g.Expires.Unix() + 1,
+		Value: value, ExpiresUnix: g.keptUntil().Unix() + 1,
 	}, err
 }
 
@@ -68,7 +86,9 @@ func random(bytes int) []byte {
 // Tokens issues and verifies bearer tokens.
 type Tokens struct {
 	replica Replica
-	pair    *pki.KeyPair // nil without sessions
+	// These are nil without sessions.
+	pair       *pki.KeyPair
+	authorizer *Authorizer
 }
 
 // NewTokens returns Tokens over the replicated state.
@@ -92,7 +112,25 @@ func (t *Tokens) Issue(ctx context.Context, user access.User, ttl time.Duration)
 }
 
 func (t *Tokens) valid(view state.View, g grant) bool {
-	return time.Now().Before(g.Expires) && !t.orphaned(view, g.Session)
+	return time.Now().Before(g.Expires) && !t.orphaned(view, g)
+}
+
+// lookUp returns the entry and the grant of a secret, if the grant is valid and of the wanted kind.
+func (t *Tokens) lookUp(view state.View, secret string, wanted func(grant) bool) (*state.Entry, grant, bool) {
+	entry, _ := view.Get(tokenKey(secret))
+	g, ok := grantOf(entry)
+	return entry, g, ok && wanted(g) && t.valid(view, g)
+}
+
+// grants returns the entries of a view that are not corrupt.
+func grants(view state.View) iter.Seq2[*state.Entry, grant] {
+	return func(yield func(*state.Entry, grant) bool) {
+		for entry := range view.List(tokenTable, "") {
+			if g, ok := grantOf(entry); ok && !yield(entry, g) {
+				return
+			}
+		}
+	}
 }
 
 // verify returns the token's user. If the token is not in the local state, it retries with a linearizable

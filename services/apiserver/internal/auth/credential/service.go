@@ -149,7 +149,7 @@ func (s *Service) choose(all tokens, r *credentialv1.RevokeTokensRequest) (token
 		}
 	}
 	for _, user := range r.GetUsers() {
-		if user == "" || !take(func(t *credentialv1.Token) bool { return t.GetUser() == user }) {
+		if user == "" || !take(func(t *credentialv1.Token) bool { return t.GetUser() == user || t.GetInvitedBy() == user }) {
 			return nil, fmt.Errorf("user %q has no token, so none was revoked: `muster token list` shows the valid tokens", user)
 		}
 	}

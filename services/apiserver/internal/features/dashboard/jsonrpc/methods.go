@@ -40,6 +40,7 @@ func Methods() []protoreflect.MethodDescriptor {
 	add(recoveryv1.File_muster_recovery_v1_recovery_proto)
 	add(transferv1.File_muster_transfer_v1_transfer_proto, "Export")
 	add(sessionv1.File_muster_session_v1_session_proto)
+	add(sessionv1.File_muster_session_v1_user_proto)
 	add(viewv1.File_muster_view_v1_cluster_proto)
 	add(viewv1.File_muster_view_v1_view_proto)
 	return methods

@@ -12,25 +12,30 @@ import (
 
 // The limits of one user or source address, and how many of them are remembered.
 const (
-	callsPerSecond = 5
-	burst          = 50
-	maxCallers     = 1024
+	callsPerSecond, callBurst       = 5, 50
+	failuresPerSecond, failureBurst = 0.2, 10
+	maxCallers                      = 1024
 )
 
 // limiter limits the rate of each caller.
 type limiter struct {
+	perSecond rate.Limit
+	burst     int
+
 	mu      sync.Mutex
 	buckets *lru.Cache // *rate.Limiter by caller
 }
 
-func newLimiter() *limiter { return &limiter{buckets: lru.New(maxCallers)} }
+func newLimiter(perSecond rate.Limit, burst int) *limiter {
+	return &limiter{perSecond: perSecond, burst: burst, buckets: lru.New(maxCallers)}
+}
 
 func (l *limiter) allow(caller string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	bucket, ok := l.buckets.Get(caller)
 	if !ok {
-		bucket = rate.NewLimiter(callsPerSecond, burst)
+		bucket = rate.NewLimiter(l.perSecond, l.burst)
 		l.buckets.Add(caller, bucket)
 	}
 	return bucket.(*rate.Limiter).Allow()

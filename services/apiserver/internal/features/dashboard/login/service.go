@@ -39,14 +39,21 @@ type Config struct {
 type Service struct {
 	sessionv1.UnimplementedSessionServiceServer
 
-	config         Config
+	config Config
+	// users limits new sessions and login codes, and sources the calls to identity providers.
 	users, sources *limiter
+	// failures limits the attempts with a code or a password that this server does not know. Valid attempts are
+	// exempt, because all browsers behind a proxy share one limit.
+	failures *limiter
 }
 
 // New returns a Service.
 func New(config Config) *Service {
 	config.Logger = config.Logger.With("component", "login")
-	return &Service{config: config, users: newLimiter(), sources: newLimiter()}
+	return &Service{
+		config: config, users: newLimiter(callsPerSecond, callBurst), sources: newLimiter(callsPerSecond, callBurst),
+		failures: newLimiter(failuresPerSecond, failureBurst),
+	}
 }
 
 // CreateLoginCode implements SessionService.
@@ -85,19 +92,20 @@ func (s *Service) GetLoginOptions(context.Context, *sessionv1.GetLoginOptionsReq
 // Login implements SessionService.
 func (s *Service) Login(ctx context.Context, r *sessionv1.LoginRequest) (*sessionv1.LoginResponse, error) {
 	code, given := r.GetLoginCode(), 0
-	for _, secret := range []string{code, r.GetAuthorizationCode(), r.GetRefreshToken()} {
+	for _, secret := range []string{code, r.GetPassword(), r.GetAuthorizationCode(), r.GetRefreshToken()} {
 		given += min(len(secret), 1)
 	}
 	switch {
 	case given != 1:
-		return nil, status.Error(codes.InvalidArgument, "specify exactly one of login_code, authorization_code and refresh_token")
+		return nil, status.Error(codes.InvalidArgument, "specify exactly one of login_code, password, authorization_code and refresh_token")
 	case proto.Size(r) > maxRequestBytes:
 		return nil, status.Errorf(codes.InvalidArgument, "the request is larger than %d KiB", maxRequestBytes>>10)
-	// A valid code is exempt, because all browsers behind a proxy share one limit.
-	case !s.config.Tokens.HasLoginCode(code) && !s.sources.allow(source(ctx)):
-		return nil, errRate
 	case code != "":
 		return s.redeem(ctx, code)
+	case r.GetPassword() != "":
+		return s.logInWithPassword(ctx, r.GetUser(), r.GetPassword())
+	case !s.sources.allow(source(ctx)):
+		return nil, errRate
 	case len(s.config.URLs()) == 0:
 		return nil, errDisabled
 	case !s.config.Issuers.Configured():
@@ -106,7 +114,15 @@ func (s *Service) Login(ctx context.Context, r *sessionv1.LoginRequest) (*sessio
 	return s.config.Issuers.Exchange(ctx, r)
 }
 
+// admitsCode applies the limit of failed attempts to a login code or an invitation.
+func (s *Service) admitsCode(ctx context.Context, code string) bool {
+	return s.config.Tokens.HasCode(code) || s.failures.allow(source(ctx))
+}
+
 func (s *Service) redeem(ctx context.Context, code string) (*sessionv1.LoginResponse, error) {
+	if !s.admitsCode(ctx, code) {
+		return nil, errRate
+	}
 	token, expires, err := s.config.Tokens.Redeem(ctx, code)
 	if err != nil {
 		return nil, err
