@@ -44,10 +44,10 @@ test('a pasted token works until it is revoked', async ({ page, expectedErrors }
   await page.goto('/login')
   await page.getByText('Use a token instead').click()
   await page.getByLabel('Bearer token').fill('mistyped')
-  await page.getByRole('button', { name: 'Log in' }).click()
+  await page.getByRole('button', { name: 'Use this token' }).click()
   await expect(page.getByText('The server did not accept this token.')).toBeVisible()
   await page.getByLabel('Bearer token').fill(token)
-  await page.getByRole('button', { name: 'Log in' }).click()
+  await page.getByRole('button', { name: 'Use this token' }).click()
   await expect(heading(page, 'Overview')).toBeVisible()
 
   muster(['token', 'revoke', '-'], { input: token })

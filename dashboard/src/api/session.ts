@@ -15,8 +15,10 @@ interface Session {
 /** The credentials of this browser. They are never sent as cookies, which other ports of the host would receive. */
 export const session = persistentStore<Session | null>('muster.session', null)
 
+type AnonymousMethod = 'GetLoginOptions' | 'Login' | 'GetInvitation' | 'AcceptInvitation'
+
 /** Calls a method of SessionService without credentials. */
-export async function callAnonymously(method: 'GetLoginOptions' | 'Login', body: object): Promise<Response> {
+export async function callAnonymously(method: AnonymousMethod, body: object): Promise<Response> {
   const response = await fetch(`/muster/rpc/muster.session.v1.SessionService/${method}`, {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },

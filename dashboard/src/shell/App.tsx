@@ -4,6 +4,7 @@ import { RouterProvider } from 'react-aria-components'
 import { Route, Switch, useLocation } from 'wouter'
 import { session } from '../api/session'
 import { useStore } from '../lib/store'
+import { Invitation } from '../screens/login/Invitation'
 import { Login } from '../screens/login/Login'
 import { Overview } from '../screens/overview/Overview'
 import { ButtonLink } from '../ui/Button'
@@ -35,6 +36,7 @@ const screens = Object.entries({
   '/resources': lazy(() => import('../screens/resources/Resources')),
   '/resources/:resource': lazy(() => import('../screens/resources/ResourceList')),
   '/resources/:resource/:namespace/:name': lazy(() => import('../screens/resources/ObjectDetails')),
+  '/users': lazy(() => import('../screens/users/Users')),
   '/volumes': lazy(() => import('../screens/volumes/Volumes')),
   '/volumes/:namespace/:name': lazy(() => import('../screens/volumes/Volume')),
 })
@@ -52,6 +54,7 @@ const NotFound = () => (
 export function App() {
   const [path, navigate] = useLocation()
   const loggedIn = useStore(session) !== null
+  if (path === '/invitation') return <Invitation />
   if (!loggedIn || path === '/login') return <Login />
   return (
     <RouterProvider navigate={navigate}>

@@ -2,8 +2,9 @@ import { ChevronsUpDown } from 'lucide-react'
 import { useEffect } from 'react'
 import { Autocomplete, Button, Input, Menu, MenuTrigger, Popover, TextField, useFilter } from 'react-aria-components'
 import { useLocation } from 'wouter'
-import { query } from '../api/http'
-import { useRpc } from '../api/remote'
+import { query, rpc } from '../api/http'
+import { allowed } from '../api/permissions'
+import { useLoad, useRpc } from '../api/remote'
 import { Store, useStore } from '../lib/store'
 import { setParameters, useNamespace } from '../lib/url'
 import { MenuItem } from '../ui/Menu'
@@ -24,6 +25,16 @@ export function useSelectedNamespace(): string {
   const selected = followsNamespace(path) ? current : last
   useEffect(() => remembered.set(selected), [selected])
   return selected
+}
+
+/** Selects the namespace of a user who has only one, if the dashboard was opened at its start page. */
+export function useHomeNamespace() {
+  useLoad('home', async (signal) => {
+    const atStart = () => location.pathname === '/' && !location.search
+    if (!atStart() || (await allowed({ verb: 'list', resource: 'pods' }))) return
+    const [ns, ...others] = (await rpc('muster.view.v1.ViewService/ListNamespaces', {}, signal)).names
+    if (ns && others.length === 0 && atStart()) setParameters({ ns })
+  })
 }
 
 export function NamespacePicker() {

@@ -38,7 +38,7 @@ import { closeDialog } from '../ui/Dialog'
 import { objectActions } from '../ui/Menu'
 import { themeChoice } from '../ui/theme'
 import { useNamespaces, useSelectedNamespace } from './NamespacePicker'
-import { pages } from './navigation'
+import { usePages } from './navigation'
 import { logOut, themes } from './Sidebar'
 import './palette.css'
 
@@ -109,7 +109,7 @@ function useSections(text: string): { sections: [string, Entry[]][]; status: str
       .filter((entry) => words.every((word) => `${entry.text} ${entry.keywords ?? ''}`.toLowerCase().includes(word)))
       .slice(0, limit)
 
-  const links = pages.map(({ title, icon, href, namespaced }) => ({
+  const links = usePages().map(({ title, icon, href, namespaced }) => ({
     text: title,
     icon,
     target: href + query({ ns: namespaced && ns }),

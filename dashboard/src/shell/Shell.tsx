@@ -2,12 +2,15 @@ import { CircleAlert, CloudOff, Menu, Search } from 'lucide-react'
 import { Component, type ReactNode, Suspense, useEffect, useLayoutEffect, useRef, useState } from 'react'
 import { Dialog, Modal, ModalOverlay } from 'react-aria-components'
 import { useLocation } from 'wouter'
+import { useFollowAccount } from '../api/account'
 import { disconnectedSince } from '../api/streams'
 import { useStore } from '../lib/store'
 import { Button } from '../ui/Button'
 import { Dialog as ActionDialog, closeDialog, openDialog, useDialog } from '../ui/Dialog'
 import { Empty, Loading } from '../ui/States'
+import { AccountBanner } from './AccountBanner'
 import { Dock } from './Dock'
+import { useHomeNamespace } from './NamespacePicker'
 import { Palette } from './Palette'
 import { Brand, Sidebar } from './Sidebar'
 import './shell.css'
@@ -87,6 +90,8 @@ export function Shell({ children }: { children: ReactNode }) {
   const [path] = useLocation()
   const [drawerOpen, setDrawerOpen] = useState(false)
   const main = useRef<HTMLElement>(null)
+  useFollowAccount()
+  useHomeNamespace()
   // Layout effects run before the page is visible, so a shortcut is neither missed nor undone by a late closeDialog.
   useLayoutEffect(() => {
     addEventListener('keydown', onKeyDown)
@@ -121,6 +126,7 @@ export function Shell({ children }: { children: ReactNode }) {
       </ModalOverlay>
       <div className="workspace">
         <ConnectionBanner />
+        <AccountBanner />
         <main ref={main} tabIndex={-1}>
           <Boundary key={path} fallback={(error) => broken('page', error)}>
             <Suspense fallback={<Loading />}>{children}</Suspense>

@@ -1,17 +1,19 @@
-import { ChevronsUpDown, LogOut, Monitor, Moon, Plus, Search, Sun } from 'lucide-react'
+import { ChevronsUpDown, KeyRound, LogOut, Monitor, Moon, Plus, Search, Sun } from 'lucide-react'
 import { Button as AriaButton, Separator } from 'react-aria-components'
 import { Link, useLocation } from 'wouter'
+import { account } from '../api/account'
 import { query, rpc } from '../api/http'
-import { useUser } from '../api/permissions'
 import { session } from '../api/session'
 import { useProblems } from '../api/views'
 import { useStore } from '../lib/store'
+import { openPasswordDialog } from '../screens/login/PasswordDialog'
+import { keepUnsaved } from '../screens/login/password'
 import { ButtonLink } from '../ui/Button'
 import { Menu, MenuItem } from '../ui/Menu'
 import { type ThemeChoice, themeChoice } from '../ui/theme'
 import logo from './logo.svg'
 import { NamespacePicker, useSelectedNamespace } from './NamespacePicker'
-import { pageOf, pages } from './navigation'
+import { pageOf, usePages } from './navigation'
 
 export const Brand = () => (
   <Link href="/" className="brand">
@@ -22,6 +24,7 @@ export const Brand = () => (
 
 export async function logOut() {
   await rpc('muster.session.v1.SessionService/Logout', {}, AbortSignal.timeout(3000)).catch(() => {})
+  keepUnsaved(null)
   session.set(null)
   location.assign('/')
 }
@@ -33,7 +36,8 @@ export const themes: [ThemeChoice, string, typeof Sun][] = [
 ]
 
 function UserMenu() {
-  const name = useUser().data?.username ?? ''
+  const me = useStore(account)
+  const name = me?.name ?? ''
   const chosen = useStore(themeChoice)
   const trigger = (
     <AriaButton className="sidebar-item">
@@ -53,6 +57,11 @@ function UserMenu() {
         </MenuItem>
       ))}
       <Separator />
+      {(me?.needsPassword || me?.renewable) && (
+        <MenuItem icon={KeyRound} onAction={() => openPasswordDialog(me)}>
+          {me.renewable ? 'Renew the password' : 'Create a password'}
+        </MenuItem>
+      )}
       <MenuItem icon={LogOut} onAction={logOut}>
         Log out
       </MenuItem>
@@ -64,6 +73,7 @@ export function Sidebar({ onSearch }: { onSearch(): void }) {
   const [path] = useLocation()
   const ns = useSelectedNamespace()
   const problems = useProblems(ns).data
+  const pages = usePages()
   const links = (namespaced: boolean) =>
     pages
       .filter((page) => page.namespaced === namespaced)

@@ -12,7 +12,10 @@ import {
   Network,
   ScrollText,
   Server,
+  Users,
 } from 'lucide-react'
+import { account } from '../api/account'
+import { useStore } from '../lib/store'
 
 /** The pages of the sidebar. Those that are namespaced follow the selected namespace. */
 export const pages = [
@@ -28,8 +31,15 @@ export const pages = [
   { href: '/resources', title: 'Resources', icon: Library, namespaced: true },
   { href: '/nodes', title: 'Nodes', icon: Server, namespaced: false },
   { href: '/backups', title: 'Backups', icon: DatabaseBackup, namespaced: false },
+  { href: '/users', title: 'Users', icon: Users, namespaced: false },
   { href: '/cluster', title: 'Control plane', icon: Network, namespaced: false },
 ]
+
+/** The pages to offer. Most users have no use for the page Users. */
+export function usePages() {
+  const managesUsers = useStore(account)?.managesUsers
+  return pages.filter(({ href }) => href !== '/users' || managesUsers)
+}
 
 /** The page of the sidebar that a path belongs to. */
 export function pageOf(path: string) {

@@ -1,16 +1,15 @@
 import { KeyRound } from 'lucide-react'
 import { useEffect, useState } from 'react'
-import { toApiError, unreachable } from '../../api/errors'
+import { unreachable } from '../../api/errors'
 import type { session as messages } from '../../api/messages'
 import { useLoad } from '../../api/remote'
 import { adoptToken, callAnonymously, login, session } from '../../api/session'
 import { useStore } from '../../lib/store'
-import logo from '../../shell/logo.svg'
 import { Button, Command } from '../../ui/Button'
 import { Field } from '../../ui/Field'
-import { Loading, Notice } from '../../ui/States'
+import { Loading } from '../../ui/States'
+import { describe, LoginCard } from './LoginCard'
 import { beginAuthorization, finishAuthorization } from './oidc'
-import './login.css'
 
 const returnKey = 'muster.return'
 
@@ -30,6 +29,48 @@ async function redeem() {
   history.replaceState(null, '', '/login')
   if (response.has('state')) await finishAuthorization(response)
   else if (loginCode) await login({ loginCode })
+}
+
+function PasswordForm({ primary, onError }: { primary: boolean; onError(message: string): void }) {
+  const [user, setUser] = useState('')
+  const [password, setPassword] = useState('')
+  const [pending, setPending] = useState(false)
+  const submit = async () => {
+    setPending(true)
+    onError('')
+    try {
+      await login({ user: user.trim(), password: password.trim() })
+      if (location.pathname === '/login') leave()
+    } catch (cause) {
+      onError(describe(cause))
+      setPending(false)
+    }
+  }
+  return (
+    <form
+      className="stack"
+      method="post"
+      onSubmit={(event) => {
+        event.preventDefault()
+        if (!pending) submit()
+      }}
+    >
+      <Field label="User name" name="username" autoComplete="username" required value={user} onChange={setUser} />
+      <Field
+        label="Password"
+        name="password"
+        type="password"
+        autoComplete="current-password"
+        required
+        pattern=".*\S.*"
+        value={password}
+        onChange={setPassword}
+      />
+      <Button type="submit" variant={primary ? 'primary' : 'secondary'} pending={pending}>
+        Log in
+      </Button>
+    </form>
+  )
 }
 
 function TokenForm({ onError }: { onError(message: string): void }) {
@@ -54,7 +95,7 @@ function TokenForm({ onError }: { onError(message: string): void }) {
         }}
       >
         <Field label="Bearer token" type="password" required value={token} onChange={setToken} />
-        <Button type="submit">Log in</Button>
+        <Button type="submit">Use this token</Button>
       </form>
     </details>
   )
@@ -74,8 +115,7 @@ export function Login() {
       redeem().then(
         () => (session.get() ? leave() : setBusy(false)),
         (cause) => {
-          const { message } = toApiError(cause)
-          setError(message.charAt(0).toUpperCase() + message.slice(1).replaceAll('`', ''))
+          setError(describe(cause))
           setBusy(false)
         },
       )
@@ -86,36 +126,36 @@ export function Login() {
   }, [])
 
   return (
-    <main className="login">
-      <title>Log in · Muster</title>
-      <div className="card stack">
-        <img src={logo} alt="" width={40} height={40} />
-        <h1>Log in to Muster</h1>
-        {error && <Notice tone="bad">{error}</Notice>}
-        {busy ? (
-          <Loading lines={2} />
-        ) : (
-          <>
-            {loggedIn && <Button onPress={leave}>Continue with the current session</Button>}
-            {providers.map((provider) => (
-              <Button
-                key={provider.issuer}
-                variant="primary"
-                icon={KeyRound}
-                onPress={() => beginAuthorization(provider)}
-              >
-                Continue with {new URL(provider.issuer).host}
-              </Button>
-            ))}
-            <p className="muted">
-              {providers.length > 0 ? 'Or run' : 'Run'} this command on a machine with your kubeconfig, and open the
-              link that it prints.
-            </p>
-            <Command>muster dashboard</Command>
-            <TokenForm onError={setError} />
-          </>
-        )}
-      </div>
-    </main>
+    <LoginCard title="Log in to Muster" error={error}>
+      {busy ? (
+        <Loading lines={2} />
+      ) : (
+        <>
+          {loggedIn && <Button onPress={leave}>Continue with the current session</Button>}
+          {providers.map((provider) => (
+            <Button
+              key={provider.issuer}
+              variant="primary"
+              icon={KeyRound}
+              onPress={() => beginAuthorization(provider)}
+            >
+              Continue with {new URL(provider.issuer).host}
+            </Button>
+          ))}
+          <PasswordForm primary={providers.length === 0} onError={setError} />
+          <details className="disclosure">
+            <summary>No password, or lost it?</summary>
+            <div className="stack">
+              <p className="muted">
+                Ask an administrator for a new link. If you installed the cluster, run this command on a machine with
+                your kubeconfig, and open the link that it prints.
+              </p>
+              <Command>muster dashboard</Command>
+            </div>
+          </details>
+          <TokenForm onError={setError} />
+        </>
+      )}
+    </LoginCard>
   )
 }
