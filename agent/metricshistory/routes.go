@@ -38,11 +38,12 @@ type backendKey struct{ namespace, kind, name, service string }
 // backend has a proxy's counters for one backendKey.
 type backend struct {
 	backendKey
-	// requests is indexed by the first digit of the status code, and total is its sum.
-	requests                   [6]float64
+	// requests and ignored are indexed by the first digit of the status code. total is the sum of requests.
+	requests, ignored          [6]float64
 	total, sent, streams, hung float64
-	errors                     map[string]float64
-	latency                    *dto.Histogram
+	// errors is by reason, and endpointErrors by address.
+	errors, endpointErrors map[string]float64
+	latency                *dto.Histogram
 }
 
 func newClient(dial func(ctx context.Context, address string) (net.Conn, error)) *http.Client {
@@ -118,16 +119,19 @@ func count(backends map[backendKey]*backend, name string, m *dto.Metric) {
 	of := func() *backend {
 		key := backendKey{label("namespace"), label("kind"), label("name"), label("service")}
 		if backends[key] == nil {
-			backends[key] = &backend{backendKey: key, errors: map[string]float64{}}
+			backends[key] = &backend{backendKey: key, errors: map[string]float64{}, endpointErrors: map[string]float64{}}
 		}
 		return backends[key]
 	}
 	switch value := m.GetCounter().GetValue(); name {
 	case "requests_total":
 		b := of()
-		code, _ := strconv.Atoi(label("code"))
-		b.requests[min(max(code/100, 1), 5)] += value // A backend can send codes up to 999.
+		b.requests[classOf(label("code"))] += value
 		b.total += value
+	case "ignored_requests_total":
+		of().ignored[classOf(label("code"))] += value
+	case "endpoint_errors_total":
+		of().endpointErrors[label("endpoint")] = value
 	case "errors_total":
 		of().errors[label("reason")] = value
 	case "sent_bytes_total":
@@ -139,6 +143,12 @@ func count(backends map[backendKey]*backend, name string, m *dto.Metric) {
 	case "request_duration_seconds":
 		of().latency = m.GetHistogram()
 	}
+}
+
+// classOf returns the first digit of a status code. A backend can send codes up to 999.
+func classOf(code string) int {
+	n, _ := strconv.Atoi(code)
+	return min(max(n/100, 1), 5)
 }
 
 func (s *Sampler) addBackends(proxy labels.Labels, backends map[backendKey]*backend) error {
@@ -169,6 +179,14 @@ func (s *Sampler) addCounters(base labels.Labels, b *backend) {
 	}
 	for reason, n := range b.errors {
 		s.add(base, routePrefix+"errors_total", n, "reason", reason)
+	}
+	for address, n := range b.endpointErrors {
+		s.add(base, routePrefix+"endpoint_errors_total", n, "endpoint", address)
+	}
+	for class, n := range b.ignored {
+		if n > 0 {
+			s.add(base, routePrefix+"ignored_requests_total", n, "code", strconv.Itoa(class)+"xx")
+		}
 	}
 	for class, n := range b.requests {
 		// The usual classes start at zero, because rate() misses the first value of a series.

@@ -45,6 +45,24 @@ func proxyMetrics() (http.Handler, *prometheus.CounterVec, *prometheus.Histogram
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{}), requests, latency
 }
 
+func TestIgnoredRequestsAndFailingEndpoints(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	count := func(name, label string, values ...string) {
+		counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name}, []string{"namespace", label})
+		registry.MustRegister(counter)
+		for _, value := range values {
+			counter.WithLabelValues("shop", value).Inc()
+		}
+	}
+	count("muster_ingress_ignored_requests_total", "code", "501", "503")
+	count("muster_ingress_endpoint_errors_total", "endpoint", "10.0.0.1:80")
+	r := newRig(t)
+	r.sample(r.withProxy(promhttp.HandlerFor(registry, promhttp.HandlerOpts{})))
+	others := []string{"job", "namespace", "node", "proxy"}
+	r.expect(r.lines("muster_ingress_ignored", others...), `muster_ingress_ignored_requests_total{code="5xx"} 2`)
+	r.expect(r.lines("muster_ingress_endpoint", others...), `muster_ingress_endpoint_errors_total{endpoint="10.0.0.1:80"} 1`)
+}
+
 func TestRoutes(t *testing.T) {
 	r := newRig(t)
 	handler, requests, latency := proxyMetrics()

@@ -92,11 +92,12 @@ groups:
   rules:
   - alert: MusterIngressErrors
     expr: |-
-      sum by (namespace, kind, name) (rate(muster_ingress_requests_total{code=~"5.."}[5m]))
+      sum by (namespace, kind, name) (rate(muster_ingress_errors_total[5m])
+        unless on (namespace, service) label_replace(kube_deployment_spec_replicas == 0, "service", "$1", "deployment", "(.+)"))
       / (sum by (namespace, kind, name) (rate(muster_ingress_requests_total[5m])) > 0.1) > 0.05
     for: 5m
     labels: {severity: critical}
-    annotations: {summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} responds to {{ $value | humanizePercentage }} of requests with status 5xx.'}
+    annotations: {summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} fails {{ $value | humanizePercentage }} of its requests.'}
   - alert: MusterIngressRequestsHang
     expr: |-
       sum by (namespace, kind, name) (rate(muster_ingress_errors_total{reason="timeout"}[5m]) or rate(muster_ingress_hung_requests_total[5m]))

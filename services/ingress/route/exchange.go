@@ -19,8 +19,8 @@ import (
 const (
 	// ClientTimeout is how long a client may stall while it sends a body or reads a response.
 	ClientTimeout = 60 * time.Second
-	// statusClientClosed is nginx's status for a client that has disconnected. It is only logged.
-	statusClientClosed = 499
+
+	statusClientClosed = traffic.StatusClientClosed
 )
 
 // Exchange is a request and its response. As an http.ResponseWriter, it applies the route's response headers
@@ -85,6 +85,8 @@ func Begin(w http.ResponseWriter, r *http.Request, c *Client, unrouted *traffic.
 	}
 	r.URL.Scheme = c.scheme
 	x.origin, x.out.Upgrade = first(r.Header["Origin"]), upgradeOf(r)
+	x.record.Query = r.URL.RawQuery
+	x.record.Page = x.isPage()
 	x.setProxyHeaders()
 	return x, true
 }
@@ -124,6 +126,7 @@ func (x *Exchange) End(log *traffic.Log) {
 	if x.spool != nil {
 		x.spool.close()
 	}
+	x.excuseGarbage()
 	log.Add(&x.record)
 }
 

@@ -81,8 +81,11 @@ func (r *Route) replaced(x *Exchange, status int, fields http.Header, fault traf
 		}
 	}
 	x.copyHeader(response)
-	if x.pass(response); status >= http.StatusInternalServerError {
+	if fault == traffic.BackendError {
+		x.noteStatus(&http.Response{StatusCode: status, Header: fields})
+	} else if status >= http.StatusInternalServerError {
 		x.record.Fault = fault
 	}
+	x.pass(response)
 	return true
 }

@@ -79,6 +79,7 @@ func (a *attempts) try(whole context.Context, e *upstream.Endpoint) *upstream.En
 	case err == nil:
 		defer response.Body.Close()
 		x.record.Waited = time.Since(x.record.Began)
+		e.NoteResponse(x.record.Began)
 		if a.replaced(x, response.StatusCode, response.Header, traffic.BackendError) {
 			return nil
 		}
@@ -91,6 +92,7 @@ func (a *attempts) try(whole context.Context, e *upstream.Endpoint) *upstream.En
 		x.pass(response)
 		return nil
 	}
+	x.record.Overtaken = e.RespondedSince(x.record.Began)
 	x.failed(err)
 	return nil
 }
@@ -169,6 +171,7 @@ func (x *Exchange) failed(err error) {
 			x.fail(status, fault, err)
 		}
 	default:
+		x.record.Ignored = true
 		x.Reject(status)
 	}
 }

@@ -42,9 +42,12 @@ func (x *Exchange) pass(response *http.Response) {
 		x.upgrade(response.Body.(net.Conn))
 		return
 	}
+	x.noteStatus(response)
 	x.WriteHeader(response.StatusCode)
 	if err := x.copyBody(response); err != nil {
-		if x.record.Err = err; x.clientsFault() == 0 && !errors.Is(err, errClient) {
+		x.record.Err = err
+		x.record.Interrupted = x.clientsFault() != 0 || errors.Is(err, errClient)
+		if !x.record.Interrupted {
 			x.record.Fault, _ = faultOf(err)
 		}
 		// The client must see that the response is truncated.
@@ -55,7 +58,7 @@ func (x *Exchange) pass(response *http.Response) {
 		delete(h, name)
 		h[http.TrailerPrefix+name] = values
 	}
-	if response.StatusCode >= http.StatusInternalServerError || x.request.ProtoMajor == 2 && (grpcFailed(response.Header) || grpcFailed(response.Trailer)) {
+	if x.request.ProtoMajor == 2 && (grpcFailed(response.Header) || grpcFailed(response.Trailer)) {
 		x.record.Fault = traffic.BackendError
 	}
 }

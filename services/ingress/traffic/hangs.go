@@ -1,20 +1,93 @@
 package traffic
 
-import "time"
+import (
+	"hash/maphash"
+	"slices"
+	"time"
+)
 
-// slowestPeriod is how long a meter remembers its slowest response, at least. It is forgotten after twice that time.
-const slowestPeriod = 3 * time.Minute
+const (
+	// slowestPeriod is how long a meter remembers its slowest response, at least. It is forgotten after twice that time.
+	slowestPeriod = 3 * time.Minute
+	// A response is prompt if it takes less than promptWithin. From openAfter on, it may be a long poll or a stream.
+	promptWithin = time.Second
+	openAfter    = 10 * time.Second
+)
 
-// countHang counts an abandoned request, unless the backend has recently needed as long for a response. That excludes long
-// polling, and users who leave a slow page. It must be called with the lock held.
-func (m *Meter) countHang(r *Record, now time.Time) {
-	m.slowest.advance(now)
-	switch {
-	case !r.Abandoned:
-		m.slowest.current = max(m.slowest.current, r.Waited)
-	case r.Waited > max(m.slowest.current, m.slowest.previous):
-		m.hung++
+// waits distinguishes a backend that hangs from one that keeps requests open by design. Its size is fixed.
+type waits struct {
+	seed    maphash.Seed
+	slowest recentMax
+	// prompt has the hashes of URLs that have had a prompt response, each in the slot that the hash selects.
+	prompt [64]uint32
+	// polls has the hashes of the paths that were most recently found to be long polls.
+	polls [8]uint32
+}
+
+func (w *waits) hash(text string) uint32 {
+	if w.seed == (maphash.Seed{}) {
+		w.seed = maphash.MakeSeed()
 	}
+	return uint32(maphash.String(w.seed, text))
+}
+
+func (w *waits) slot(r *Record) (slot *uint32, hash uint32) {
+	hash = w.hash(r.Path) + 31*w.hash(r.Query)
+	return &w.prompt[hash%uint32(len(w.prompt))], hash
+}
+
+// shouldBePrompt reports whether a request is for a page, or for a URL that has had a prompt response.
+func (w *waits) shouldBePrompt(r *Record) bool {
+	slot, hash := w.slot(r)
+	return r.Page || *slot == hash
+}
+
+// observe learns from a request that has ended, and reports whether the request has hung.
+func (w *waits) observe(r *Record, took time.Duration) (hung bool) {
+	w.slowest.advance(r.Began.Add(took))
+	if r.Abandoned {
+		return w.hasHung(r)
+	}
+	if r.Waited == 0 {
+		return false
+	}
+	w.slowest.current = max(w.slowest.current, r.Waited)
+	if took < promptWithin && r.Status < 400 && r.Err == nil {
+		slot, hash := w.slot(r)
+		*slot = hash
+	}
+	return false
+}
+
+// hasHung evaluates an abandoned request. A user who leaves a slow page has not waited longer than responses take. A long
+// poll is overtaken by other requests, and its path is remembered for the times without other requests.
+func (w *waits) hasHung(r *Record) bool {
+	if r.Waited <= max(w.slowest.current, w.slowest.previous) {
+		return false
+	}
+	if w.shouldBePrompt(r) {
+		return true
+	}
+	path := w.hash(r.Path)
+	known := slices.Contains(w.polls[:], path)
+	if r.Overtaken && !known {
+		copy(w.polls[1:], w.polls[:])
+		w.polls[0] = path
+	}
+	return !r.Overtaken && !known
+}
+
+// isLatency reports whether the backend's speed has determined how long a request took.
+func (w *waits) isLatency(r *Record, took time.Duration) bool {
+	switch {
+	case r.Status < 200:
+		return false
+	case r.Fault != "":
+		return true
+	case r.Interrupted || r.Status == StatusClientClosed:
+		return false
+	}
+	return took < openAfter || w.shouldBePrompt(r)
 }
 
 // recentMax has the longest durations of the current slowestPeriod, and of the period before.

@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
@@ -25,5 +26,53 @@ func TestOnlyAnUnusualWaitIsAHang(t *testing.T) {
 		if m.hung != step.want {
 			t.Fatalf("%s: got %d hung requests, want %d", step.name, m.hung, step.want)
 		}
+	}
+}
+
+func TestLongPollsAreNeitherHangsNorLatency(t *testing.T) {
+	abandoned := func(path string, overtaken bool) Record {
+		return Record{Path: path, Status: StatusClientClosed, Waited: time.Minute, Abandoned: true, Overtaken: overtaken}
+	}
+	page := abandoned("/new", true)
+	page.Page = true
+	var m Meter
+	for _, step := range []struct {
+		name           string
+		record         Record
+		hung, measured bool
+	}{
+		{"a prompt response", Record{Path: "/api", Status: 200, Waited: time.Millisecond}, false, true},
+		{"that URL hangs while others respond", abandoned("/api", true), true, true},
+		{"a page hangs while others respond", page, true, true},
+		{"the endpoint responds to nothing", abandoned("/other", false), true, true},
+		{"a long poll", abandoned("/poll", true), false, false},
+		{"a long poll without other requests", abandoned("/poll", false), false, false},
+		{"a long poll ends", Record{Path: "/events", Status: 204, Waited: 25 * time.Second}, false, false},
+		{"a client leaves a stream", Record{Path: "/events", Status: 200, Waited: 5 * time.Second, Interrupted: true}, false, false},
+		{"a slow response", Record{Path: "/report", Status: 200, Waited: 5 * time.Second}, false, true},
+		{"a prompt URL becomes very slow", Record{Path: "/api", Status: 200, Waited: 25 * time.Second}, false, true},
+	} {
+		before := m.hung
+		seconds := m.seconds
+		step.record.Began = time.Unix(1e9, 0)
+		m.count(&step.record, step.record.Waited)
+		if hung, measured := m.hung > before, m.seconds > seconds; hung != step.hung || measured != step.measured {
+			t.Errorf("%s: hung is %t, and measured is %t", step.name, hung, measured)
+		}
+	}
+}
+
+func TestFewEndpointsAreCounted(t *testing.T) {
+	var all failingEndpoints
+	start := time.Unix(1e9, 0)
+	for i := range 100 {
+		all.add(fmt.Sprint(i%10), start)
+	}
+	if len(all) != maxFailingEndpoints || all[0].count != 10 {
+		t.Errorf("got %v", all)
+	}
+	all.add("new", start.Add(time.Hour))
+	if len(all) != 1 {
+		t.Errorf("an hour later: %v", all)
 	}
 }

@@ -20,6 +20,9 @@ const (
 	maxFieldBytes = 1024
 )
 
+// StatusClientClosed is nginx's status for a client that has disconnected. It is only logged and counted.
+const StatusClientClosed = 499
+
 // Record is the outcome of a request or a stream.
 type Record struct {
 	Meter                            *Meter
@@ -27,6 +30,8 @@ type Record struct {
 	Client, Protocol, Host, Endpoint string
 	// Path has no query, as queries often hold secrets.
 	Method, Path, ID, Agent string
+	// Query only distinguishes URLs, and is not logged.
+	Query string
 	// Status is 0 for a stream.
 	Status int
 	Sent   int64
@@ -36,6 +41,14 @@ type Record struct {
 	Waited time.Duration
 	// Abandoned is set if the client sent its whole request, and then gave up waiting for the backend's response.
 	Abandoned bool
+	// Overtaken is set if the endpoint of an abandoned request has responded to a later request.
+	Overtaken bool
+	// Interrupted is set if the client has left during the response's body.
+	Interrupted bool
+	// Page is set if the request is for a page, and therefore no long poll.
+	Page bool
+	// Ignored is set if an error status is intended or the client's fault, and shows neither that the backend works nor that it fails.
+	Ignored bool
 }
 
 // Log is an access log: a line of JSON for each record. No request waits for it.

@@ -39,8 +39,10 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 var (
 	requests = describe("requests_total", "Requests by routing object and status code.", "code")
 	faults   = describe("errors_total", "Failed requests and streams, excluding client errors.", "reason")
-	latency  = describe("request_duration_seconds", "Time from the request headers to the end of the response, excluding upgraded connections.")
+	latency  = describe("request_duration_seconds", "Time from the request headers to the end of the response, excluding long polls, streams and upgraded connections.")
 	hung     = describe("hung_requests_total", "Requests whose client gave up after waiting longer than any recent response took.")
+	ignored  = describe("ignored_requests_total", "Requests that show neither that the backend works nor that it fails.", "code")
+	culprits = describe("endpoint_errors_total", "Failed and hung requests of the first few endpoints that have failed recently.", "endpoint")
 	streams  = describe("streams_total", "Completed TCP and TLS connections and UDP flows.")
 	sent     = describe("sent_bytes_total", "Bytes of response bodies and streams sent to clients.")
 )
@@ -72,7 +74,9 @@ type Meter struct {
 	streams uint64
 	sent    int64
 	hung    uint64
-	slowest recentMax
+	ignored map[int]uint64
+	waits   waits
+	failing failingEndpoints
 }
 
 // Use returns an object's meter. Its series exist until every user has called release.
@@ -106,7 +110,9 @@ func (m *Meter) count(r *Record, took time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.codes == nil {
-		m.codes, m.faults = map[int]uint64{}, map[Fault]uint64{}
+		m.codes = map[int]uint64{}
+		m.faults = map[Fault]uint64{}
+		m.ignored = map[int]uint64{}
 	}
 	m.sent += r.Sent
 	if r.Fault != "" {
@@ -117,8 +123,18 @@ func (m *Meter) count(r *Record, took time.Duration) {
 		return
 	}
 	m.codes[r.Status]++
-	m.countHang(r, r.Began.Add(took))
-	if r.Status >= 200 {
+	hasHung := m.waits.observe(r, took)
+	failed := hasHung || r.Fault != ""
+	if hasHung {
+		m.hung++
+	}
+	if failed && r.Endpoint != "" {
+		m.failing.add(r.Endpoint, r.Began.Add(took))
+	}
+	if !failed && (r.Ignored || r.Status == StatusClientClosed) {
+		m.ignored[r.Status]++
+	}
+	if hasHung || m.waits.isLatency(r, took) {
 		seconds := took.Seconds()
 		bucket, _ := slices.BinarySearch(bounds[:], seconds)
 		m.buckets[bucket]++
@@ -128,7 +144,7 @@ func (m *Meter) count(r *Record, took time.Duration) {
 
 // Describe implements prometheus.Collector.
 func (*Meters) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{requests, faults, hung, latency, streams, sent} {
+	for _, d := range []*prometheus.Desc{requests, faults, hung, ignored, culprits, latency, streams, sent} {
 		out <- d
 	}
 }
@@ -161,6 +177,13 @@ func (m *Meter) read() (all []prometheus.Metric) {
 	}
 	for code, n := range m.codes {
 		counter(requests, n, strconv.Itoa(code))
+	}
+	for code, n := range m.ignored {
+		counter(ignored, n, strconv.Itoa(code))
+	}
+	m.failing.expire(time.Now())
+	for _, e := range m.failing {
+		counter(culprits, e.count, e.address)
 	}
 	if m.hung > 0 {
 		counter(hung, m.hung)

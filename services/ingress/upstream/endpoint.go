@@ -32,6 +32,8 @@ type Endpoint struct {
 	side         atomic.Pointer[Side]
 	ejectedUntil atomic.Pointer[time.Time] // until when
 	breaks       atomic.Int32
+	// served is when the request of the last response began, in Unix nanoseconds.
+	served atomic.Int64
 
 	mu      sync.Mutex
 	retired bool
@@ -54,6 +56,12 @@ func (e *Endpoint) Side() *Side { return e.side.Load() }
 
 // MaySleep reports whether connecting may include the time that the pod takes to wake.
 func (e *Endpoint) MaySleep() bool { return e.maySleep }
+
+// NoteResponse records a response to a request that began at a time.
+func (e *Endpoint) NoteResponse(began time.Time) { e.served.Store(began.UnixNano()) }
+
+// RespondedSince reports whether the request of the last response began after a time.
+func (e *Endpoint) RespondedSince(t time.Time) bool { return e.served.Load() > t.UnixNano() }
 
 func (e *Endpoint) idleTimeout() time.Duration {
 	if e.maySleep {
