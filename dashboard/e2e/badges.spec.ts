@@ -4,7 +4,7 @@ import { expect, kubectl, test } from './fixtures'
 const sites = [
   { name: 'all', failEvery: 1, status: /^\d+% errors$/, tone: /bad/ },
   { name: 'half', failEvery: 2, status: /^[45]\d% errors$/, tone: /warn|bad/ },
-  { name: 'few', failEvery: 25, status: /^\d% errors$/, tone: /warn/ },
+  { name: 'few', failEvery: 12, status: /^\d% errors$/, tone: /warn/ },
   { name: 'none', failEvery: 0, status: /^Ready$/, tone: /good/ },
 ]
 
@@ -50,7 +50,9 @@ test('pages, lists and muster status agree about ready pods whose requests fail'
     await expect(page.locator('main .status:is(.warn, .bad)', { hasText: '% errors' })).toHaveCount(3)
   }
   const { stdout } = spawnSync('muster', ['status', '-n', namespace], { encoding: 'utf8' })
-  for (const { name, failEvery } of sites) expect(stdout.includes(`Requests to ${name} fail`)).toBe(failEvery > 0)
+  for (const { name, failEvery } of sites) {
+    expect(stdout.includes(`Requests to ${name}.${namespace}.test fail`)).toBe(failEvery > 0)
+  }
 })
 
 test.describe('admin', () => {

@@ -125,7 +125,6 @@ var breakages = map[string]breakage{
 	"policy-port":      {extra: networkPolicy("{ports: [{port: 80}]}"), fault: "timeout", cause: "NetworkPolicyDenies", says: "port 8080"},
 	"status-500":       {fault: "backend", cause: "RouteErrors", says: "5xx"},
 	"timeouts":         {fault: "timeout", cause: "RouteErrors", says: "timed out"},
-	"scaled-to-zero":   {edits: edit("replicas: 1", "replicas: 0"), fault: "no_endpoint", cause: "RouteErrors", says: "no endpoints"},
 	"tls-name":         {edits: edit("secretName: tls", "secretName: cert"), cause: "CertificateFailed", says: "does not exist"},
 	"tls-expired":      {edits: edit("VALID", "EXPIRED"), cause: "CertificateExpiring", says: "has expired"},
 	"tls-expiring":     {edits: edit("VALID", "EXPIRING"), cause: "CertificateExpiring", says: "expires soon"},

@@ -50,8 +50,6 @@ type Replica interface {
 
 // Search finds the problems of the whole cluster. One goroutine uses it, and Find may block for a few seconds.
 type Search interface {
-	// Resume precedes the first Find. announced reports whether a problem has a critical alert that fires.
-	Resume(announced func(id string) bool)
 	Find(context.Context) diagnosis.Report
 	Close()
 }

@@ -330,16 +330,6 @@ func TestASilenceDoesNotPassToANewNamespaceWithTheSameName(t *testing.T) {
 	})
 }
 
-func TestADormantProblemKeepsFiring(t *testing.T) {
-	inBubble(t, func(t *testing.T, c *cluster) {
-		c.add("hook", "")
-		c.after(2*time.Minute, func() { c.problems = []string{"shop/A", "shop/B"} })
-		c.after(5*time.Minute, func() { c.problems, c.dormant = nil, []string{"shop/A"} })
-		c.after(2*time.Minute, func() { c.dormant = nil })
-		c.expect("hook", "firing A, firing B", "firing A, resolved B", "resolved A")
-	})
-}
-
 func TestNamespacesShareALimitOfAlerts(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster) {
 		for i := range 12 {

@@ -45,8 +45,6 @@ type cluster struct {
 	mu sync.Mutex
 	// problems has the form NAMESPACE/NAME; a problem without a namespace is a node's.
 	problems []string
-	// dormant is the report's.
-	dormant []string
 	// amend, if set, changes each report.
 	amend func(*diagnosis.Report)
 	// series has, by namespace, what queries return: "found", "found on NODE", "many", "error" or "slow".
@@ -112,13 +110,10 @@ func (c *cluster) Apply(ctx context.Context, tx *storev1.Transaction) (*storev1.
 	return c.Replica.Apply(ctx, tx)
 }
 
-func (c *cluster) Resume(func(string) bool) {}
-
 func (c *cluster) Find(context.Context) (report diagnosis.Report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.searches++
-	report.Dormant = c.dormant
 	for _, id := range c.problems {
 		namespace, name, _ := strings.Cut(id, "/")
 		p := &viewv1.Problem{Id: id, Cause: name, Title: name, Explanation: time.Now().String(),

@@ -41,24 +41,7 @@ var slowCauses = []finding.Code{
 	finding.StuckTerminating, finding.Unavailable,
 }
 
-// announcedIn returns the argument of Search.Resume.
-func announcedIn(alerts alert.Set) func(id string) bool {
-	announced := map[string]bool{}
-	for _, a := range alerts {
-		if a.Firing() && a.Cleared.IsZero() && a.Severity == alert.Critical {
-			for _, id := range a.ProblemIDs() {
-				announced[id] = true
-			}
-		}
-	}
-	return func(id string) bool { return announced[alert.ID(alert.Problems, id)] }
-}
-
 func observeProblems(alerts alert.Set, report diagnosis.Report, takeover alert.Takeover, now time.Time) {
-	dormant := map[string]bool{}
-	for _, id := range report.Dormant {
-		dormant[alert.ID(alert.Problems, id)] = true
-	}
 	result := alert.Result{
 		Source:        alert.Problems,
 		At:            now,
@@ -69,7 +52,7 @@ func observeProblems(alerts alert.Set, report diagnosis.Report, takeover alert.T
 		Unrecovered:   make(map[alert.Workload]alert.Impairment, len(report.Unrecovered)),
 	}
 	result.Unsure = func(a alert.Alert) bool {
-		return report.Unsure(a.CurrentCause()) || slices.ContainsFunc(a.ProblemIDs(), func(id string) bool { return dormant[id] })
+		return report.Unsure(a.CurrentCause())
 	}
 	for victim, impairment := range report.Unrecovered {
 		result.Unrecovered[alert.Workload(victim)] = alert.Impairment(impairment)

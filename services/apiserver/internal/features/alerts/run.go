@@ -151,7 +151,6 @@ func (e *engine) lead(ctx context.Context, view state.View, in passInput) {
 	if e.search == nil {
 		e.takeover.Leading = in.Now
 		e.search = e.config.NewSearch()
-		e.search.Resume(announcedIn(e.cache.alerts))
 		e.evaluator = newEvaluator(ctx, e.config.Query, in.Now)
 	}
 	if !e.hadQuorum {

@@ -3,7 +3,6 @@ package diagnosis_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 )
@@ -39,43 +38,6 @@ func TestTentativeProblems(t *testing.T) {
 	}
 }
 
-func TestAnOutageOfAQuietSiteIsDormantUntilARepair(t *testing.T) {
-	request := func(faults map[string]int) []diagnosis.Interval {
-		return []diagnosis.Interval{{Start: now.Add(time.Minute), End: now.Add(75 * time.Second), Requests: 1, Faults: faults}}
-	}
-	replaced := pod("web-1", "", onNode, `phase: Running, conditions: [{type: Ready, status: "True", lastTransitionTime: @-1m}]`)
-	for name, c := range map[string]struct {
-		objects   list
-		intervals []diagnosis.Interval
-		after     time.Duration
-		dormant   int
-	}{
-		"no request":          {site(), nil, 10 * time.Minute, 1},
-		"a request fails":     {site(), request(map[string]int{"backend": 1}), time.Hour + time.Minute, 1},
-		"a request succeeds":  {site(), request(nil), 2 * time.Minute, 0},
-		"an hour has passed":  {site(), nil, time.Hour + time.Minute, 0},
-		"the pod is replaced": {append(site()[1:], replaced), nil, 2 * time.Minute, 0},
-		"the route is gone":   {site()[:2], nil, 2 * time.Minute, 0},
-	} {
-		var finder diagnosis.Finder
-		source := parse(t, site()...)
-		source.measured = traffic("backend", [2]int{2, 2}, [2]int{2, 2})
-		id := finder.Report(source, nil, now).Problems[0].GetId()
-		source = parse(t, c.objects...)
-		source.measured = traffic("backend")
-		source.measured.Routes[0].Intervals = c.intervals
-		report := finder.Report(source, nil, now.Add(c.after))
-		if len(report.Problems) > 0 || len(report.Dormant) != c.dormant || c.dormant > 0 && report.Dormant[0] != id {
-			t.Errorf("%s: got %+v", name, report)
-		}
-		// Another incident with this victim must not resolve either.
-		web := diagnosis.Victim{Kind: "Deployment", Namespace: "shop", Name: "web"}
-		if down := report.Unrecovered[web].Down; down != (c.dormant > 0) {
-			t.Errorf("%s: the workload is down: %t", name, down)
-		}
-	}
-}
-
 func TestCronJobsThatDeleteTheirFailedJobs(t *testing.T) {
 	cron := func(spec, status string) string {
 		return "batch/v1 CronJob shop/report spec: {" + spec + "}, status: {lastScheduleTime: @5m, " + status + "}"
@@ -94,20 +56,6 @@ func TestCronJobsThatDeleteTheirFailedJobs(t *testing.T) {
 		"result is unknown":    {list{cron(noTTL, "")}, nil},
 		"failure was seen":     {list{cron(noTTL, ""), saw("Failed")}, failed},
 	}.run(t)
-}
-
-func TestANewLeaderResumesTheOutageOfAQuietSite(t *testing.T) {
-	const id = "RouteErrors/Service/shop/web"
-	finder := diagnosis.Finder{Announced: func(other string) bool { return other == id }}
-	source := parse(t, site(strings.Replace(ingress("web", 80), "shop/site", "shop/unused", 1))...)
-	if dormant := finder.Report(source, nil, now).Dormant; len(dormant) == 0 || dormant[0] != id {
-		t.Errorf("without a request: %q", dormant)
-	}
-	source.measured = traffic("backend")
-	source.measured.Routes[0].Intervals = []diagnosis.Interval{{End: now, Requests: 1}}
-	if dormant := finder.Report(source, nil, now).Dormant; len(dormant) > 0 {
-		t.Errorf("after a success: %q", dormant)
-	}
 }
 
 // An incident stays open without a limit only for a victim that is down.

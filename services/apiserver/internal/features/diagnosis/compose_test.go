@@ -23,10 +23,11 @@ func TestAStoppedComposeServiceIsNoProblem(t *testing.T) {
 			source.measured = traffic("no_endpoint", [2]int{9, 9}, [2]int{9, 9})
 			return new(diagnosis.Finder).Report(source, nil, now)
 		}
-		if got := report(workload); len(got.Problems)+len(got.Unrecovered)+len(got.Dormant) > 0 {
+		if got := report(workload); len(got.Problems)+len(got.Unrecovered) > 0 {
 			t.Errorf("%s: got %+v", workload, got)
 		}
-		if got := report(strings.Replace(workload, stopped, "", 1)); len(got.Problems) == 0 {
+		started := strings.NewReplacer(stopped, "", "replicas: 0", "replicas: 1").Replace(workload)
+		if got := report(started); len(got.Problems) == 0 {
 			t.Errorf("%s: no problem without the annotation", workload)
 		}
 	}

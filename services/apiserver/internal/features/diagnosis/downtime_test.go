@@ -85,20 +85,20 @@ func TestIntermittentRequestErrors(t *testing.T) {
 	changed := strings.Replace(webDeployment, "spec:", "meta: {managedFields: [{time: @10s}]}, spec:", 1)
 	const reported = "… RouteErrors ingresses.networking.k8s.io/site [Deployment/web]"
 	for name, c := range map[string]struct {
-		pattern, status, workload string
-		history                   uptime.Summary
-		want                      list
+		pattern, status, workload, podMeta string
+		history                            uptime.Summary
+		want                               list
 	}{
 		"flaps quickly":           {pattern: "mmmm", want: list{reported + " … had no ready pod at times"}},
 		"is unready now":          {pattern: "mmmm", status: unready("@30s"), want: list{reported}},
 		"after a healthy time":    {pattern: "....................ffff", want: list{reported}},
 		"between slow flaps":      {pattern: "xxxx............xxxx............", want: list{reported}},
 		"slow traffic":            {pattern: "1o1oo1o1", want: list{reported}},
-		"has stopped flapping":    {pattern: "xx..xx..xx........"},
+		"has stopped flapping":    {pattern: "xx..xx..xx....."},
 		"one outage":              {pattern: "...mxxxxm"},
 		"one outage with noise":   {pattern: ",,,mxxxxm,,"},
 		"an outage after a stray": {pattern: "1ooooooo1111ooooooo"},
-		"was repaired":            {pattern: "mmmm", workload: changed},
+		"was repaired":            {pattern: "mmmm", workload: changed, podMeta: young},
 		"the workload flaps":      {pattern: "xx", history: flapping(false), want: list{"FAILING Unavailable deployments.apps/web [Ingress/site] … 2000 of 2000"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -106,7 +106,7 @@ func TestIntermittentRequestErrors(t *testing.T) {
 			for _, letter := range c.pattern {
 				counts = append(counts, samples[letter])
 			}
-			source := parse(t, append(site()[1:], cmp.Or(c.workload, webDeployment), pod("web-1", "", onNode, cmp.Or(c.status, readyAgain)))...)
+			source := parse(t, append(site()[1:], cmp.Or(c.workload, webDeployment), pod("web-1", c.podMeta, onNode, cmp.Or(c.status, readyAgain)))...)
 			source.measured = traffic("no_endpoint", counts...)
 			source.uptime = c.history
 			expect(t, find(source), c.want...)

@@ -27,7 +27,8 @@ type Evidence interface {
 	Activity(Period) Activity
 }
 
-// Measurements are what is unusual in the last few minutes of the metrics history.
+// Measurements are what is unusual in the last few minutes of the metrics history. The requests of a backend that has ever
+// failed reach back further, until they include RecentSuccesses.
 type Measurements struct {
 	// Routes are the backends with any requests, one for each node.
 	Routes  []RouteTraffic
@@ -47,9 +48,12 @@ type RouteTraffic struct {
 // Interval counts the requests between two samples.
 type Interval struct {
 	Start, End time.Time
-	Requests   int
+	// Requests omits the requests that neither succeeded nor failed.
+	Requests int
 	// Faults counts the failed requests by the label reason of muster_ingress_errors_total, or as FaultHung.
 	Faults map[string]int
+	// Endpoints counts the failed requests of a few endpoints by their address, as IP:PORT.
+	Endpoints map[string]int
 }
 
 // Kill is the last time that the kernel was seen to kill a process of a container for lack of memory.

@@ -9,73 +9,22 @@ import (
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
-// The requests of a route fail if all of these thresholds are reached.
+// The recent requests of a backend are those of the RecentPeriod, and as many earlier requests as it takes to have
+// RecentSuccesses. The period is long enough to show failures that recur every few minutes.
 const (
-	minFailures     = 3
-	minFailureShare = 0.1
-	// minFailureSpan is the time between the first and the last sample with failures. It excludes a single burst.
-	minFailureSpan = 10 * time.Second
-	// maxFailureAge is the age of the last failure.
-	maxFailureAge = 90 * time.Second
-	// missedFailures ends the problem: the requests since the last failure would have had that many at the earlier share.
-	missedFailures = 5
-	// shareWindow is the period in which requests count, unless the failures are intermittent.
-	shareWindow = 5 * time.Minute
+	RecentPeriod    = 10 * time.Minute
+	RecentSuccesses = 20
 )
 
-// minDownSpan is how long most requests must fail for a route to be down, however many have succeeded before.
-const minDownSpan = time.Minute
-
-// Intermittent failures have successes between them.
 const (
-	// minIntermittentSpan replaces minFailureSpan.
-	minIntermittentSpan = 40 * time.Second
-	// The failures are over after twice their longest pause plus minCalm, and after maxCalm at the latest.
-	minCalm = 45 * time.Second
-	maxCalm = 5 * time.Minute
+	// minFailures is the number of consecutive failed requests from which a backend is down.
+	minFailures = 3
+	// notableShare is the share of failed requests from which a backend is degraded.
+	notableShare = 0.05
 )
 
-// Occasional failures are a smaller share that lasts for minIntermittentSpan. They are a problem, but raise no alert.
-const (
-	minOccasionalShare = 0.01
-	occasionalWindow   = 2 * time.Minute
-)
-
-// failures summarizes the requests from the start of some intervals to their last failure.
-type failures struct {
-	requests, failed int
-	first, last      time.Time
-	// fault is the most frequent.
-	fault string
-	// since counts the requests after the last failure.
-	since int
-	// pause is the longest time between two failures.
-	pause time.Duration
-	// wasDown is set if a streak has lasted for minDownSpan.
-	wasDown bool
-}
-
-// streak counts the requests of consecutive samples, of which most have failed.
-type streak struct {
-	start, end       time.Time
-	requests, failed int
-}
-
-// add counts a sample with failures. requests includes the samples since the last call. The streak restarts when most
-// requests have succeeded, so that an earlier, smaller share of failures does not dilute an outage.
-func (s *streak) add(i Interval, requests int) {
-	if !s.mostFailed() || i.Start.Sub(s.end) > minFailureSpan {
-		*s = streak{start: i.Start}
-		requests = i.Requests
-	}
-	s.end = i.End
-	s.requests += requests
-	s.failed += i.failed()
-}
-
-func (s *streak) mostFailed() bool { return 2*s.failed > s.requests }
-
-func (s *streak) isDown() bool { return s.mostFailed() && s.end.Sub(s.start) >= minDownSpan }
+// Succeeded returns the number of requests that have not failed.
+func (i Interval) Succeeded() int { return max(i.Requests-i.failed(), 0) }
 
 func (i Interval) failed() (n int) {
 	for _, count := range i.Faults {
@@ -84,12 +33,22 @@ func (i Interval) failed() (n int) {
 	return n
 }
 
-// fails ignores the occasional errors of a busy site, which would keep an outage from ever ending.
-func (i Interval) fails() bool { return i.approaches(minFailureShare) }
+// fails ignores the stray errors of a busy site, which would keep an outage from ever ending.
+func (i Interval) fails() bool {
+	return len(i.Faults) > 0 && float64(i.failed()) >= notableShare/2*float64(i.Requests)
+}
 
-// approaches reports whether at least half of a share of the requests have failed.
-func (i Interval) approaches(share float64) bool {
-	return i.failed() > 0 && float64(i.failed()) >= share/2*float64(i.Requests)
+// Recent returns the sorted intervals that have recent requests. It may modify its argument.
+func Recent(intervals []Interval, now time.Time) []Interval {
+	intervals = slices.DeleteFunc(intervals, func(i Interval) bool { return i.Requests == 0 && len(i.Faults) == 0 })
+	succeeded := 0
+	for n, i := range slices.Backward(intervals) {
+		if succeeded >= RecentSuccesses && now.Sub(i.End) > RecentPeriod {
+			return intervals[n+1:]
+		}
+		succeeded += i.Succeeded()
+	}
+	return intervals
 }
 
 // startingAt returns the sorted intervals that begin at or after a time.
@@ -101,99 +60,156 @@ func startingAt(intervals []Interval, t time.Time) []Interval {
 	return intervals[first:]
 }
 
-// countFailures returns the failures in sorted intervals, or nil if they are few.
-func countFailures(intervals []Interval, minShare float64) *failures {
-	var f failures
-	byFault := map[string]int{}
-	var current streak
-	burst := 0
-	largestBurst := 0
-	for _, i := range intervals {
-		f.since += i.Requests
-		if !i.approaches(minShare) {
-			continue
-		}
-		for fault, n := range i.Faults {
-			byFault[fault] += n
-		}
-		f.failed += i.failed()
-		f.requests = max(f.requests+f.since, f.failed)
-		current.add(i, f.since)
-		f.wasDown = f.wasDown || current.isDown()
-		f.since = 0
-		if pause := i.Start.Sub(f.last); !f.last.IsZero() && pause > minFailureSpan {
-			f.pause = max(f.pause, pause)
-			burst = 0
-		}
-		burst += i.failed()
-		largestBurst = max(largestBurst, burst)
-		f.first = earliest(f.first, i.End)
-		f.last = i.End
+// unrepaired returns the intervals after a change. If the next requests have failed as well, the change has repaired
+// nothing, and the outage that preceded it continues.
+func unrepaired(intervals []Interval, changed time.Time) []Interval {
+	first := len(intervals) - len(startingAt(intervals, changed))
+	if first == len(intervals) || intervals[first].Succeeded() > 0 {
+		return intervals[first:]
 	}
-	if f.failed < minFailures || f.last.Sub(f.first) < minFailureSpan || f.share() < minShare {
-		return nil
+	for first > 0 && intervals[first-1].Succeeded() == 0 {
+		first--
 	}
-	if f.failed-largestBurst < minFailures { // A stray error does not turn one outage into a pattern.
-		f.pause = 0
-	}
-	f.fault = slices.MaxFunc(slices.Sorted(maps.Keys(byFault)), func(a, b string) int { return cmp.Compare(byFault[a], byFault[b]) })
-	return &f
+	return intervals[first:]
 }
 
-func (f *failures) share() float64 { return float64(f.failed) / float64(f.requests) }
+// burst is a run of intervals with failures.
+type burst struct {
+	// start is the position of its first interval.
+	start            int
+	requests, failed int
+	// calm counts the requests between the burst and the next, or the present.
+	calm int
+}
+
+func burstsIn(intervals []Interval) (all []burst) {
+	for n, i := range intervals {
+		if i.fails() && (n == 0 || !intervals[n-1].fails()) {
+			all = append(all, burst{start: n})
+		}
+		if len(all) == 0 {
+			continue
+		}
+		if b := &all[len(all)-1]; i.fails() {
+			b.requests += max(i.Requests, i.failed())
+			b.failed += i.failed()
+		} else {
+			b.calm += i.Requests
+		}
+	}
+	return all
+}
+
+// episodeOf returns the last bursts that together have a notable share of failures, or else only the last burst. Stray
+// errors do not turn one outage into a pattern.
+func episodeOf(bursts []burst) []burst {
+	first := len(bursts) - 1
+	var requests, failed, largest int
+	for n, b := range slices.Backward(bursts) {
+		requests += b.requests + b.calm
+		failed += b.failed
+		largest = max(largest, b.failed)
+		if failed-largest >= minFailures && float64(failed) >= notableShare*float64(requests) {
+			first = n
+		}
+	}
+	return bursts[first:]
+}
+
+// failures summarizes the requests from the first failure of an episode on.
+type failures struct {
+	requests, failed int
+	// first is the start of the episode, or of the outage if the backend is down. last is the end of the last failure.
+	first, last time.Time
+	// fault is the most frequent.
+	fault string
+	// endpoints is the sum of Interval.Endpoints.
+	endpoints map[string]int
+	// down is set if the last requests have all failed, and wasDown if that was true at any time of the episode.
+	down, wasDown bool
+	// recurring is set if requests have succeeded between the failures.
+	recurring bool
+}
+
+// failuresIn returns the failures in sorted intervals, or nil if they are few or over. Time alone never ends them: they are
+// over after more than twice as many successes as there have been between two failures. One success thus ends an outage.
+func failuresIn(intervals []Interval, now time.Time) *failures {
+	bursts := burstsIn(intervals)
+	if len(bursts) == 0 {
+		return nil
+	}
+	bursts = episodeOf(bursts)
+	pause := 0
+	for n, b := range bursts {
+		pause = max(pause, (b.requests-b.failed)/b.failed)
+		if n > 0 {
+			pause = max(pause, bursts[n-1].calm)
+		}
+	}
+	if bursts[len(bursts)-1].calm > 2*pause {
+		return nil
+	}
+	episode := intervals[bursts[0].start:]
+	f := summarize(episode)
+	f.findOutages(episode, now)
+	degraded := f.failed >= minFailures && float64(f.failed) >= notableShare*float64(f.requests) && f.last.Sub(f.first) > shortGrace
+	if !f.down && !degraded {
+		return nil
+	}
+	return f
+}
+
+func summarize(episode []Interval) *failures {
+	f := &failures{first: episode[0].Start, endpoints: map[string]int{}}
+	byFault := map[string]int{}
+	// between is the end of the first successes after the first failure.
+	var between time.Time
+	for _, i := range episode {
+		f.requests += max(i.Requests, i.failed())
+		if i.fails() {
+			f.failed += i.failed()
+			f.last = i.End
+			f.recurring = f.recurring || (!between.IsZero() && !i.Start.Before(between))
+			addCounts(byFault, i.Faults)
+			addCounts(f.endpoints, i.Endpoints)
+		}
+		if i.Succeeded() > 0 && !i.Start.Before(episode[0].End) {
+			between = earliest(between, i.End)
+		}
+	}
+	f.fault = slices.MaxFunc(slices.Sorted(maps.Keys(byFault)), func(a, b string) int { return cmp.Compare(byFault[a], byFault[b]) })
+	return f
+}
+
+func addCounts(sum, counts map[string]int) {
+	for key, n := range counts {
+		sum[key] += n
+	}
+}
+
+// findOutages looks for runs of intervals without any success. shortGrace gives the next sample the time to refute a run.
+func (f *failures) findOutages(episode []Interval, now time.Time) {
+	var start time.Time
+	failed := 0
+	for _, i := range episode {
+		if i.Succeeded() > 0 {
+			start = time.Time{}
+			failed = 0
+			continue
+		}
+		start = earliest(start, i.Start)
+		failed += i.failed()
+		f.wasDown = f.wasDown || (failed >= minFailures && i.End.Sub(start) > shortGrace)
+	}
+	f.down = failed >= minFailures && now.Sub(start) > shortGrace
+	if f.down && f.recurring {
+		f.first = start
+	}
+}
 
 func (f *failures) health() viewv1.Health {
-	if f.wasDown || 2*f.failed > f.requests {
+	if f.down || f.wasDown || 2*f.failed > f.requests {
 		return failing
 	}
 	return degraded
-}
-
-// ended reports whether the failures are old, or enough requests have succeeded since.
-func (f *failures) ended(now time.Time) bool {
-	return now.Sub(f.last) > maxFailureAge || f.share()*float64(f.since) >= missedFailures
-}
-
-// failuresIn returns the failures in the sorted intervals after a time, or nil if they are few or over.
-func failuresIn(intervals []Interval, after, now time.Time) *failures {
-	f := countFailures(startingAt(intervals, latest(after, now.Add(-shareWindow))), minFailureShare)
-	if f == nil || f.ended(now) {
-		return nil
-	}
-	return f
-}
-
-// occasionalFailuresIn is failuresIn for occasional failures.
-func occasionalFailuresIn(intervals []Interval, after, now time.Time) *failures {
-	f := countFailures(startingAt(intervals, latest(after, now.Add(-occasionalWindow))), minOccasionalShare)
-	if f == nil || f.last.Sub(f.first) < minIntermittentSpan || f.ended(now) {
-		return nil
-	}
-	return f
-}
-
-// intermittentFailuresIn is failuresIn for failures that come and go. Their share counts from a failure, so that earlier
-// successes do not delay the problem, and they last through their pauses.
-func intermittentFailuresIn(intervals []Interval, after, now time.Time) *failures {
-	intervals = startingAt(intervals, after)
-	var tried time.Time
-	for n, first := range intervals {
-		if !first.fails() || first.End.Sub(tried) < minFailureSpan { // All nodes have an interval for each sample.
-			continue
-		}
-		tried = first.End
-		f := countFailures(intervals[n:], minFailureShare)
-		if f == nil || f.last.Sub(f.first) < minIntermittentSpan {
-			continue
-		}
-		succeededBetween := slices.ContainsFunc(intervals[n:], func(i Interval) bool {
-			return !i.Start.Before(f.first) && i.End.Add(minFailureSpan).Before(f.last) && i.Requests > i.failed()
-		})
-		isCalm := now.Sub(f.last) > min(2*f.pause+minCalm, maxCalm)
-		if !succeededBetween || (isCalm && f.ended(now)) {
-			return nil
-		}
-		return f
-	}
-	return nil
 }

@@ -43,14 +43,11 @@ const (
 type Finder struct {
 	// Namespace limits the result to the problems that affect one namespace.
 	Namespace string
-	// Announced, if not nil, reports whether an earlier Finder has left a failing problem unresolved. Only the first search calls it.
-	Announced func(id string) bool
 
 	// stableIDs has the ID of the problem of each unstable workload.
 	stableIDs map[ref]string
 
 	since       map[string]time.Time
-	outages     map[routeBackend]outage
 	drained     map[Victim]drain
 	gitStatuses gitStatuses
 }
@@ -71,10 +68,9 @@ func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneRespons
 	return out
 }
 
-// Report is Find without a limit, log lines and occasional failures of requests, and with the problems' namespaces and victims.
+// Report is Find without a limit and log lines, and with the problems' namespaces and victims.
 func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) Report {
 	s := newScan(source, f.Namespace, now)
-	s.forAlerts = true
 	all := f.search(s, controlPlane)
 	impact := assessImpact(s, f.drained)
 	f.drained = impact.drained
@@ -92,23 +88,15 @@ func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneRespo
 			Log:        p.log,
 		})
 	}
-	for _, o := range s.outages {
-		if s.found[o.id] == nil {
-			report.Dormant = append(report.Dormant, o.id)
-		}
-	}
 	return report
 }
 
 // search returns the problems in the order of a Report.
 func (f *Finder) search(s *scan, controlPlane *viewv1.GetControlPlaneResponse) []*problem {
-	if f.outages == nil {
-		f.outages = map[routeBackend]outage{}
+	if f.stableIDs == nil {
 		f.stableIDs = map[ref]string{}
-		s.announced = f.Announced
 	}
 	s.stableIDs = f.stableIDs
-	s.outages = f.outages
 	s.gitStatuses = f.gitStatuses
 	runRules(s, controlPlane)
 	f.gitStatuses = s.gitStatuses

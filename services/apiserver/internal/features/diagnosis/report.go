@@ -19,8 +19,6 @@ import (
 type Report struct {
 	// Problems are all problems: failing before degraded, and then newest first.
 	Problems []Found
-	// Dormant has the IDs of earlier problems that have neither a recent symptom nor a sign of a repair.
-	Dormant []string
 	// Unrecovered has the victims that do not work as they should, whether or not they have a problem yet. A victim that
 	// was deleted or scaled to zero has recovered.
 	Unrecovered map[Victim]Impairment

@@ -35,7 +35,7 @@ func (r Requests) Of(resource, namespace, name string) (viewv1.Health, string) {
 	switch {
 	case state.health == viewv1.Health_HEALTH_UNSPECIFIED:
 		return state.health, ""
-	case state.failed == 0: // Intermittent failures have paused.
+	case state.failed == 0: // The failures have paused, or no request has arrived.
 		return state.health, "Recent errors"
 	case 100*state.failed < state.requests:
 		return state.health, "<1% errors"
@@ -79,10 +79,12 @@ func (a requestState) plus(b requestState) requestState {
 	return requestState{max(a.health, b.health), a.requests + b.requests, a.failed + b.failed}
 }
 
-// recentRequests covers more than the minute that the newest value of a chart covers.
+// badgePeriod covers more than the minute that the newest value of a chart covers.
+const badgePeriod = 90 * time.Second
+
 func recentRequests(intervals []Interval, now time.Time) (state requestState) {
 	for _, i := range intervals {
-		if now.Sub(i.End) <= maxFailureAge {
+		if now.Sub(i.End) <= badgePeriod {
 			state.requests += i.Requests
 			state.failed += i.failed()
 		}
@@ -99,12 +101,12 @@ func (s *routeRules) assessBackend(all Requests, key routeBackend, state request
 	if route == nil || route.GetDeletionTimestamp() != nil {
 		return
 	}
-	b := s.backendOf(key)
+	b := s.backendOf(key, route)
 	if b.stopped {
 		return
 	}
-	f, recurring := s.currentFailures(key, b, modified(route))
-	if f != nil && (recurring || !b.starting) {
+	f := s.currentFailures(key, b)
+	if f != nil && (f.recurring || !b.starting) {
 		state.health = f.health()
 	}
 	targets := map[ref]bool{key.route: true}

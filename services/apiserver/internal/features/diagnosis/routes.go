@@ -39,7 +39,6 @@ func (s *routeRules) run() {
 	s.gateways()
 	s.httpRoutes()
 	s.requestErrors()
-	s.endOutages()
 }
 
 // maxBackends limits the backends that are checked for one Ingress.
@@ -69,13 +68,13 @@ func (r ref) route() routecheck.Route { return routecheck.Route{Kind: r.kind.nam
 func (s *routeRules) backend(k kind, obj metav1.Object, name string, named networkingv1.ServiceBackendPort) (invalid bool) {
 	r := k.of(obj)
 	key := routeBackend{r, name}
-	s.resumeOutage(key)
 	route := r.route()
 	route.Ingress, _ = obj.(*networkingv1.Ingress)
 	service, missing := get[corev1.Service](s.scan, ref{services, r.namespace, name})
 	if missing {
 		p := problemOf(route.MissingService(name), r, modified(obj), services.in(r.namespace).list())
 		p.id = identify(p.cause, r.namespace, name)
+		p.title += forHosts(obj, name)
 		s.causes[key] = s.report(p)
 		return true
 	}
@@ -86,6 +85,7 @@ func (s *routeRules) backend(k kind, obj metav1.Object, name string, named netwo
 	if wrong != nil {
 		p := problemOf(wrong, r, latest(modified(obj), modified(service)), r.edit())
 		p.id = identify(p.cause, r.namespace, name, routecheck.PortText(named))
+		p.title += forHosts(obj, name)
 		s.causes[key] = s.report(p)
 		return true
 	}
@@ -158,6 +158,7 @@ func (s *routeRules) routeWarnings(k kind, obj metav1.Object) {
 	for _, e := range s.warnings(k, obj) {
 		found := cause.OfEvent(e)
 		p := problemOf(r.route().Rejected(e.Message), r, s.began(k, obj, e), r.explain())
+		p.title += forHosts(obj, "")
 		switch {
 		case found.Code == finding.CertificateFailed:
 			s.failedCertificate(p, ref{secrets, r.namespace, found.Subject.Name})
@@ -184,7 +185,7 @@ func (s *routeRules) failedCertificate(p *problem, secret ref) {
 	}
 	p.cause = finding.CertificateFailed
 	p.health = degraded
-	p.title = p.subject.name + " has a certificate problem"
+	p.title = p.subject.name + " has a certificate problem" + forHosts(lookUp(s.scan, p.subject), "")
 	p.next = "Check the TLS Secret. For ACME with HTTP-01, check that the host's DNS record points to the cluster, and that port 80 is open."
 	if secret.name != "" { // Routes may share the Secret.
 		p.id = secret.id(p.cause)
@@ -203,7 +204,7 @@ func (s *routeRules) unserved(p *problem) {
 	}
 	p.cause = finding.RoutePending
 	p.id = identify(p.cause, p.explanation)
-	p.title = p.subject.name + " has no address"
+	p.title = p.subject.name + " has no address" + forHosts(lookUp(s.scan, p.subject), "")
 	p.next = "Check the ingress proxies and their load balancer."
 	s.report(p)
 }

@@ -16,8 +16,6 @@ type scan struct {
 	source    Source
 	namespace string
 	now       time.Time
-	// forAlerts omits the problems that raise no alert.
-	forAlerts bool
 
 	found map[string]*problem
 	// blamed has the first problem of each subject and affected object.
@@ -29,10 +27,6 @@ type scan struct {
 	measurements *Measurements
 	logsRead     int
 	gaps         Gaps
-	// outages begins with those of the last search.
-	outages map[routeBackend]outage
-	// announced is Finder.Announced in the first search, and otherwise nil.
-	announced func(id string) bool
 	// stableIDs is that of the Finder.
 	stableIDs map[ref]string
 	// gitStatuses begins with those of the last search.

@@ -191,17 +191,6 @@ func prefixedIf[T any](s *scan, resource, namespace, prefix string, accept func(
 	return out
 }
 
-// modified returns when an object's spec or metadata last changed.
-func modified(obj metav1.Object) time.Time {
-	at := obj.GetCreationTimestamp().Time
-	for _, m := range obj.GetManagedFields() {
-		if m.Subresource == "" && m.Time != nil {
-			at = latest(at, m.Time.Time)
-		}
-	}
-	return at
-}
-
 // earliest returns the earliest time that is not zero.
 func earliest(times ...time.Time) (first time.Time) {
 	for _, t := range times {

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/finding"
 )
@@ -35,16 +35,23 @@ func keyOf(t RouteTraffic) routeBackend {
 	return routeBackend{ref{k, t.Namespace, t.Name}, t.Service}
 }
 
-// measuredTraffic returns the sorted intervals of all nodes, for the backends that had a failure or an outage.
+// problemID returns the ID of a backend's RouteErrors. All routes of a Service share it.
+func (key routeBackend) problemID() string {
+	if key.service == "" {
+		return key.route.id(finding.RouteErrors)
+	}
+	return ref{services, key.route.namespace, key.service}.id(finding.RouteErrors)
+}
+
+// measuredTraffic returns the sorted intervals of all nodes, for the backends that had a failure.
 func (s *routeRules) measuredTraffic() map[routeBackend][]Interval {
 	if s.traffic != nil {
 		return s.traffic
 	}
 	s.traffic = map[routeBackend][]Interval{}
 	for _, t := range s.measured().Routes {
-		_, known := s.outages[keyOf(t)]
 		failed := slices.ContainsFunc(t.Intervals, func(i Interval) bool { return len(i.Faults) > 0 })
-		if (known || failed) && s.mayMeasure(t.Namespace) {
+		if failed && s.mayMeasure(t.Namespace) {
 			s.traffic[keyOf(t)] = nil
 		}
 	}
@@ -56,81 +63,78 @@ func (s *routeRules) measuredTraffic() map[routeBackend][]Interval {
 			s.traffic[keyOf(t)] = append(intervals, t.Intervals...)
 		}
 	}
-	for _, intervals := range s.traffic {
-		slices.SortFunc(intervals, func(a, b Interval) int { return a.End.Compare(b.End) })
+	for key, intervals := range s.traffic {
+		slices.SortStableFunc(intervals, func(a, b Interval) int { return a.End.Compare(b.End) })
+		s.traffic[key] = Recent(intervals, s.now)
 	}
 	return s.traffic
 }
 
 // failing reports whether a route's requests for a Service fail.
 func (s *routeRules) failing(route ref, service string) bool {
-	return failuresIn(s.measuredTraffic()[routeBackend{route, service}], time.Time{}, s.now) != nil
+	return failuresIn(s.measuredTraffic()[routeBackend{route, service}], s.now) != nil
 }
 
 // requestErrors reports the routes whose requests fail, and adds the count to a problem that explains the failures.
 func (s *routeRules) requestErrors() {
-	notable := func(i Interval) bool { return i.approaches(minOccasionalShare) }
 	for _, key := range slices.SortedFunc(maps.Keys(s.measuredTraffic()), func(a, b routeBackend) int {
 		return cmp.Or(cmp.Compare(a.route.id(""), b.route.id("")), cmp.Compare(a.service, b.service))
 	}) {
 		route := lookUp(s.scan, key.route)
-		if route != nil && route.GetDeletionTimestamp() == nil && slices.ContainsFunc(s.traffic[key], notable) {
-			s.checkRequests(key, modified(route))
+		if route != nil && route.GetDeletionTimestamp() == nil && slices.ContainsFunc(s.traffic[key], Interval.fails) {
+			s.checkRequests(key, route)
 		}
 	}
 }
 
-// currentFailures returns the failures of a backend that nothing has repaired, or nil. A pod that becomes ready ends a single
-// outage, but not failures that recur.
-func (s *routeRules) currentFailures(key routeBackend, b backendPods, routeChanged time.Time) (f *failures, recurring bool) {
-	repaired := latest(routeChanged, b.changed, b.redeployed)
-	f = intermittentFailuresIn(s.traffic[key], repaired, s.now)
-	if f == nil && b.flapping {
-		f = failuresIn(s.traffic[key], repaired, s.now)
+// currentFailures returns the failures of a backend that nothing has repaired, or nil.
+func (s *routeRules) currentFailures(key routeBackend, b backendPods) *failures {
+	f := failuresIn(unrepaired(s.traffic[key], latest(b.changed, b.redeployed)), s.now)
+	switch {
+	case f == nil || f.recurring || b.flapping || b.starting:
+		return f
+	case f.fault == faultNoEndpoint: // A ready pod ends a single outage.
+		return failuresIn(startingAt(s.traffic[key], latest(f.first, b.ready)), s.now)
+	case f.fault == faultUnreachable: // Without a probe, a pod is ready before it listens.
+		return failuresIn(startingAt(s.traffic[key], latest(f.first, b.ready.Add(startGrace))), s.now)
+	case b.redeployed.After(f.first) && f.last.Before(b.ready.Add(shortGrace)): // Only the replaced pods have failed.
+		return nil
 	}
-	if f != nil {
-		return f, true
-	}
-	f = failuresIn(s.traffic[key], latest(routeChanged, b.changed, b.ready), s.now)
-	if f == nil && !s.forAlerts {
-		f = occasionalFailuresIn(s.traffic[key], latest(repaired, b.ready), s.now)
-	}
-	return f, false
+	return f
 }
 
-// mayStillFail reports whether recent requests have failed, and either no later ones have succeeded or the pods were ready
-// by then. That is not a problem yet, but no recovery either.
-func (s *routeRules) mayStillFail(intervals []Interval, ready time.Time) bool {
-	for n, i := range slices.Backward(intervals) {
-		if i.fails() {
-			isLast := n == len(intervals)-1
-			return !s.past(i.End, maxFailureAge) && (isLast || i.Start.After(ready))
-		}
-	}
-	return false
+// mayStillFail reports whether the last requests to a backend's present pods have failed. That may be too little for a
+// problem, but is no recovery.
+func (s *routeRules) mayStillFail(key routeBackend, b backendPods) bool {
+	intervals := startingAt(s.traffic[key], latest(b.changed, b.ready))
+	return len(intervals) > 0 && intervals[len(intervals)-1].fails()
 }
 
-func (s *routeRules) checkRequests(key routeBackend, routeChanged time.Time) {
-	b := s.backendOf(key)
+func (s *routeRules) checkRequests(key routeBackend, route metav1.Object) {
+	b := s.backendOf(key, route)
 	if b.stopped {
 		return
 	}
-	if b.working != nil && s.mayStillFail(s.traffic[key], b.ready) {
+	f := s.currentFailures(key, b)
+	if b.working != nil && (f != nil || s.mayStillFail(key, b)) {
 		s.failingRequests = with(s.failingRequests, b.workload)
 	}
-	f, recurring := s.currentFailures(key, b, routeChanged)
 	if f == nil {
 		return
 	}
+	if culprit, _ := b.culprit(f); culprit != nil {
+		b.working = culprit
+		b.workload = s.workloadOf(culprit)
+	}
 	text := fmt.Sprintf("%d of %d recent requests to %s %s failed", f.failed, f.requests, key.route.kind.name, key.route.name)
 	p := s.causeOf(key, b, f.fault)
-	if recurring && b.flapping && (p == nil || p == s.blamed[b.workload]) {
+	if b.flapping && (p == nil || p == s.blamed[b.workload]) {
 		p = s.uptime.reportDowntime(b.workload)
 	}
 	switch {
 	case p != nil:
 		p.note("requests", text+".")
-	case b.starting && !recurring:
+	case b.starting && !f.recurring:
 		return
 	default:
 		p = s.report(s.unexplained(key, b, f, text))
@@ -142,66 +146,7 @@ func (s *routeRules) checkRequests(key routeBackend, routeChanged time.Time) {
 	if f.health() == failing {
 		p.health = failing
 		s.downForClients = with(s.downForClients, b.workload)
-		if p.cause == finding.RouteErrors {
-			s.outages[key] = outage{id: p.id, last: f.last}
-		}
 	}
-}
-
-// backendPods is the state of the pods behind a route's Service.
-type backendPods struct {
-	service *corev1.Service
-	// working is a pod that works, and cause the problem of a pod that does not.
-	working *corev1.Pod
-	cause   *problem
-	// starting is set if the Service has pods, but none works yet.
-	starting bool
-	// changed is the last change of the Service or of the policies, and ready is since when the working pods have been ready.
-	changed, ready time.Time
-	// workload is that of the pods, if there is one. redeployed is its last change, or the end of its last planned outage.
-	workload   ref
-	redeployed time.Time
-	// flapping is set if the workload keeps losing all its ready pods.
-	flapping bool
-	// stopped is set if a user has stopped the Compose service.
-	stopped bool
-}
-
-func (s *routeRules) backendOf(key routeBackend) (b backendPods) {
-	for _, policy := range s.policies.policiesIn(key.route.namespace) {
-		b.changed = latest(b.changed, modified(policy))
-	}
-	b.service, _ = get[corev1.Service](s.scan, ref{services, key.route.namespace, key.service})
-	if b.service == nil {
-		return b
-	}
-	b.changed = latest(b.changed, modified(b.service))
-	var first *member
-	for m := range s.space(key.route.namespace).pods.matching(b.service.Spec.Selector) {
-		first = cmp.Or(first, m)
-		b.cause = cmp.Or(b.cause, m.problem)
-		if !m.works() {
-			continue
-		}
-		if pod := as[corev1.Pod](m.Object()); pod != nil {
-			b.working = cmp.Or(b.working, pod)
-			b.ready = earliest(b.ready, condition(pod, corev1.PodReady).LastTransitionTime.Time)
-		}
-	}
-	// If an application has responded with errors, the stopped container is only its neighbour in the pod.
-	responds := b.working != nil && slices.ContainsFunc(s.traffic[key], func(i Interval) bool { return i.Faults[FaultBackend] > 0 })
-	b.stopped = !responds && s.stoppedByUser(b.service)
-	if first == nil {
-		return b
-	}
-	b.starting = b.working == nil
-	b.workload = s.workloadOf(first.Object())
-	if obj := lookUp(s.scan, b.workload); obj != nil {
-		downtime := s.uptime.history.Downtime[uptimeKey(b.workload)]
-		b.redeployed = latest(modified(obj), downtime.Excused)
-		b.flapping = downtime.Flapping
-	}
-	return b
 }
 
 // causeOf returns the known problem that explains the failures of a backend, or nil.
@@ -231,20 +176,31 @@ func (s *routeRules) causeOf(key routeBackend, b backendPods, fault string) *pro
 
 // unexplained describes failures by what the proxies have observed. All routes of a Service share the problem.
 func (s *routeRules) unexplained(key routeBackend, b backendPods, f *failures, text string) *problem {
+	site := cmp.Or(hostnames(lookUp(s.scan, key.route), key.service), key.route.name)
 	p := &problem{id: key.problemID(), cause: finding.RouteErrors, subject: key.route, since: f.first,
-		title: "Requests to " + key.route.name + " fail", plural: "Requests to Service " + key.service + " fail", command: key.route.describe()}
+		title: "Requests to " + site + " fail", plural: "Requests to " + site + " and other routes of Service " + key.service + " fail",
+		command: key.route.describe()}
 	if key.route.kind == ingresses || key.route.kind == httpRoutes {
 		p.command = key.route.explain()
 	}
 	observed, next := describeFault(f, key.service, b)
 	p.explanation, p.next = text+": "+observed, next
+	if f.down && s.past(f.last, longGrace) {
+		p.note("quiet", "No request has arrived since. A successful request ends the problem.")
+	}
 	if b.working == nil {
 		if b.starting {
 			s.blame(p, b.workload)
 		}
 		return p
 	}
-	w, container := s.workloadOf(b.working), servingContainer(b.working, 0)
+	w := s.workloadOf(b.working)
+	_, endpoint := b.culprit(f)
+	container := servingContainer(b.working, endpoint.Port())
+	alone := len(b.pods) > 1 && len(f.endpoints) > 0 && 3*f.endpoints[endpoint.String()] > 2*f.failed
+	if alone {
+		p.note("pod", fmt.Sprintf("Most failures come from pod %s, one of %d ready pods.", b.working.Name, len(b.pods)))
+	}
 	if denial := s.policies.denials[w]; denial != "" {
 		p.note("denial", denial)
 	}
@@ -252,6 +208,9 @@ func (s *routeRules) unexplained(key routeBackend, b backendPods, f *failures, t
 	if slices.Contains([]string{FaultBackend, FaultHung, faultBroken, faultTimeout}, f.fault) {
 		p.command = logs(w)
 		p.log = logOfRun(b.working, container)
+		if alone {
+			p.command = containerLogs(b.working, container)
+		}
 	}
 	return p
 }
@@ -287,7 +246,7 @@ func describeFault(f *failures, service string, b backendPods) (observed, next s
 	case fault == faultNoEndpoint && b.working != nil:
 		return "Service " + service + " has ready pods, but the ingress proxy uses none of them.", "Check the Service's health check."
 	case fault == faultNoEndpoint:
-		return "Service " + service + " has no endpoints.", "Scale up the Service's workload if it is scaled to zero, or delete the route."
+		return "Service " + service + " has no endpoints.", "Check the Service's workload, or delete the route."
 	}
 	return "the ingress proxy rejects them without a backend.", "Check the route's warnings, and the size of the requests."
 }

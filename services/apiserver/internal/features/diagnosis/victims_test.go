@@ -90,8 +90,7 @@ func TestReadyPodsHaveNotRecoveredWhileTheirRequestsFail(t *testing.T) {
 		want   int
 	}{
 		"the last sample":   {[][2]int{served, failed}, 1},
-		"a recent sample":   {[][2]int{failed, served}, 1},
-		"two minutes ago":   {[][2]int{failed, served, served, served, served, served, served, served, served}, 0},
+		"a later success":   {[][2]int{failed, served}, 0},
 		"an isolated error": {[][2]int{{1000, 1}}, 0},
 	} {
 		source := parse(t, site()...)

@@ -21,8 +21,9 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// maxFetches is how often a search waits for evidence. Measurements can show a problem whose log is then needed.
-const maxFetches = 2
+// maxFetches is how often a search waits for evidence. Measurements can call for a route's earlier requests, which can show
+// a problem whose log is then needed.
+const maxFetches = 3
 
 // seeker is the state that the repeated searches of one caller share.
 type seeker struct {
@@ -106,9 +107,6 @@ func (s *Service) NewSearch() *Search {
 	seeker, releaseSeeker := s.newSeeker("")
 	return &Search{seeker, caches, []func(){releaseCaches, releaseSeeker}}
 }
-
-// Resume sets diagnosis.Finder.Announced. It must precede the first Find.
-func (s *Search) Resume(announced func(id string) bool) { s.finder.Announced = announced }
 
 // Close releases the Search's memory.
 func (s *Search) Close() {

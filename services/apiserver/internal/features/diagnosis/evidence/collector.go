@@ -48,7 +48,8 @@ type node struct {
 	failed time.Time
 	// known is when a search first needed the node.
 	known    time.Time
-	measured result[diagnosis.Measurements]
+	measured result[measurements]
+	past     map[routeKey]*past
 	ports    map[diagnosis.PodPort]result[diagnosis.PortState]
 	logs     map[diagnosis.Log]result[[]string]
 
@@ -72,7 +73,7 @@ func (c *Collector) node(name string) *node {
 	}
 	if c.nodes[name] == nil {
 		c.nodes[name] = &node{
-			turn: make(chan struct{}, 1), known: time.Now(),
+			turn: make(chan struct{}, 1), known: time.Now(), past: map[routeKey]*past{},
 			ports: map[diagnosis.PodPort]result[diagnosis.PortState]{}, logs: map[diagnosis.Log]result[[]string]{},
 			throttled: map[diagnosis.PodContainer]result[float64]{},
 			activity:  map[diagnosis.Period]result[diagnosis.Activity]{},
@@ -146,8 +147,10 @@ func (c *Collector) fetchNode(caller context.Context, name string, wanted *wants
 
 func (n *node) store(got responses, now time.Time, measureEvery time.Duration) {
 	if got.measured != nil {
-		n.measured = result[diagnosis.Measurements]{*got.measured, now.Add(measureEvery)}
+		n.measured = result[measurements]{*got.measured, now.Add(measureEvery)}
+		n.extendPast()
 	}
+	maps.Copy(n.past, got.past)
 	for port, state := range got.ports {
 		n.ports[port] = result[diagnosis.PortState]{state, renewal(now, state.Refusal == nil)}
 	}

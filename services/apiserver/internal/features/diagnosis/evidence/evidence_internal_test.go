@@ -97,40 +97,45 @@ func series(values []float64, name string, pairs ...string) storage.Series {
 	return storage.MockSeries(nil, times, values, append(pairs, "__name__", name))
 }
 
+func reduceAll(all ...storage.Series) measurements {
+	return reduce(all, "n1", end.Add(-time.Hour), end)
+}
+
 func TestOldKillIsNotNewAfterAGap(t *testing.T) {
 	kill := series([]float64{1, 1}, killsMetric)
-	if kills := reduce([]storage.Series{kill, series([]float64{0, 0}, pulseMetric)}, "n1", end).Kills; len(kills) != 1 || !kills[0].Undated {
+	if kills := reduceAll(kill, series([]float64{0, 0}, pulseMetric)).Kills; len(kills) != 1 || !kills[0].Undated {
 		t.Errorf("after the agent's restart: %v", kills)
 	}
-	if kills := reduce([]storage.Series{kill, series([]float64{0, 0, 0, 0}, pulseMetric)}, "n1", end).Kills; len(kills) != 1 || kills[0].Undated {
+	if kills := reduceAll(kill, series([]float64{0, 0, 0, 0}, pulseMetric)).Kills; len(kills) != 1 || kills[0].Undated {
 		t.Errorf("in a new container: %v", kills)
 	}
 }
 
 func TestRateLimitIsNoFailure(t *testing.T) {
 	for service, want := range map[string]int{"": 0, "web": 9} {
-		got := reduce([]storage.Series{series([]float64{0, 9}, requestsMetric, "code", "5xx", "service", service)}, "n1", end)
+		got := reduceAll(series([]float64{0, 9}, requestsMetric, "code", "5xx", "service", service))
 		if faults := got.Routes[0].Intervals[0].Faults; faults[diagnosis.FaultBackend] != want {
 			t.Errorf("Service %q: %v", service, faults)
 		}
 	}
 }
 
-func TestHungRequestsCountUnlessTheyAreFew(t *testing.T) {
-	for hung, want := range map[float64]int{10: 0, 20: 20} {
-		got := reduce([]storage.Series{
-			series([]float64{0, 95}, requestsMetric, "code", "4xx", "service", "web"),
-			series([]float64{0, 5}, requestsMetric, "code", "5xx", "service", "web"),
-			series([]float64{0, hung}, hungMetric, "service", "web"),
-		}, "n1", end)
-		if faults := got.Routes[0].Intervals[0].Faults; faults[diagnosis.FaultHung] != want || faults[diagnosis.FaultBackend] != 5 {
-			t.Errorf("%v hung requests: %v", hung, faults)
-		}
+func TestIgnoredRequestsNeitherFailNorSucceed(t *testing.T) {
+	got := reduceAll(
+		series([]float64{0, 10}, requestsMetric, "code", "4xx", "service", "web"),
+		series([]float64{0, 10}, ignoredMetric, "code", "4xx", "service", "web"),
+		series([]float64{0, 7}, requestsMetric, "code", "5xx", "service", "web"),
+		series([]float64{0, 5}, ignoredMetric, "code", "5xx", "service", "web"),
+		series([]float64{0, 2}, errorsMetric, "reason", "backend", "service", "web"),
+		series([]float64{0, 2}, endpointMetric, "endpoint", "10.0.0.1:80", "service", "web"),
+	).Routes[0].Intervals[0]
+	if text := fmt.Sprint(got.Requests, got.Faults, got.Endpoints); text != "2 map[backend:2] map[10.0.0.1:80:2]" {
+		t.Error(text)
 	}
 }
 
 func TestMissingSeriesIsNoFullVolume(t *testing.T) {
-	got := reduce([]storage.Series{series([]float64{100}, volumePrefix+"capacity_bytes")}, "n1", end)
+	got := reduceAll(series([]float64{100}, volumePrefix+"capacity_bytes"))
 	if v := got.Volumes[0]; v.Available < v.Capacity || v.InodesFree == 0 {
 		t.Errorf("%+v", v)
 	}

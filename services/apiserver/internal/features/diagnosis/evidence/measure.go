@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -20,9 +21,6 @@ import (
 // Window is how far back the measurements reach, except those of requests.
 const Window = 5 * time.Minute
 
-// trafficWindow is long enough to show failures that recur every few minutes.
-const trafficWindow = 10 * time.Minute
-
 const (
 	// maxGaugeAge excludes the volumes that are no longer mounted.
 	maxGaugeAge = time.Minute
@@ -35,24 +33,41 @@ const (
 	streamsMetric  = "muster_ingress_streams_total"
 	errorsMetric   = "muster_ingress_errors_total"
 	hungMetric     = "muster_ingress_hung_requests_total"
+	ignoredMetric  = "muster_ingress_ignored_requests_total"
+	endpointMetric = "muster_ingress_endpoint_errors_total"
 	killsMetric    = "container_oom_events_total"
 	volumePrefix   = "kubelet_volume_stats_"
 	// pulseMetric has a sample whenever the node records anything.
 	pulseMetric = "node_load1"
 )
 
-// minHungShare is the share of an interval's requests from which hung requests are failures. A client's timeout is weaker
-// evidence than an error, but a site that hangs for a fifth of the time must count.
-const minHungShare = 0.15
-
 // serverErrors is a value of the label code. A tally counts it like a fault, until reconcile replaces it.
 const serverErrors = "5xx"
 
-var selector = labels.MustNewMatcher(labels.MatchRegexp, "__name__", strings.Join([]string{
-	requestsMetric, streamsMetric, errorsMetric, hungMetric, killsMetric, pulseMetric,
+// trafficMetrics are the counters of a backend.
+var trafficMetrics = []string{requestsMetric, streamsMetric, errorsMetric, hungMetric, ignoredMetric, endpointMetric}
+
+var selector = oneOf("__name__", append([]string{
+	killsMetric, pulseMetric,
 	volumePrefix + "capacity_bytes", volumePrefix + "available_bytes", volumePrefix + "used_bytes",
 	volumePrefix + "inodes", volumePrefix + "inodes_free",
-}, "|"))
+}, trafficMetrics...))
+
+func oneOf(label string, values []string) *labels.Matcher {
+	quoted := make([]string, len(values))
+	for i, value := range values {
+		quoted[i] = regexp.QuoteMeta(value)
+	}
+	return labels.MustNewMatcher(labels.MatchRegexp, label, strings.Join(quoted, "|"))
+}
+
+// measurements is what one node has measured.
+type measurements struct {
+	diagnosis.Measurements
+	at time.Time
+	// everFailed has the backends that have had a failure since their proxy started.
+	everFailed map[routeKey]bool
+}
 
 type sample struct {
 	at    time.Time
@@ -60,9 +75,10 @@ type sample struct {
 }
 
 // measure reads a node's metrics history.
-func measure(ctx context.Context, history storage.Queryable, node string, now time.Time) (diagnosis.Measurements, error) {
-	all, err := selectSeries(ctx, history, now.Add(-trafficWindow), now, selector)
-	return reduce(all, node, now), err
+func measure(ctx context.Context, history storage.Queryable, node string, now time.Time) (measurements, error) {
+	from := now.Add(-diagnosis.RecentPeriod)
+	all, err := selectSeries(ctx, history, from, now, selector)
+	return reduce(all, node, from, now), err
 }
 
 func selectSeries(ctx context.Context, history storage.Queryable, from, to time.Time, matchers ...*labels.Matcher) ([]storage.Series, error) {
@@ -80,15 +96,15 @@ func selectSeries(ctx context.Context, history storage.Queryable, from, to time.
 }
 
 // reduce returns the measurements in a node's series.
-func reduce(all []storage.Series, node string, now time.Time) diagnosis.Measurements {
-	t := tally{node: node, now: now, sampled: map[time.Time]bool{},
+func reduce(all []storage.Series, node string, from, now time.Time) measurements {
+	t := tally{node: node, now: now, sampled: map[time.Time]bool{}, everFailed: map[routeKey]bool{},
 		routes: map[routeKey]map[time.Time]*diagnosis.Interval{}, volumes: map[[2]string]*diagnosis.VolumeUsage{}}
-	for _, samples := range decode(all, now.Add(-trafficWindow)) {
+	for _, samples := range decode(all, from) {
 		for _, s := range samples {
 			t.sampled[s.at] = true
 		}
 	}
-	for l, samples := range decode(all, now.Add(-trafficWindow)) {
+	for l, samples := range decode(all, from) {
 		t.add(l, samples)
 	}
 	return t.result()
@@ -115,6 +131,14 @@ func decode(all []storage.Series, from time.Time) iter.Seq2[labels.Labels, []sam
 
 type routeKey struct{ kind, namespace, name, service string }
 
+func keyOf(t diagnosis.RouteTraffic) routeKey {
+	return routeKey{t.Kind, t.Namespace, t.Name, t.Service}
+}
+
+func (k routeKey) traffic(intervals []diagnosis.Interval) diagnosis.RouteTraffic {
+	return diagnosis.RouteTraffic{Kind: k.kind, Namespace: k.namespace, Name: k.name, Service: k.service, Intervals: intervals}
+}
+
 // tally reduces the series of a node.
 type tally struct {
 	node string
@@ -125,22 +149,19 @@ type tally struct {
 	routes  map[routeKey]map[time.Time]*diagnosis.Interval
 	volumes map[[2]string]*diagnosis.VolumeUsage
 	kills   []diagnosis.Kill
+
+	everFailed map[routeKey]bool
 }
 
 func (t *tally) add(l labels.Labels, samples []sample) {
 	switch name := l.Get("__name__"); name {
-	case requestsMetric, streamsMetric, errorsMetric, hungMetric:
+	case requestsMetric, streamsMetric, errorsMetric, hungMetric, ignoredMetric, endpointMetric:
 		key := routeKey{l.Get("kind"), l.Get("namespace"), l.Get("name"), l.Get("service")}
-		fault := l.Get("reason")
-		if name == hungMetric {
-			fault = diagnosis.FaultHung
+		if name == errorsMetric || name == hungMetric {
+			t.everFailed[key] = true
 		}
 		for _, rise := range t.rises(samples) {
-			t.count(key, rise, fault)
-			// Without a Service, the proxy itself has responded, as it does with 503 at a rate limit.
-			if l.Get("code") == serverErrors && key.service != "" {
-				t.count(key, rise, serverErrors)
-			}
+			count(t.intervalOf(key, rise.at), l, int(min(rise.value, math.MaxInt32)))
 		}
 	case killsMetric:
 		kill := diagnosis.Kill{Namespace: l.Get("namespace"), Pod: l.Get("pod"), Container: l.Get("container"), At: samples[0].at, Undated: true}
@@ -189,25 +210,43 @@ func (t *tally) rises(samples []sample) (rises []sample) {
 	return rises
 }
 
-// count adds requests to a route, or failures if fault is set.
-func (t *tally) count(key routeKey, rise sample, fault string) {
+func (t *tally) intervalOf(key routeKey, end time.Time) *diagnosis.Interval {
 	if t.routes[key] == nil {
 		t.routes[key] = map[time.Time]*diagnosis.Interval{}
 	}
-	i := t.routes[key][rise.at]
-	if i == nil {
-		i = &diagnosis.Interval{Start: rise.at.Add(-interval), End: rise.at}
-		t.routes[key][rise.at] = i
+	if t.routes[key][end] == nil {
+		t.routes[key][end] = &diagnosis.Interval{Start: end.Add(-interval), End: end}
 	}
-	n := int(min(rise.value, math.MaxInt32))
-	switch {
-	case fault == "":
-		i.Requests += n
-	case i.Faults == nil:
-		i.Faults = map[string]int{fault: n}
+	return t.routes[key][end]
+}
+
+// count adds the increase of one of the trafficMetrics to an interval.
+func count(i *diagnosis.Interval, l labels.Labels, n int) {
+	switch l.Get("__name__") {
+	case errorsMetric:
+		i.Faults = plus(i.Faults, l.Get("reason"), n)
+	case hungMetric:
+		i.Faults = plus(i.Faults, diagnosis.FaultHung, n)
+	case endpointMetric:
+		i.Endpoints = plus(i.Endpoints, l.Get("endpoint"), n)
+	case ignoredMetric:
+		n = -n
+		fallthrough
 	default:
-		i.Faults[fault] += n
+		i.Requests += n
+		// Without a Service, the proxy itself has responded, as it does with 503 at a rate limit.
+		if l.Get("code") == serverErrors && l.Get("service") != "" {
+			i.Faults = plus(i.Faults, serverErrors, n)
+		}
 	}
+}
+
+func plus(counts map[string]int, key string, n int) map[string]int {
+	if counts == nil {
+		counts = map[string]int{}
+	}
+	counts[key] += n
+	return counts
 }
 
 func (t *tally) setVolume(namespace, claim, metric string, s sample) {
@@ -232,10 +271,10 @@ func (t *tally) setVolume(namespace, claim, metric string, s sample) {
 	}
 }
 
-func (t *tally) result() diagnosis.Measurements {
-	out := diagnosis.Measurements{Kills: t.kills}
+func (t *tally) result() measurements {
+	out := measurements{Measurements: diagnosis.Measurements{Kills: t.kills}, at: t.now, everFailed: t.everFailed}
 	for key, byEnd := range t.routes {
-		traffic := diagnosis.RouteTraffic{Kind: key.kind, Namespace: key.namespace, Name: key.name, Service: key.service}
+		traffic := key.traffic(nil)
 		for _, end := range slices.SortedFunc(maps.Keys(byEnd), time.Time.Compare) {
 			traffic.Intervals = append(traffic.Intervals, reconcile(*byEnd[end]))
 		}
@@ -247,8 +286,8 @@ func (t *tally) result() diagnosis.Measurements {
 	return out
 }
 
-// reconcile attributes the 5xx responses without a fault to the backend. The proxy records no fault if a client disconnects
-// when it sees the status. reconcile also drops a few hung requests among many others.
+// reconcile attributes the 5xx responses without a fault to the backend. A proxy of v0.5.0 records no fault if a client
+// disconnects when it sees the status.
 func reconcile(i diagnosis.Interval) diagnosis.Interval {
 	unexplained := i.Faults[serverErrors]
 	delete(i.Faults, serverErrors)
@@ -257,9 +296,7 @@ func reconcile(i diagnosis.Interval) diagnosis.Interval {
 			unexplained -= n
 		}
 	}
-	if float64(i.Faults[diagnosis.FaultHung]) < minHungShare*float64(i.Requests) {
-		delete(i.Faults, diagnosis.FaultHung)
-	}
+	i.Requests = max(i.Requests, 0)
 	if unexplained > 0 {
 		i.Faults[diagnosis.FaultBackend] += unexplained
 	}

@@ -33,7 +33,8 @@ const (
 
 // responses has what a node has reported.
 type responses struct {
-	measured *diagnosis.Measurements
+	measured *measurements
+	past     map[routeKey]*past
 	ports    map[diagnosis.PodPort]diagnosis.PortState
 	logs     map[diagnosis.Log][]string
 
@@ -80,6 +81,9 @@ func query(ctx context.Context, name string, wanted *wants, connect Connect) (go
 			return got, err
 		}
 		got.activity[period] = activity
+	}
+	if len(wanted.past) > 0 && measureErr == nil {
+		got.past, measureErr = readPast(ctx, timeseries.Remote(conn), wanted.past, time.Now())
 	}
 	return got, measureErr
 }

@@ -32,14 +32,16 @@ type Reader struct {
 // wants is what a search needs from one node.
 type wants struct {
 	measurements bool
-	ports        map[diagnosis.PodPort]bool
-	logs         map[diagnosis.Log]bool
-	throttled    map[diagnosis.PodContainer]bool
-	activity     map[diagnosis.Period]bool
+	// past has the most urgent backend first.
+	past      []routeKey
+	ports     map[diagnosis.PodPort]bool
+	logs      map[diagnosis.Log]bool
+	throttled map[diagnosis.PodContainer]bool
+	activity  map[diagnosis.Period]bool
 }
 
 func (w *wants) empty() bool {
-	return !w.measurements && len(w.ports)+len(w.logs)+len(w.throttled)+len(w.activity) == 0
+	return !w.measurements && len(w.past)+len(w.ports)+len(w.logs)+len(w.throttled)+len(w.activity) == 0
 }
 
 // without returns the wants for which a node has no fresh result.
@@ -49,6 +51,7 @@ func (w *wants) without(n *node, now time.Time) *wants {
 	}
 	rest := &wants{
 		measurements: w.measurements && !n.measured.fresh(now),
+		past:         slices.DeleteFunc(slices.Clone(w.past), func(key routeKey) bool { return n.past[key] != nil }),
 		ports:        maps.Clone(w.ports),
 		logs:         maps.Clone(w.logs),
 		throttled:    maps.Clone(w.throttled),
@@ -69,6 +72,23 @@ func (c *Collector) Reader(nodes map[string]NodeState, now time.Time) *Reader {
 // Lacks reports whether Collector.Fetch has anything to collect for the search.
 func (r *Reader) Lacks() bool { return len(r.wanted) > 0 }
 
+func (r *Reader) wantsOf(name string) *wants {
+	if r.wanted[name] == nil {
+		r.wanted[name] = &wants{
+			ports:     map[diagnosis.PodPort]bool{},
+			logs:      map[diagnosis.Log]bool{},
+			throttled: map[diagnosis.PodContainer]bool{},
+			activity:  map[diagnosis.Period]bool{},
+		}
+	}
+	return r.wanted[name]
+}
+
+// resting reports whether a node must not be called now. It must be called with the lock held.
+func (r *Reader) resting(name string) bool {
+	return r.nodes[name] == Down || r.now.Sub(r.collector.node(name).failed) < interval
+}
+
 // read returns a node's result, and whether that may be outdated. want adds the result to the node's wants.
 func read[V any](r *Reader, name string, get func(*node) result[V], want func(*wants)) (value V, silent bool) {
 	state := r.nodes[name]
@@ -77,15 +97,10 @@ func read[V any](r *Reader, name string, get func(*node) result[V], want func(*w
 	}
 	r.collector.mu.Lock()
 	defer r.collector.mu.Unlock()
-	n := r.collector.node(name)
-	known, resting := get(n), state == Down || r.now.Sub(n.failed) < interval
+	known := get(r.collector.node(name))
+	resting := r.resting(name)
 	if !known.fresh(r.now) && !resting {
-		if r.wanted[name] == nil {
-			r.wanted[name] = &wants{ports: map[diagnosis.PodPort]bool{}, logs: map[diagnosis.Log]bool{}}
-			r.wanted[name].throttled = map[diagnosis.PodContainer]bool{}
-			r.wanted[name].activity = map[diagnosis.Period]bool{}
-		}
-		want(r.wanted[name])
+		want(r.wantsOf(name))
 	}
 	if !known.usable(r.now) {
 		return value, true
@@ -95,13 +110,22 @@ func read[V any](r *Reader, name string, get func(*node) result[V], want func(*w
 
 // Measurements implements diagnosis.Evidence.
 func (r *Reader) Measurements() (all diagnosis.Measurements, silent []string) {
+	var measured []string
+	everFailed := map[routeKey]bool{}
 	for _, name := range slices.Sorted(maps.Keys(r.nodes)) {
-		get := func(n *node) result[diagnosis.Measurements] { return n.measured }
+		get := func(n *node) result[measurements] { return n.measured }
 		m, missing := read(r, name, get, func(w *wants) { w.measurements = true })
 		if missing {
 			silent, all.Lost = append(silent, name), all.Lost || !r.neverMeasured(name)
 		}
 		all.Routes, all.Kills, all.Volumes = append(all.Routes, m.Routes...), append(all.Kills, m.Kills...), append(all.Volumes, m.Volumes...)
+		if !m.at.IsZero() {
+			measured = append(measured, name)
+			maps.Copy(everFailed, m.everFailed)
+		}
+	}
+	if len(everFailed) > 0 {
+		all.Routes = r.withPast(all.Routes, unsettled(all.Routes, everFailed), measured)
 	}
 	return all, silent
 }

@@ -1,0 +1,174 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/musterhq/muster/internal/model/numbering"
+)
+
+// backendPods is the state of the pods behind a route's Service.
+type backendPods struct {
+	service *corev1.Service
+	// pods are those that work, and working is one of them.
+	pods    []*corev1.Pod
+	working *corev1.Pod
+	// cause is the problem of a pod that does not work.
+	cause *problem
+	// starting is set if the Service has pods, but none works yet.
+	starting bool
+	// changed is the last change of the route, the Service or the policies.
+	changed time.Time
+	// ready is since when the working pods have been ready.
+	ready time.Time
+	// workload is that of the pods, if there is one.
+	workload ref
+	// redeployed is the last change of the workload that has replaced all pods, or the end of its last planned outage.
+	redeployed time.Time
+	// flapping is set if the workload keeps losing all its ready pods.
+	flapping bool
+	// stopped is set if a user has stopped the workload, or scaled it to zero.
+	stopped bool
+}
+
+func (s *routeRules) backendOf(key routeBackend, route metav1.Object) (b backendPods) {
+	b.changed = modified(route)
+	for _, policy := range s.policies.policiesIn(key.route.namespace) {
+		b.changed = latest(b.changed, modified(policy))
+	}
+	b.service, _ = get[corev1.Service](s.scan, ref{services, key.route.namespace, key.service})
+	if b.service == nil {
+		return b
+	}
+	b.changed = latest(b.changed, modified(b.service))
+	var oldest *member
+	for m := range s.space(key.route.namespace).pods.matching(b.service.Spec.Selector) {
+		if oldest == nil || m.Summary().Created < oldest.Summary().Created {
+			oldest = m
+		}
+		b.cause = cmp.Or(b.cause, m.problem)
+		if !m.works() {
+			continue
+		}
+		if pod := as[corev1.Pod](m.Object()); pod != nil {
+			b.pods = append(b.pods, pod)
+			b.working = b.pods[0]
+			b.ready = earliest(b.ready, condition(pod, corev1.PodReady).LastTransitionTime.Time)
+		}
+	}
+	// If an application has responded with errors, the stopped container is only its neighbour in the pod.
+	responds := b.working != nil && slices.ContainsFunc(s.traffic[key], func(i Interval) bool { return i.Faults[FaultBackend] > 0 })
+	b.stopped = (!responds && s.stoppedByUser(b.service)) || (b.working == nil && s.scaledToZero(b.service))
+	if oldest == nil {
+		return b
+	}
+	b.starting = b.working == nil
+	b.workload = s.workloadOf(oldest.Object())
+	if obj := lookUp(s.scan, b.workload); obj != nil {
+		downtime := s.uptime.history.Downtime[uptimeKey(b.workload)]
+		replaced := earliest(latest(modified(obj), scaled(obj)), time.Unix(oldest.Summary().Created, 0))
+		b.redeployed = latest(replaced, downtime.Excused)
+		b.flapping = downtime.Flapping
+	}
+	return b
+}
+
+// scaledToZero reports whether a Service selects the pods of workloads that all have zero replicas.
+func (s *scan) scaledToZero(service *corev1.Service) (zero bool) {
+	for m := range s.templates(service.Namespace).matching(numbering.TemplateSelector(service.Spec.Selector)) {
+		switch w := m.Object().(type) {
+		case *appsv1.Deployment:
+			zero = ptr.Deref(w.Spec.Replicas, 1) == 0
+		case *appsv1.StatefulSet:
+			zero = ptr.Deref(w.Spec.Replicas, 1) == 0
+		case *appsv1.DaemonSet:
+			zero = false
+		default: // A Job often has the labels of its application.
+			continue
+		}
+		if !zero {
+			break
+		}
+	}
+	return zero
+}
+
+// culprit returns the working pod with the most failures, and its endpoint. It returns nil if the proxies name none.
+func (b backendPods) culprit(f *failures) (found *corev1.Pod, endpoint netip.AddrPort) {
+	most := 0
+	for _, address := range slices.Sorted(maps.Keys(f.endpoints)) {
+		parsed, err := netip.ParseAddrPort(address)
+		if err != nil || f.endpoints[address] <= most {
+			continue
+		}
+		ip := corev1.PodIP{IP: parsed.Addr().String()}
+		if i := slices.IndexFunc(b.pods, func(pod *corev1.Pod) bool { return slices.Contains(pod.Status.PodIPs, ip) }); i >= 0 {
+			found = b.pods[i]
+			endpoint = parsed
+			most = f.endpoints[address]
+		}
+	}
+	return found, endpoint
+}
+
+// hostnames describes the hostnames for which a route uses a Service, or any Service if that is empty. The result is empty
+// if the route has no hostname.
+func hostnames(route metav1.Object, service string) string {
+	var all []string
+	if ing, ok := route.(*networkingv1.Ingress); ok {
+		all = ingressHosts(ing, service)
+	} else if other := as[routeHosts](route); other != nil {
+		for _, name := range other.Spec.Hostnames {
+			all = append(all, string(name))
+		}
+	}
+	switch len(all) {
+	case 0:
+		return ""
+	case 1, 2:
+		return enumerate(all)
+	}
+	return fmt.Sprintf("%s and %d other hostnames", all[0], len(all)-1)
+}
+
+// routeHosts is what the routes of Gateway API have in common.
+type routeHosts struct {
+	Spec struct {
+		Hostnames []gatewayv1.Hostname `json:"hostnames"`
+	} `json:"spec"`
+}
+
+func ingressHosts(ing *networkingv1.Ingress, service string) (hosts []string) {
+	uses := func(b *networkingv1.IngressBackend) bool {
+		return service == "" || (b != nil && b.Service != nil && b.Service.Name == service)
+	}
+	seen := map[string]bool{"": true}
+	for _, rule := range ing.Spec.Rules {
+		paths := ptr.Deref(rule.HTTP, networkingv1.HTTPIngressRuleValue{}).Paths
+		routed := slices.ContainsFunc(paths, func(p networkingv1.HTTPIngressPath) bool { return uses(&p.Backend) })
+		if !seen[rule.Host] && (routed || uses(ing.Spec.DefaultBackend)) {
+			seen[rule.Host] = true
+			hosts = append(hosts, rule.Host)
+		}
+	}
+	return hosts
+}
+
+// forHosts returns the end of a title that does not name the hostnames yet.
+func forHosts(route metav1.Object, service string) string {
+	if hosts := hostnames(route, service); hosts != "" {
+		return " (" + hosts + ")"
+	}
+	return ""
+}
