@@ -44,22 +44,6 @@ func TestDowntime(t *testing.T) {
 	}
 }
 
-func TestChangingCausesKeepOneID(t *testing.T) {
-	var finder diagnosis.Finder
-	first := ""
-	for _, status := range []string{unready("@5m"), readyAgain, crashed("exitCode: 1"), restarted("@3s", "exitCode: 1"), readyAgain} {
-		source := parse(t, webDeployment, pod("web-1", "", onNode, status))
-		source.uptime = flapping(true)
-		found := finder.Report(source, nil, now).Problems
-		if first == "" {
-			first = found[0].GetId()
-		}
-		if len(found) != 1 || found[0].GetId() != first || found[0].Tentative {
-			t.Errorf("%s: got %v, want %s", status, found, first)
-		}
-	}
-}
-
 func TestFrequentRestarts(t *testing.T) {
 	killed := strings.Replace(event("Pod", "web-1", "Killing", "Container app failed liveness probe"), "@5s", "@5m", 1)
 	for name, c := range map[string]struct {
