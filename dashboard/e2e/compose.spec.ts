@@ -65,7 +65,7 @@ test('deploys dropped files, and updates the project from its stored input', { t
   await inspect(page, 'compose-empty')
   await drop(page, { 'app.conf': 'first', 'compose.yaml': project(app, service('old')), '.env': 'A=hunter1\r\n' })
   await field(page, 'B').fill('hunter2$#')
-  await expect(field(page, 'A')).toBeHidden()
+  await expect(field(page, 'A')).toHaveValue('hunter1')
   await expectNoLeak()
   await inspect(page, 'compose-full')
   await button(page, 'Review changes').click()

@@ -9,6 +9,7 @@ import {
   field,
   inspect,
   link,
+  pasteVariables,
   reviewAndDeploy,
   watchSecret,
 } from './forms'
@@ -71,8 +72,7 @@ test('adds, syncs, edits, stops and deletes a source over HTTPS', { tag }, async
   // The source keeps its token and its CA.
   await link(page, 'Edit source').click()
   await expect(field(page, 'Token or password')).toHaveValue('')
-  await page.getByText('Compose options').click()
-  await field(page, 'Variables').fill('GREETING=hello')
+  await pasteVariables(page, 'GREETING=hello')
   await reviewAndDeploy(page)
   await expectProjectPage(page, 'shop')
   await expectText(namespace, 'v2 hello')

@@ -36,7 +36,8 @@ test('a Compose project is one application', async ({ page, namespace }) => {
     await expect(page.getByRole('tabpanel')).toContainText('the schema is current')
     await expect(page.getByRole('tabpanel')).not.toContainText('loose')
     await page.getByRole('tab', { name: 'Changes' }).click()
-    await expect(page.getByRole('tabpanel')).toContainText('Created Deployment web')
+    await page.getByText('Deployed revision 1').click()
+    await expect(page.getByText('Created Deployment web')).toBeVisible()
     await expect(page.getByRole('tabpanel')).not.toContainText('loose')
   })
 

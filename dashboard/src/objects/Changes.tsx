@@ -100,8 +100,8 @@ interface ChangeListProps {
   range?: TimeRange
   /** Shows only this many changes. Without it, the user can load more. */
   limit?: number
-  /** Omits Undo. */
-  readOnly?: boolean
+  /** Renders the items of the list, in place of one ChangeItem for each change. */
+  children?(changes: history.Change[]): ReactNode
 }
 
 /** The newest changes of an object, a namespace or the cluster, for a flush Card. */
@@ -112,7 +112,7 @@ export function ChangeList({
   only,
   range,
   limit,
-  readOnly,
+  children,
 }: ChangeListProps) {
   const [size, setSize] = useState(limit ?? 50)
   const query = { namespace, resource: object?.resource, name: object?.name, ...filter }
@@ -130,9 +130,8 @@ export function ChangeList({
             <Empty icon={History} title={filter || only || range ? 'No changes match' : 'No changes recorded'} />
           ) : (
             <ol className="activity" aria-label="Changes">
-              {changes.map((change) => (
-                <ChangeItem key={change.id} change={change} namespace={namespace} readOnly={readOnly} />
-              ))}
+              {children?.(changes) ??
+                changes.map((change) => <ChangeItem key={change.id} change={change} namespace={namespace} />)}
             </ol>
           )}
           {more && !limit && (

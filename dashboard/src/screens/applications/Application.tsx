@@ -1,10 +1,10 @@
-import { Box, SearchX } from 'lucide-react'
+import { Box, Globe, SearchX, Variable } from 'lucide-react'
 import { type ReactNode, useState } from 'react'
 import { Link, Redirect, useParams } from 'wouter'
 import type { ApiError } from '../../api/errors'
 import { query } from '../../api/http'
 import { type Ref, useObject } from '../../api/objects'
-import { detailsLink, logsLink, objectLink, workloadKinds } from '../../lib/links'
+import { configurableResources, configureLink, detailsLink, logsLink, objectLink, workloadKinds } from '../../lib/links'
 import { useParameter } from '../../lib/url'
 import { applicationOf } from '../../objects/application'
 import { ChangeList } from '../../objects/Changes'
@@ -39,6 +39,28 @@ const parents = (namespace: string): [string, string][] => [
   [namespace, `/applications${query({ ns: namespace })}`],
 ]
 
+/** Leads to where the domains and variables are: the workload's form, or the tabs of its project. */
+function SettingsLinks({ app: { ref, workload, service } }: { app: App }) {
+  const project = service?.project
+  if (!project && (applicationOf(workload) || !configurableResources.includes(ref.resource))) return null
+  const link = (tab: string) =>
+    project
+      ? { href: objectLink(project) + query({ tab }) }
+      : { href: configureLink(ref), needs: { verb: 'update', ...ref } }
+  return (
+    <>
+      {!ref.resource.endsWith('.batch') && (
+        <ButtonLink variant="quiet" icon={Globe} {...link('domains')}>
+          Domains
+        </ButtonLink>
+      )}
+      <ButtonLink variant="quiet" icon={Variable} {...link('variables')}>
+        Variables
+      </ButtonLink>
+    </>
+  )
+}
+
 function Overview({ app }: { app: App }) {
   const fallback = useRangeSince(app.workload.metadata?.creationTimestamp, app.kind.endsWith('Job') ? '24h' : '1h')
   const range = useTimeRange(fallback)
@@ -52,7 +74,13 @@ function Overview({ app }: { app: App }) {
       <RolloutCard app={app} />
       <ProblemCard problems={problems} current={app.ref} />
       {app.service && (
-        <Services namespace={app.ref.namespace} services={[app.service]} problems={app.problems} current />
+        <Services
+          namespace={app.ref.namespace}
+          services={[app.service]}
+          problems={app.problems}
+          actions={<SettingsLinks app={app} />}
+          current
+        />
       )}
       <Topology app={app} />
       <Timeline app={app} range={range} picker={<TimeRangePicker fallback={fallback} />} />

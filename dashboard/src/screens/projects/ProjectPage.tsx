@@ -1,5 +1,5 @@
 import { History, SearchX } from 'lucide-react'
-import type { ReactNode } from 'react'
+import { lazy, type ReactNode, Suspense } from 'react'
 import { Link, useParams } from 'wouter'
 import { query } from '../../api/http'
 import type { view } from '../../api/messages'
@@ -10,7 +10,7 @@ import { useParameter } from '../../lib/url'
 import { concerns, ProblemCard } from '../../objects/Problems'
 import { ButtonLink } from '../../ui/Button'
 import { Card, Page, Tabs } from '../../ui/Page'
-import { Empty, Loaded } from '../../ui/States'
+import { Empty, Loaded, Loading } from '../../ui/States'
 import { Status } from '../../ui/Status'
 import { Age } from '../../ui/Time'
 import { applicationTarget } from '../restore/moments'
@@ -27,6 +27,11 @@ import { Commit, Source } from './Source'
 import { stateAbove } from './state'
 import { TargetPicker } from './TargetPicker'
 import './project.css'
+
+const DomainsPanel = lazy(async () => ({ default: (await import('../deploy/project/DomainsPanel')).DomainsPanel }))
+const VariablesPanel = lazy(async () => ({
+  default: (await import('../deploy/project/VariablesPanel')).VariablesPanel,
+}))
 
 function Description({ project: { kind, git, helm, created, ready } }: { project: Project }) {
   return (
@@ -116,6 +121,15 @@ function ProjectRestorePoints({ project }: { project: Project }) {
   )
 }
 
+function settingsTabs(project: Project): [string, string, ReactNode][] {
+  if (!project.exists) return []
+  const deferred = (panel: ReactNode) => <Suspense fallback={<Loading />}>{panel}</Suspense>
+  return [
+    ['domains', 'Domains', deferred(<DomainsPanel project={project} />)],
+    ['variables', 'Variables', deferred(<VariablesPanel project={project} />)],
+  ]
+}
+
 const revisionsTab = (project: Project): [string, string, ReactNode] => [
   'revisions',
   'Revisions',
@@ -159,6 +173,7 @@ export default function ProjectPage() {
           <Tabs
             tabs={[
               ['overview', 'Overview', <Overview key="overview" project={project} problems={problems} />],
+              ...settingsTabs(project),
               ...(kind === 'helm' ? [] : [revisionsTab(project)]),
               ['restore', 'Restore points', <ProjectRestorePoints key="restore" project={project} />],
               ['logs', 'Logs', <ProjectLogs key="logs" project={project} />],

@@ -69,14 +69,24 @@ interface Props {
   /** The number of all services, if the list may omit some. */
   total?: number
   problems: view.Problem[] | undefined
-  /** Set on the page of the only service, which needs no heading and no link. */
+  /** Set on the page of the only service, which needs no link. */
   current?: boolean
+  /** The buttons in the card's header. */
+  actions?: ReactNode
   /** Advice for an application without services. */
   children?: ReactNode
 }
 
 /** One row for each service of an application, with what a user does to it every day. */
-export function Services({ namespace, services: all, total = all.length, problems, current, children }: Props) {
+export function Services({
+  namespace,
+  services: all,
+  total = all.length,
+  problems,
+  current,
+  actions,
+  children,
+}: Props) {
   const services = all.filter((service): service is Service => !!service.object)
   const usageOf = useUsage(services.map(({ object }) => object))
   const nameOf = (service: Service) => serviceName({ namespace }, service)
@@ -92,7 +102,12 @@ export function Services({ namespace, services: all, total = all.length, problem
     return value === undefined ? none : <span className="number">{format(value)}</span>
   }
   return (
-    <Card title={current ? undefined : 'Services'} note={total || ''} flush={services.length > 0}>
+    <Card
+      title={current ? 'Service' : 'Services'}
+      note={(!current && total) || ''}
+      actions={actions}
+      flush={services.length > 0}
+    >
       {services.length === 0 ? (
         <p className="muted">No workloads are deployed, or you may not list them.{children}</p>
       ) : (
