@@ -94,14 +94,14 @@ func newComposeLs() *cobra.Command {
 			}
 			projects = slices.DeleteFunc(projects, func(p compose.ListedProject) bool { return !wanted.MatchString(p.Name) })
 			for _, p := range projects {
-				listing.addRow(p.Name, p.Name, p.Status, p.Namespace, p.Health)
+				listing.addRow(p.Name, p.Name, p.Status, p.Namespace, p.Health, p.Ready)
 			}
 			return listing.print(c, projects)
 		},
 	}
 	c.Flags().BoolVarP(&all, "all", "a", false, "include the containers and projects that have stopped")
 	c.Flags().StringArrayVar(&filters, "filter", nil, "list only the projects that match `name=REGEXP` (repeatable)")
-	listing.add(c, "names of the projects", "NAME", "STATUS", "NAMESPACE", "HEALTH")
+	listing.add(c, "names of the projects", "NAME", "STATUS", "NAMESPACE", "HEALTH", "READY")
 	f.add(c)
 	c.Flags().Lookup("namespace").Usage = "list only the projects in this `NAMESPACE`"
 	return c

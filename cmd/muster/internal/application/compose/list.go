@@ -22,9 +22,9 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// ListedProject is a line of `muster compose ls`. Status has the form "exited(1), running(2)". Health is the project's
-// status in the dashboard.
-type ListedProject struct{ Name, Status, Namespace, Health string }
+// ListedProject is a line of `muster compose ls`. Status has the form "exited(1), running(2)". Health and Ready are the
+// project's status and its ready services, as in the dashboard.
+type ListedProject struct{ Name, Status, Namespace, Health, Ready string }
 
 // Projects returns the projects that have running containers or are unhealthy, or with all, any containers. Without c.Namespace, it
 // searches all namespaces, or that of the kubeconfig's context if the user may not.
@@ -55,8 +55,9 @@ func (c *Client) Projects(ctx context.Context, all bool) ([]ListedProject, error
 			states = append(states, fmt.Sprintf("drifted(%d)", len(drift)))
 		}
 		if len(states) > 0 {
-			listed := ListedProject{Name: one.Project, Status: strings.Join(states, ", "), Namespace: one.Namespace, Health: state.Status}
-			projects = append(projects, listed)
+			projects = append(projects, ListedProject{
+				Name: one.Project, Status: strings.Join(states, ", "), Namespace: one.Namespace, Health: state.Status, Ready: state.Ready,
+			})
 		}
 	}
 	slices.SortStableFunc(projects, func(a, b ListedProject) int { return strings.Compare(a.Name, b.Name) })

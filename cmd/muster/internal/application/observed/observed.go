@@ -19,6 +19,8 @@ const Unknown = "Unknown"
 type State struct {
 	// Status is a word such as Ready, Stopped, Crashing or Exited.
 	Status string `json:"status"`
+	// Ready has the ready services, such as "2/3". It is empty if no service is expected to run.
+	Ready string `json:"ready,omitempty"`
 	// Unhealthy has the workloads that do not work, at most 200.
 	Unhealthy []Workload `json:"unhealthy,omitempty"`
 }
@@ -56,7 +58,7 @@ func read(ctx context.Context, api *sdk.Client, request *viewv1.WatchProjectRequ
 }
 
 func stateOf(response *viewv1.WatchProjectResponse) State {
-	state := State{Status: response.GetStatus()}
+	state := State{Status: response.GetStatus(), Ready: response.GetReady()}
 	for _, service := range response.GetServices() {
 		if service.GetHealth() < viewv1.Health_HEALTH_DEGRADED || service.GetOneOff() {
 			continue

@@ -9,13 +9,13 @@ import (
 )
 
 func TestOnlyFailingServicesAreUnhealthy(t *testing.T) {
-	got := stateOf(&viewv1.WatchProjectResponse{Status: "Exited", Services: []*viewv1.ProjectWorkload{
+	got := stateOf(&viewv1.WatchProjectResponse{Status: "Exited", Ready: "0/2", Services: []*viewv1.ProjectWorkload{
 		{Object: &viewv1.Reference{Name: "db"}, Health: viewv1.Health_HEALTH_FAILING, Status: "Exited"},
 		{Object: &viewv1.Reference{Name: "run"}, Health: viewv1.Health_HEALTH_FAILING, OneOff: true},
 		{Object: &viewv1.Reference{Name: "web"}, Health: viewv1.Health_HEALTH_PROGRESSING},
 		{Object: &viewv1.Reference{Name: "task"}, Health: viewv1.Health_HEALTH_INACTIVE},
 	}})
-	want := State{Status: "Exited", Unhealthy: []Workload{{Name: "db", Status: "Exited"}}}
+	want := State{Status: "Exited", Ready: "0/2", Unhealthy: []Workload{{Name: "db", Status: "Exited"}}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
