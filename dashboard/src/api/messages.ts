@@ -629,6 +629,8 @@ export declare namespace project {
     logLines: string[]
     previousRuns: boolean
     actions: view.Action[]
+    details: string[]
+    unchanged: boolean
   }
   type GetInputRequest = {
     kind: project.Kind

@@ -163,6 +163,8 @@ func (a Action) onObject() string {
 		return t.inNamespace("kubectl get %s", plural)
 	case a.Kind == Logs && a.Part != "":
 		return CommandLine("muster logs %s -n %s -c %s --tail 50", t.Name, t.Namespace, a.Part)
+	case a.Kind == Explain && strings.HasSuffix(t.Resource, ".apps"):
+		return t.Command("muster rollout status")
 	case a.Kind == Promote && t.Namespace == "":
 		return CommandLine("muster volume promote pv/%s", t.Name)
 	}

@@ -3,6 +3,7 @@ package podstate
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -171,4 +172,24 @@ func NodeLost(pod *corev1.Pod) bool {
 func MarkedLost(pod *corev1.Pod) bool {
 	ready := Condition(pod, corev1.PodReady)
 	return ready != nil && ready.Status != corev1.ConditionTrue && ready.Reason == string(NodeNotReady)
+}
+
+// RunTime returns how long a container ran, or 0 if it never started.
+func RunTime(exit *corev1.ContainerStateTerminated) time.Duration {
+	if exit.StartedAt.Unix() <= 0 {
+		return 0
+	}
+	return max(exit.FinishedAt.Sub(exit.StartedAt.Time), 0)
+}
+
+// SpecOf returns the spec of a pod's container or init container. The spec is empty if the pod has no such container.
+func SpecOf(pod *corev1.Pod, name string) (spec *corev1.Container, init bool) {
+	for i, list := range [][]corev1.Container{pod.Spec.Containers, pod.Spec.InitContainers} {
+		for j := range list {
+			if list[j].Name == name {
+				return &list[j], i == 1
+			}
+		}
+	}
+	return &corev1.Container{}, false
 }

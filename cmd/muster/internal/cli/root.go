@@ -19,7 +19,9 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/pod/podexec"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/notify"
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/process/logging"
+	"github.com/musterhq/muster/internal/text/printable"
 	"github.com/musterhq/muster/internal/version"
 )
 
@@ -53,6 +55,9 @@ func Main(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 		return int(status)
 	}
 	_, _ = fmt.Fprintf(logging.AtLevel(stderr, slog.LevelError), "muster: %s\n", grpccall.Simplify(err.Error()))
+	for _, line := range advice.FailureOf(err).Lines() {
+		_, _ = fmt.Fprintln(stderr, printable.Escape(line))
+	}
 	notify.Failed(grpccall.Simplify(err.Error()))
 	if cmdline.IsUsage(err) {
 		if command.Name() == "help" { // the requested help topic does not exist

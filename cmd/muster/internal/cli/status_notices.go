@@ -36,12 +36,21 @@ func describeNotices(notices []*viewv1.Problem) string {
 		line("NOTICE    %s", title)
 		line("          %s", n.GetExplanation())
 		line("          Next: %s", n.GetNextStep())
-		if n.GetCommand() != "" {
-			line("          $ %s", n.GetCommand())
+		for _, command := range commandsOf(n) {
+			line("          $ %s", command)
 		}
 		line("          To hide this notice: muster status --dismiss %s", n.GetId())
 	}
 	return text.String()
+}
+
+// commandsOf returns the commands of a problem's actions. An older server sends only one command.
+func commandsOf(p *viewv1.Problem) []string {
+	commands := []string{p.GetCommand()}
+	for _, action := range p.GetActions() {
+		commands = append(commands, action.GetCommand())
+	}
+	return slices.Compact(slices.DeleteFunc(commands, func(command string) bool { return command == "" }))
 }
 
 // dismissNotice adds the silence that hides a notice.

@@ -1677,7 +1677,11 @@ type Failure struct {
 	// previous_runs is set if the service's previous revision was seen running after the failure.
 	PreviousRuns bool `protobuf:"varint,6,opt,name=previous_runs,json=previousRuns,proto3" json:"previous_runs,omitempty"`
 	// actions perform the next step, best first.
-	Actions       []*v11.Action `protobuf:"bytes,7,rep,name=actions,proto3" json:"actions,omitempty"`
+	Actions []*v11.Action `protobuf:"bytes,7,rep,name=actions,proto3" json:"actions,omitempty"`
+	// details are the other errors, such as the services that were not updated.
+	Details []string `protobuf:"bytes,8,rep,name=details,proto3" json:"details,omitempty"`
+	// unchanged is set if the workflow is known to have changed nothing.
+	Unchanged     bool `protobuf:"varint,9,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1759,6 +1763,20 @@ func (x *Failure) GetActions() []*v11.Action {
 		return x.Actions
 	}
 	return nil
+}
+
+func (x *Failure) GetDetails() []string {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
+func (x *Failure) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
 }
 
 // Restore describes a restore.
@@ -2483,7 +2501,7 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\thost_keys\x18\r \x03(\v2\x1a.muster.project.v1.HostKeyR\bhostKeys\x12\x1a\n" +
 	"\bdeployed\x18\x0e \x01(\bR\bdeployed\x124\n" +
 	"\arestore\x18\x0f \x01(\v2\x1a.muster.project.v1.RestoreR\arestore\x124\n" +
-	"\afailure\x18\x10 \x01(\v2\x1a.muster.project.v1.FailureR\afailure\"\xec\x01\n" +
+	"\afailure\x18\x10 \x01(\v2\x1a.muster.project.v1.FailureR\afailure\"\xa4\x02\n" +
 	"\aFailure\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12 \n" +
@@ -2491,7 +2509,9 @@ const file_muster_project_v1_project_proto_rawDesc = "" +
 	"\tnext_step\x18\x04 \x01(\tR\bnextStep\x12\x1b\n" +
 	"\tlog_lines\x18\x05 \x03(\tR\blogLines\x12#\n" +
 	"\rprevious_runs\x18\x06 \x01(\bR\fpreviousRuns\x120\n" +
-	"\aactions\x18\a \x03(\v2\x16.muster.view.v1.ActionR\aactions\"\xaa\x01\n" +
+	"\aactions\x18\a \x03(\v2\x16.muster.view.v1.ActionR\aactions\x12\x18\n" +
+	"\adetails\x18\b \x03(\tR\adetails\x12\x1c\n" +
+	"\tunchanged\x18\t \x01(\bR\tunchanged\"\xaa\x01\n" +
 	"\aRestore\x122\n" +
 	"\x06moment\x18\x01 \x01(\v2\x1a.muster.recovery.v1.MomentR\x06moment\x12\x14\n" +
 	"\x05steps\x18\x02 \x03(\tR\x05steps\x12\x1a\n" +

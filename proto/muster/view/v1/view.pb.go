@@ -99,7 +99,7 @@ const (
 	ActionKind_ACTION_KIND_UNSPECIFIED ActionKind = 0
 	// ACTION_KIND_OPEN shows an object or a project, or the objects of a resource if the target has no name.
 	ActionKind_ACTION_KIND_OPEN ActionKind = 1
-	// ACTION_KIND_EXPLAIN diagnoses a pod, a Service or a route.
+	// ACTION_KIND_EXPLAIN diagnoses a pod, a Service, a route, or the rollout of a workload.
 	ActionKind_ACTION_KIND_EXPLAIN ActionKind = 2
 	// ACTION_KIND_LOGS shows the logs of a pod or a workload. The part is a container.
 	ActionKind_ACTION_KIND_LOGS ActionKind = 3

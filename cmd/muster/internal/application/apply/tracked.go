@@ -71,7 +71,11 @@ func (cfg Config) applyTracked(ctx context.Context, given, manifests []manifest.
 	cfg.captureData(ctx, manifests)
 	err = cfg.recordAndApply(ctx, manifests, declared, predecessors)
 	if err := cfg.finishRevision(ctx, declared, err); err != nil {
-		return fmt.Errorf("%w%s", err, serviceHint(obsolete))
+		err = fmt.Errorf("%w%s", err, serviceHint(obsolete))
+		if cfg.Atomic { // It has undone the changes.
+			return err
+		}
+		return cfg.claim().OfferRollback(err)
 	}
 	return nil
 }

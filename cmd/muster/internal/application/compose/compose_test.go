@@ -59,12 +59,12 @@ func TestFailures(t *testing.T) {
 		db, condition, want string
 		within              time.Duration
 	}{
-		{"image: unhealthy", "healthy", "unhealthy: refused\n    | last words\nnot started or updated: web", 6},
-		{"image: fails", "completed_successfully", "exited with code 3\n    | last words", 6},
+		{"image: unhealthy", "healthy", "Container db runs, but fails its health check: refused.\n    | last words\nnot started or updated: web", 6},
+		{"image: fails", "completed_successfully", "Container db exited with code 3 right after it started.\n    | last words", 6},
 		{"image: succeeds, restart: 'no'", "healthy", "has no health check", 1},
-		{"image: crashes", "started", "exited with code 2", 2},
-		{"image: crashes, restart: always", "started", "exited with code 2", 17},
-		{"image: missing", "started", "cannot pull its image", 1},
+		{"image: crashes", "started", "Container db exited with code 2", 2},
+		{"image: crashes, restart: always", "started", "Container db exited with code 2", 17},
+		{"image: missing", "started", "Pulling image missing failed", 1},
 		{"image: forbidden", "started", "cannot run on node : forbidden sysctl", 3},
 		{"image: huge", "started", "cannot be scheduled: Insufficient memory", 11},
 		{"image: starting", "healthy", "is running, but not healthy yet\n    | last words", 21},

@@ -134,7 +134,7 @@ func (c *Client) awaitCopyPod(ctx context.Context, v *watched.View, created *cor
 			state = verdict.OfFailure(pod, f, false)
 		}
 		if timer.Expired(state.Fault, time.Now()) {
-			return false, errors.New(state.Fault.Text)
+			return false, errors.New(state.Fault.Why.Explanation)
 		}
 		return false, nil
 	})

@@ -64,7 +64,7 @@ func TestImageThatCannotBePulledChangesNothing(t *testing.T) {
 		const file = "services: {db: {image: %s}, web: {image: runs, environment: {A: %[1]s}}}"
 		c.must(c.up(fmt.Sprintf(file, "runs"), options{}))
 		c.expect("+db +web")
-		c.fails(c.up(fmt.Sprintf(file, "missing"), options{}), "nothing was changed", "service db: cannot pull its image")
+		c.fails(c.up(fmt.Sprintf(file, "missing"), options{}), "nothing was changed", "service db: Pulling image missing failed")
 		c.expect("")
 		if pods := names[*corev1.Pod](c); len(pods) != 2 {
 			c.Errorf("pods: %q", pods)

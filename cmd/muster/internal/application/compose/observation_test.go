@@ -21,7 +21,7 @@ func TestCommitObservesAServiceWithData(t *testing.T) {
 		const file = "services: {db: {image: %s, restart: always, volumes: [/d]}, z: {image: runs}, %s}"
 		c.push(fmt.Sprintf(file, "runs", "old: {image: runs}"))
 		_, err := c.commit(fmt.Sprintf(file, "flaps", "")).Deploy(c.Context(), c.source())
-		c.fails(err, "service db: exited with code 2, keeps exiting, and was not rolled back")
+		c.fails(err, "service db: Container db exited with code 2", "It keeps exiting, and was not rolled back.")
 		c.equal(names[*appsv1.Deployment](c), "db old z")
 		c.push(fmt.Sprintf(file, "recovers", ""))
 		c.equal(names[*appsv1.Deployment](c), "db z")

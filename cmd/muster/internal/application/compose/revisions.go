@@ -230,7 +230,7 @@ func (d *deployment) finishRevision(ctx context.Context, failure error) error {
 		_ = d.claim.Finish(ctx, revision.ErrMayRecover, isDeclared) // The command itself has succeeded.
 		return nil
 	}
-	return d.claim.Finish(ctx, failure, isDeclared)
+	return d.claim.OfferRollback(d.claim.Finish(ctx, failure, isDeclared))
 }
 
 // leavesFailure reports whether an `up` that does not wait for all services leaves a service broken. A rollback must not

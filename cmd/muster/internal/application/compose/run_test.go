@@ -43,7 +43,7 @@ func TestRunStartsOnlyDependencies(t *testing.T) {
   db: {image: healthy}
   web: {image: app, restart: always, scale: 2, depends_on: {db: {condition: service_healthy}}}
   unsupported: {image: app, cpuset: "0"}`
-		c.fails(c.runOnce(strings.Replace(text, "image: healthy", "image: unhealthy", 1), "web", compose.RunOptions{}), "unhealthy")
+		c.fails(c.runOnce(strings.Replace(text, "image: healthy", "image: unhealthy", 1), "web", compose.RunOptions{}), "fails its health check")
 		c.expect("+db")
 		c.must(c.runOnce(text, "web", compose.RunOptions{AutoRemove: true}))
 		c.equal(names[*appsv1.Deployment](c), "db")
@@ -100,7 +100,7 @@ func TestRunGivesADatabaseOneWriter(t *testing.T) {
 
 func TestRunRemovesAContainerThatCannotStart(t *testing.T) {
 	simulate(t, func(c *cluster) {
-		c.fails(c.runOnce(`services: {web: {image: missing}}`, "web", compose.RunOptions{}), "cannot pull")
+		c.fails(c.runOnce(`services: {web: {image: missing}}`, "web", compose.RunOptions{}), "Pulling image missing failed")
 		c.equal(names[*batchv1.Job](c), "")
 	})
 }

@@ -60,7 +60,7 @@ func TestNodeResolvesTheTagsOfATenant(t *testing.T) {
 			pod := list[*appsv1.Deployment](c.Context(), c)[0].Spec.Template.Spec
 			c.equal([]string{pod.Containers[0].Image}, "app@"+currentDigest)
 
-			c.fails(errorOf(c.tenant().Up(c.Context(), *c.load("services: {web: {image: missing}}"), options{Pull: true})), "cannot pull")
+			c.fails(errorOf(c.tenant().Up(c.Context(), *c.load("services: {web: {image: missing}}"), options{Pull: true})), "Pulling image missing failed")
 			c.outdated.Store(true)
 			c.fails(errorOf(c.tenant().Up(c.Context(), *c.load(text), options{Pull: true})), "upgrade the node", "ClusterRole")
 		})

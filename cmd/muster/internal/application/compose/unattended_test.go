@@ -97,7 +97,7 @@ func TestOrphanOutlivesItsSuccessorsStartUnlessTheyShareData(t *testing.T) {
 		c.push(fmt.Sprintf(file, "pg", "web", "runs"))
 		c.expect("-db +pg")
 		_, err := c.commit(fmt.Sprintf(file, "pg", "www", "unhealthy")).Deploy(c.Context(), c.source())
-		c.fails(err, "unhealthy")
+		c.fails(err, "fails its health check")
 		c.expect("+www")
 		c.push(fmt.Sprintf(file, "pg", "www", "runs"))
 		c.expect("+www -www -web")

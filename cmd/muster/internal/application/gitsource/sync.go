@@ -26,7 +26,7 @@ func (c *Client) Sync(ctx context.Context, name string, o SyncOptions) error {
 	case err != nil:
 		return err
 	case s.requests.Suspended:
-		return s.errSuspended()
+		return c.errSuspended(s)
 	case s.runner == runnerAbsent:
 		return s.errNotRunning()
 	}
@@ -60,12 +60,12 @@ func (c *Client) warnOfRunner(s *Source) {
 func (c *Client) sourceError(ctx context.Context, s *Source) error {
 	switch {
 	case s.Status.Suspended:
-		return s.errSuspended()
+		return c.errSuspended(s)
 	case s.Status.Failure == nil:
 		return nil
 	}
 	s.DeployKey = c.deployKey(ctx, s.ID)
-	return errors.New(printable(s.describeFailure()))
+	return c.explain(errors.New(printable(s.describeFailure())), s.failure(s.Status.Failure))
 }
 
 // reportResult tells the targets that this request has deployed from those that the runner has skipped.
@@ -73,7 +73,7 @@ func (c *Client) reportResult(ctx context.Context, before, s *Source) error {
 	if s.isBlocked() {
 		return c.sourceError(ctx, s)
 	}
-	var failures []string
+	var failures, failed []string
 	skipped := 0
 	for _, path := range s.targetPaths() {
 		target := s.Status.Targets[path]
@@ -82,6 +82,7 @@ func (c *Client) reportResult(ctx context.Context, before, s *Source) error {
 		switch {
 		case target.HasFailed():
 			failures = append(failures, describeTargetFailure(path, target))
+			failed = append(failed, path)
 		case hasVanished(target):
 			continue
 		case isDeployed(old) && old.Digest == target.Digest && old.Since.Equal(target.Since) && !wasForced:
@@ -97,7 +98,7 @@ func (c *Client) reportResult(ctx context.Context, before, s *Source) error {
 	c.warnOfHeld(s)
 	if len(failures) > 0 {
 		text := fmt.Sprintf("commit %s has %s:\n%s", s.describeCommit(), quantity(len(failures), "failed target"), strings.Join(failures, "\n"))
-		return errors.Join(c.sourceError(ctx, s), errors.New(printable(text)))
+		return errors.Join(c.sourceError(ctx, s), c.explain(errors.New(printable(text)), s.failureOfTargets(failed)))
 	}
 	if err := c.sourceError(ctx, s); err != nil {
 		return err

@@ -72,10 +72,13 @@ func Run(ctx context.Context, config Config, request *projectv1.Task) error {
 	default:
 		err = t.actOnCompose(ctx, request.Act)
 	}
-	t.send(&projectv1.Event{Result: t.result})
 	if errors.Is(err, errUnconfirmed) || errors.Is(err, restore.ErrChoose) || errors.Is(err, gitsource.ErrHostKeysOffered) {
-		return nil
+		err = nil
 	}
+	if err != nil {
+		t.result.Failure = t.failureOf(err, request)
+	}
+	t.send(&projectv1.Event{Result: t.result})
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/application"
 )
 
@@ -101,6 +102,19 @@ func (c *Claim) Finish(ctx context.Context, failure error, isDeclared func(appli
 		return failure
 	}
 	return err
+}
+
+// OfferRollback adds a rollback to the error of a finished deployment, if its revision has failed and an earlier one has succeeded.
+func (c *Claim) OfferRollback(failure error) error {
+	if c == nil || failure == nil {
+		return failure
+	}
+	record := c.store.Record()
+	action, isPossible := advice.RollBackOf(c.store.ID, &record)
+	if !isPossible || record.Number() != c.Number || record.Newest().Outcome != application.Failed {
+		return failure
+	}
+	return advice.Offer(failure, action)
 }
 
 func (c *Claim) update(ctx context.Context, change func(*application.Record)) error {

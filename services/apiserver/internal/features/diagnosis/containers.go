@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
@@ -62,7 +63,7 @@ func (s *podRules) mayHaveRecovered(c *corev1.ContainerStatus, exit *corev1.Cont
 	}
 	started := c.State.Running.StartedAt.Time
 	lacksBackoff := c.RestartCount >= manyRestarts && started.Sub(exit.FinishedAt.Time) < minBackoff
-	if lacksBackoff && health.RunTime(exit) < grace && !s.past(started, health.RunTime(exit)) {
+	if lacksBackoff && podstate.RunTime(exit) < grace && !s.past(started, podstate.RunTime(exit)) {
 		return false
 	}
 	return c.Ready || !s.past(started, grace)
@@ -70,94 +71,28 @@ func (s *podRules) mayHaveRecovered(c *corev1.ContainerStatus, exit *corev1.Cont
 
 // crashingSince returns the pod's creation if the restarts account for its whole life.
 func crashingSince(pod *corev1.Pod, c *corev1.ContainerStatus, exit *corev1.ContainerStateTerminated) time.Time {
-	if exit.FinishedAt.Sub(pod.CreationTimestamp.Time)/time.Duration(c.RestartCount+1) < maxBackoff+health.RunTime(exit)+grace {
+	if exit.FinishedAt.Sub(pod.CreationTimestamp.Time)/time.Duration(c.RestartCount+1) < maxBackoff+podstate.RunTime(exit)+grace {
 		return pod.CreationTimestamp.Time
 	}
 	return earliest(exit.FinishedAt.Time, condition(pod, corev1.PodReady).LastTransitionTime.Time)
 }
 
-func specOf(pod *corev1.Pod, name string) (spec *corev1.Container, init bool) {
-	for i, list := range [][]corev1.Container{pod.Spec.Containers, pod.Spec.InitContainers} {
-		for j := range list {
-			if list[j].Name == name {
-				return &list[j], i == 1
-			}
-		}
-	}
-	return &corev1.Container{}, false
+func specOf(pod *corev1.Pod, name string) (*corev1.Container, bool) {
+	return podstate.SpecOf(pod, name)
 }
 
-// label returns "Container NAME" or "Init container NAME".
-func label(pod *corev1.Pod, name string) string {
-	if _, init := specOf(pod, name); init {
-		return "Init container " + name
-	}
-	return "Container " + name
-}
+func label(pod *corev1.Pod, name string) string { return advice.Container(pod, name) }
 
-// exited describes how a container ended, without a full stop.
 func exited(pod *corev1.Pod, name string, exit *corev1.ContainerStateTerminated) string {
-	who := label(pod, name)
-	switch exit.Reason {
-	case "OOMKilled":
-		if exit.ExitCode != 0 && exit.ExitCode != 137 {
-			return fmt.Sprintf("%s exited with code %d, after a process in it was killed %s", who, exit.ExitCode, forMemory(pod, name))
-		}
-		return who + " was killed " + forMemory(pod, name)
-	case "StartError", "ContainerCannotRun":
-		return who + " could not start"
-	}
-	meaning := map[int32]string{126: " (not executable)", 127: " (command not found)", 134: " (SIGABRT)", 137: " (SIGKILL)", 139: " (SIGSEGV)", 143: " (SIGTERM)"}
-	text := fmt.Sprintf("%s exited with code %d%s", who, exit.ExitCode, meaning[exit.ExitCode])
-	if health.RunTime(exit) < 2*time.Second {
-		return text + " right after it started"
-	}
-	return fmt.Sprintf("%s after %s", text, health.RunTime(exit).Round(time.Second))
+	return advice.Exited(pod, name, exit)
 }
 
-// memoryLimit names the limit of a container, or returns "".
-func memoryLimit(pod *corev1.Pod, container string) string {
-	spec, _ := specOf(pod, container)
-	if limit := spec.Resources.Limits.Memory(); !limit.IsZero() {
-		return "a memory limit of " + limit.String()
-	}
-	if all := pod.Spec.Resources; all != nil && !all.Limits.Memory().IsZero() {
-		return "the pod's memory limit of " + all.Limits.Memory().String()
-	}
-	return ""
-}
-
-// forMemory says why the kernel has killed a process of a container. It does not blame the limit, because the status and
-// the metrics are the same if the node has run out of memory first.
-func forMemory(pod *corev1.Pod, container string) string {
-	if limit := memoryLimit(pod, container); limit != "" {
-		return "for lack of memory, with " + limit
-	}
-	return "without a memory limit, when its node ran out of memory"
-}
-
-// memoryAdvice returns the next step after an OOM kill.
-func memoryAdvice(pod *corev1.Pod, container string) string {
-	if memoryLimit(pod, container) == "" {
-		return "Set a memory request that covers the application's use, and free memory on node " + pod.Spec.NodeName + "."
-	}
-	return "If the container's memory use reaches its limit, raise the limit and the request. Otherwise node " + pod.Spec.NodeName +
-		" ran out of memory: raise the request, or move pods to other nodes."
-}
-
-// lastWords returns the last line of a container's termination message, as a sentence to append.
-func lastWords(exit *corev1.ContainerStateTerminated) string {
-	message := strings.TrimSpace(exit.Message)
-	if message == "" {
-		return ""
-	}
-	return " Its last message was: " + quote(message[strings.LastIndexByte(message, '\n')+1:])
-}
+func lastWords(exit *corev1.ContainerStateTerminated) string { return advice.LastWords(exit) }
 
 // failure explains a pod in the phase Failed.
 func failure(pod *corev1.Pod) string {
 	if f := podstate.FailureOf(pod); f.Exit != nil && pod.Status.Message == "" {
-		return exited(pod, f.Container.Name, f.Exit) + "." + lastWords(f.Exit)
+		return advice.OfExit(pod, f.Container.Name, f.Exit).Explanation
 	}
 	return sentence(pod.Status.Message)
 }
@@ -172,25 +107,25 @@ func failureLog(pod *corev1.Pod) *Log {
 
 func (s *podRules) crash(p *podGroup) *problem {
 	c, exit := p.container, podstate.LastExit(p.container)
-	out := &problem{cause: finding.CrashLoop, title: p.workload.name + " keeps crashing",
-		explanation: fmt.Sprintf("%s, and has been restarted %s.%s", exited(p.pod, c.Name, exit), count(int(c.RestartCount), "time"), lastWords(exit)),
-		next:        "Read the logs of the last run.", command: containerLogs(p.pod, c.Name), log: logOfExit(p.pod, c)}
+	why := advice.OfExit(p.pod, c.Name, exit)
+	out := &problem{cause: why.Code, title: p.workload.name + " keeps crashing",
+		explanation: fmt.Sprintf("%s, and has been restarted %s.%s", advice.Exited(p.pod, c.Name, exit), count(int(c.RestartCount), "time"), advice.LastWords(exit)),
+		next:        why.Next, command: containerLogs(p.pod, c.Name), log: logOfExit(p.pod, c)}
 	switch probe := s.killingProbe(p.pod, c.Name, exit); {
-	case podstate.CauseOfExit(exit) == podstate.OutOfMemory:
-		out.cause = finding.OutOfMemory
+	case why.Code == finding.OutOfMemory:
 		out.title = p.workload.name + " runs out of memory"
-		out.next, out.command = memoryAdvice(p.pod, c.Name), p.workload.edit()
-	case exit.Reason == "StartError" || exit.Reason == "ContainerCannotRun":
-		_, why, _ := strings.Cut(exit.Message, "unable to start container process: ") // The prefix only names the runtime's layers.
-		why = strings.TrimSuffix(cmp.Or(why, exit.Message), ": unknown")
-		out.title, out.explanation = p.workload.name+" cannot start", label(p.pod, c.Name)+" could not start: "+quote(why)
-		out.next, out.command, out.log = "Correct the container's command, image or mounts.", p.workload.edit(), nil
+		out.command = p.workload.edit()
+	case advice.NeverStarted(exit):
+		out.title = p.workload.name + " cannot start"
+		out.explanation = why.Explanation
+		out.command = p.workload.edit()
+		out.log = nil
 	case probe != "":
-		why := cmp.Or(s.probeFailure(p.pod, probe, exit.StartedAt.Time), quote(""))
+		result := cmp.Or(s.probeFailure(p.pod, probe, exit.StartedAt.Time), quote(""))
 		out.cause = finding.ProbeFailed
 		out.title = fmt.Sprintf("%s fails its %s probe", p.workload.name, strings.ToLower(probe))
 		out.explanation = fmt.Sprintf("%s has been restarted %s. Its node last stopped it because the probe fails: %s",
-			label(p.pod, c.Name), count(int(c.RestartCount), "time"), why)
+			advice.Container(p.pod, c.Name), count(int(c.RestartCount), "time"), result)
 		out.next = "Check the probe's port and path, and give a slow application more time with a startup probe."
 		s.addThrottling(out, p, probe)
 	case s.stoppedByHook(p.pod, c.Name, exit):
@@ -217,7 +152,7 @@ func (s *podRules) kills() {
 		}
 		w := s.workloadOf(pod)
 		text := fmt.Sprintf("Container %s of pod %s keeps running, but the kernel killed a process in it %s.",
-			kill.Container, pod.Name, forMemory(pod, kill.Container))
+			kill.Container, pod.Name, advice.ForMemory(pod, kill.Container))
 		if known := s.blamed[pods.of(pod)]; known != nil {
 			if known.cause != finding.OutOfMemory {
 				known.note("memory", text)
@@ -225,7 +160,7 @@ func (s *podRules) kills() {
 			continue
 		}
 		p := s.report(&problem{id: w.id(crashing), cause: finding.OutOfMemory, subject: w, since: kill.At, title: w.name + " runs out of memory",
-			explanation: text, next: memoryAdvice(pod, kill.Container), command: w.edit(), log: logOfRun(pod, kill.Container)})
+			explanation: text, next: advice.MoreMemory(pod, kill.Container), command: w.edit(), log: logOfRun(pod, kill.Container)})
 		s.blame(p, pods.of(pod))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/cronschedule"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/message/cause"
@@ -140,7 +141,7 @@ func (r *cronRuns) deletedRun() {
 		title:       "The last run of " + r.cron.Name + " failed",
 		explanation: "The run has not succeeded, and its Job has been deleted.",
 		next:        "Read the logs. The problem ends with the next successful run.",
-		command:     logs(r.subject),
+		command:     runLogs(r.subject),
 	}
 	if !running {
 		p.log = r.archivedLog(r.subject, scheduled)
@@ -224,7 +225,7 @@ func (r *cronRuns) hungRun() *problem {
 			title:       "A run of " + r.cron.Name + " does not finish",
 			explanation: fmt.Sprintf("Job %s has been active for more than %s.", job.Name, duration.HumanDuration(limit)),
 			next:        "Read the logs, and delete the Job if it hangs. Set activeDeadlineSeconds in the Job template to limit later runs.",
-			command:     logs(jobs.of(job)),
+			command:     logs(jobs.of(job)).or(jobs.of(job).action(advice.Delete, "delete")),
 			log:         log,
 			affected:    with(nil, jobs.of(job)),
 		}
@@ -299,7 +300,7 @@ func (r *cronRuns) unfinishedRuns() *problem {
 		title:       "The runs of " + r.cron.Name + " do not succeed",
 		explanation: "Several runs in a row have ended without a success, and their Jobs have been deleted.",
 		next:        "Read the logs. The problem ends with the next successful run.",
-		command:     logs(r.subject),
+		command:     runLogs(r.subject),
 		log:         r.archivedLog(r.subject, first),
 	}
 	if replaces {

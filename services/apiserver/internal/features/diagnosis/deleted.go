@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
@@ -125,5 +126,5 @@ func (s *volumeRules) deletedVolumes() {
 }
 
 func retain(volume string) command {
-	return ref{kind: volumes, name: volume}.needs("patch", commandLine(volumebinding.RetainCommand("%s"), volume))
+	return ref{kind: volumes, name: volume}.action(advice.Retain, "patch")
 }

@@ -8,7 +8,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/composemeta"
+	"github.com/musterhq/muster/internal/model/composerole"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -222,12 +224,11 @@ func stoppedProvider(t *podTemplate) *problem {
 		title:       w.name + " is stopped, but is still needed",
 		explanation: fmt.Sprintf("%s %s is scaled to zero.", w.kind.name, w.name),
 		next:        "Start " + w.name + ", or stop its dependents too.",
-		command:     w.needs("patch", w.command("kubectl scale --replicas=1")),
+		command:     w.action(advice.Start, "patch"),
 	}
 	if composemeta.Stopped(t.workload) {
-		project := t.workload.GetLabels()[composemeta.ProjectLabel]
 		p.explanation = "A user has stopped the service."
-		p.command = w.needs("patch", commandLine("muster compose -p %s -n %s start", project, w.namespace))
+		p.command = onService(advice.Start, w, t.workload, composerole.FirstService(t.workload))
 	}
 	return p
 }

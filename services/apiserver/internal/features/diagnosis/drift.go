@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/gitstatus"
@@ -116,7 +117,7 @@ func (s *driftRules) repair(d Drift) (next string, c command) {
 	for _, difference := range d.Differences {
 		if claim := difference.ref(); difference.Missing && claim.kind == claims {
 			const first = "First restore the PVC, because a deployment creates an empty volume. "
-			return first + next, claims.in(claim.namespace).needs("create", commandLine("muster restore %s -n %s", "pvc/"+claim.name, claim.namespace))
+			return first + next, claims.in(claim.namespace).permits("create", advice.Action{Kind: advice.Restore, Target: claim.target()})
 		}
 	}
 	return next, c
@@ -124,19 +125,21 @@ func (s *driftRules) repair(d Drift) (next string, c command) {
 
 func (s *driftRules) redeploy(d Drift) (next string, c command) {
 	owner := d.Owner
-	settings := ref{configMaps, owner.Namespace, gitstatus.Name(owner.Source)}
+	source := advice.GitSource(owner.Namespace, owner.Source)
 	switch {
 	case d.Overruled:
-		return "To keep the user's revision, commit it to the repository. To deploy the commit again, run `muster git sync --force`.",
-			settings.needs("patch", commandLine("muster git status %s -n %s", owner.Source, owner.Namespace))
+		return "To keep the user's revision, commit it to the repository. To deploy the commit again, force a sync.",
+			permitted(advice.Action{Kind: advice.Open, Target: source}, advice.Action{Kind: advice.ForceSync, Target: source})
 	case s.hasSource(d):
-		return "To deploy the commit again, run `muster git sync`. To keep the change, commit it to the repository.",
-			settings.needs("patch", commandLine("muster git sync %s -n %s", owner.Source, owner.Namespace))
+		return "To deploy the commit again, sync the source. To keep the change, commit it to the repository.",
+			permitted(advice.Action{Kind: advice.Sync, Target: source})
 	case d.Kind == application.Manifests:
 		return "Apply the manifests again with `muster apply --prune " + d.Name + "`. To keep the change, make it in the manifests first. " +
 			"If you have removed the application, delete the ConfigMap and the Secret " + d.RecordName() + ".", command{}
 	case owner.Client == application.Dashboard:
-		return "Choose Update on the project's page in the dashboard. To keep the change, make it in the Compose file there.", command{}
+		update := advice.Action{Kind: advice.Edit, Target: advice.ComposeProject(d.Namespace, d.Name)}
+		return "Update the project in the dashboard, which deploys its file again. To keep the change, make it in the Compose file there.",
+			secrets.in(d.Namespace).permits("get", update)
 	}
 	return "Run `muster compose up` in the project's directory. To keep the change, make it in the Compose file first. " +
 		"To remove the project, run `muster compose down`.", command{}

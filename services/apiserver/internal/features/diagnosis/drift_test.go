@@ -52,7 +52,7 @@ func TestDrift(t *testing.T) {
 		"manifests":         {application.Manifests, cli, differences{noService}, nil, "DEGRADED Drift …Application blog", "muster apply --prune blog"},
 		"removed manifests": {application.Manifests, git, differences{gone}, nil, "FAILING Drift", "the Secret muster-application.manifests.blog"},
 		"Git": {application.Manifests, git, differences{gone}, list{runner},
-			"FAILING Drift …Target apps of Git source site … | muster git sync site -n shop", "muster git sync"},
+			"FAILING Drift …Target apps of Git source site … | muster git sync site -n shop", "sync the source"},
 		"removed source": {application.Compose, git, differences{gone}, nil, "FAILING Drift", "muster compose up"},
 		"data first": {application.Compose, git, differences{gone, noClaim}, list{runner},
 			"FAILING Drift … | muster restore pvc/data -n shop", "empty volume"},

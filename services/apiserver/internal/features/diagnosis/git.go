@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 )
@@ -68,7 +69,7 @@ func (g gitSource) problem(cause finding.Code, predicate string) *problem {
 		subject: g.statusRef(),
 		risk:    true,
 		title:   "Git source " + g.name + " " + predicate,
-		command: g.statusRef().needs("get", commandLine("muster git status %s -n %s", g.name, g.runner.Namespace)),
+		command: g.statusRef().permits("get", advice.Action{Kind: advice.Open, Target: g.target()}),
 	}
 }
 
@@ -90,12 +91,12 @@ func (s *gitRules) staleRunner(g gitSource, status *corev1.ConfigMap) {
 	p := g.problem(finding.GitRunnerStale, "has stopped deploying")
 	p.since = last
 	p.explanation = "Its runner no longer updates the status, so new commits are not deployed."
-	p.next = "Read the runner's log, and delete its pod if it hangs."
-	p.command = logs(runner)
+	p.next = "Read the runner's log, and restart the runner if it hangs."
+	p.command = logs(runner).or(runner.action(advice.Restart, "patch"))
 	if stopped {
 		p.explanation = "Its runner has 0 replicas, so new commits are not deployed."
 		p.next = "After a restore or an undo, first check that the volumes have their data. Then start the runner."
-		p.command = runner.needs("patch", runner.command("kubectl scale --replicas=1"))
+		p.command = runner.action(advice.Start, "patch")
 	}
 	s.report(p)
 }
@@ -126,7 +127,7 @@ func (s *gitRules) failedSource(g gitSource) {
 	}
 	p.since = g.Failure.Since
 	p.explanation = "New commits are not deployed: " + quote(g.Failure.Message)
-	p.next = gitAdvice(g.Failure.Cause)
+	g.advise(p, g.Failure)
 	s.report(p)
 }
 
@@ -152,7 +153,7 @@ func (s *gitRules) failedTargets(g gitSource) {
 	}
 	p := g.problem(finding.GitDeployFailed, "cannot deploy "+what)
 	p.explanation = fmt.Sprintf("In %s, at %s: %s", first.name(), first.commit(), quote(first.Failure.Message))
-	p.next = gitAdvice(first.Failure.Cause)
+	g.advise(p, first.Failure)
 	var names []string
 	for _, t := range failed {
 		names = append(names, t.name())
@@ -176,7 +177,8 @@ func (s *gitRules) addToRollouts(g gitSource, t gitTarget) (found bool) {
 		found = true
 		p.note("git", fmt.Sprintf("Git source %s deployed it from %s.", g.name, t.commit()))
 		if p.cause == finding.RolloutRolledBack {
-			p.next = gitAdvice(t.Failure.Cause)
+			p.command = p.subject.describe()
+			g.advise(p, t.Failure)
 		}
 	}
 	return found
@@ -235,20 +237,11 @@ func (s *gitRules) heldObjects(g gitSource) {
 	s.report(p)
 }
 
-func gitAdvice(cause gitstatus.Cause) string {
-	switch cause {
-	case gitstatus.CauseUnreachable:
-		return "Check the Git server, and that pods can reach it. The runner retries automatically."
-	case gitstatus.CauseAccessDenied:
-		return "Give the deploy key read access to the repository, or set a new token with `muster git add`."
-	case gitstatus.CauseHostKey:
-		return "Verify the server's host key with its operator, and only then pin the key with `muster git add`."
-	case gitstatus.CauseNotFound, gitstatus.CauseNoTargets, gitstatus.CauseSettings:
-		return "Correct the repository, or change the source's settings with `muster git add`."
-	case gitstatus.CauseRolledBack:
-		return "Push a commit or an image that fixes the error. To try the same version again, run `muster git sync --force`."
-	case gitstatus.CauseImages:
-		return "Check the image and its registry."
-	}
-	return "Push a commit that fixes the error, or create what the commit depends on."
+func (g gitSource) target() advice.Target { return advice.GitSource(g.runner.Namespace, g.name) }
+
+// advise sets the next step after a failure. Its actions follow the one that shows the whole failure.
+func (g gitSource) advise(p *problem, f *gitstatus.Failure) {
+	cause := advice.OfGit(g.target(), f)
+	p.next = cause.Next
+	p.command = p.command.or(permitted(cause.Actions...))
 }

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 )
 
@@ -16,6 +17,6 @@ func lostHostPath(p *podGroup, path string) *problem {
 		explanation: fmt.Sprintf("The directory is missing on node %s, or was replaced by an empty directory. "+
 			"Its pods wait, and its backups are kept.", node),
 		next:    "Mount its disk if you can, or restore it. To start without the data, run `muster backup host-path accept PATH`.",
-		command: forAdmin(commandLine("muster restore %s", path)),
+		command: forAdmin(advice.CommandLine("muster restore %s", path)),
 	}
 }

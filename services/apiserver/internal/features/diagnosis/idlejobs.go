@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/composemeta"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -62,7 +63,7 @@ func (s *workloadRules) idleJobs() {
 			explanation: fmt.Sprintf("For at least %d minutes, Job %s has logged nothing new, and has used almost no CPU time, disk or network.",
 				int(idle.Minutes()), job.Name),
 			next:      "Read the logs, and delete the Job if it hangs. If it is meant to wait, set activeDeadlineSeconds to the longest time that it may run.",
-			command:   logs(jobs.of(job)),
+			command:   logs(jobs.of(job)).or(jobs.of(job).action(advice.Delete, "delete")),
 			log:       log,
 			tentative: idle < idleAnnounced,
 		})

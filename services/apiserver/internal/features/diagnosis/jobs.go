@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/composemeta"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -146,7 +147,7 @@ func jobFailure(job *batchv1.Job) *batchv1.JobCondition {
 
 func (s *workloadRules) failedJob(r ref, job *batchv1.Job, c *batchv1.JobCondition) {
 	p := &problem{cause: finding.JobFailed, subject: r, since: c.LastTransitionTime.Time, title: r.name + " failed", explanation: sentence(c.Message),
-		next: "Read the logs. Then delete the Job, and create it again if you need it.", command: logs(r)}
+		next: "Read the logs. Then delete the Job, and create it again if you need it.", command: runLogs(r)}
 	if r.kind == cronJobs {
 		// The history limit may have removed a later Job that succeeded.
 		if cron, _ := get[batchv1.CronJob](s.scan, r); cron != nil &&
@@ -169,7 +170,7 @@ func (s *workloadRules) reportJob(job *batchv1.Job, p *problem) {
 	a := s.attemptsOf(job)
 	switch {
 	case a.exit != nil:
-		p.explanation += " " + exited(a.newest, a.container.Name, a.exit) + "." + lastWords(a.exit)
+		p.explanation += " " + advice.Exited(a.newest, a.container.Name, a.exit) + "." + advice.LastWords(a.exit)
 		p.log = logOfExit(a.newest, a.container)
 	case a.newest != nil:
 		p.explanation += " " + failure(a.newest)

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/poddata"
@@ -66,7 +67,7 @@ func (s *noticeRules) recoveryKey(backups *backupv1.GetStatusResponse) {
 		title:       "The recovery key has not been fetched",
 		explanation: "Only the servers have the key, so the backups are unreadable if the servers are lost.",
 		next:        "Save the key, and store the file elsewhere.",
-		command:     forAdmin("muster backup key recovery.key"),
+		command:     onCluster(advice.SaveRecoveryKey),
 	}, backups.GetKeyId())
 }
 
@@ -146,6 +147,6 @@ func twoWritersOf(d *appsv1.Deployment, claim string) *problem {
 		explanation: fmt.Sprintf("A rolling update starts the new pod before the old pod has stopped, and both write to PVC %s. "+
 			"That can corrupt a database.", claim),
 		next:    "Set the strategy Recreate, also in the Deployment's manifest.",
-		command: subject.needs("patch", commandLine("kubectl patch deployment/%s -n %s -p %s", d.Name, d.Namespace, recreate)),
+		command: subject.needs("patch", advice.CommandLine("kubectl patch deployment/%s -n %s -p %s", d.Name, d.Namespace, recreate)).or(subject.edit()),
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/advice"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -37,7 +39,7 @@ func (s *podRules) killingProbe(pod *corev1.Pod, container string, exit *corev1.
 
 // stoppedByHook reports whether the postStart hook of a container failed during a run.
 func (s *podRules) stoppedByHook(pod *corev1.Pod, container string, exit *corev1.ContainerStateTerminated) bool {
-	spec, _ := specOf(pod, container)
+	spec, _ := podstate.SpecOf(pod, container)
 	if spec.Lifecycle == nil || spec.Lifecycle.PostStart == nil {
 		return false
 	}
@@ -107,7 +109,7 @@ func (s *podRules) readiness(pod *corev1.Pod) symptom {
 		if c.Ready || c.State.Terminated != nil || podstate.StoppedOnRequest(&c) {
 			continue
 		}
-		spec, _ := specOf(pod, c.Name)
+		spec, _ := podstate.SpecOf(pod, c.Name)
 		switch {
 		case c.State.Running == nil:
 			return s.startsAgain(pod, &c, found.since)
@@ -133,7 +135,7 @@ func (s *podRules) readiness(pod *corev1.Pod) symptom {
 func (s *podRules) notReady(p *podGroup) *problem {
 	out := &problem{cause: finding.NotReady, title: p.workload.name + " is not ready", next: "Check the pod's conditions and events.", command: pods.of(p.pod).describe()}
 	if p.container != nil {
-		out.explanation = label(p.pod, p.container.Name) + " runs, but fails its readiness probe"
+		out.explanation = advice.Container(p.pod, p.container.Name) + " runs, but fails its readiness probe"
 		if why := s.probeFailure(p.pod, "Readiness", time.Time{}); why != "" {
 			out.explanation += ": " + why
 		} else {
@@ -141,6 +143,9 @@ func (s *podRules) notReady(p *podGroup) *problem {
 		}
 		out.next, out.command = "Check the probe's port and path, and read the logs.", containerLogs(p.pod, p.container.Name)
 		out.log = logOfRun(p.pod, p.container.Name)
+		if check := condition(p.pod, dockercompat.Healthy); check.Status == corev1.ConditionFalse {
+			out.explainWith(advice.OfHealthCheck(p.pod, p.container.Name, check.Message))
+		}
 		s.addThrottling(out, p, "Readiness")
 	} else {
 		out.explanation = "The containers are ready, but the pod is not: " + quote(condition(p.pod, corev1.PodReady).Message)

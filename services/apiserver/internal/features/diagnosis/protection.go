@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/compat/volumetext"
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -42,7 +43,8 @@ func (s *volumeRules) standbys() {
 			continue
 		}
 		if p := s.standbyProblem(pv, claim); p != nil {
-			p.subject, p.command = claims.of(claim), cmp.Or(p.command, claims.of(claim).describe())
+			p.subject = claims.of(claim)
+			p.command = p.command.or(p.subject.describe())
 			s.reportStandby(p, localvolume.PlacementOf(pv).Standby)
 		}
 	}
@@ -98,7 +100,7 @@ func (s *volumeRules) releasedStandby(pv *corev1.PersistentVolume) {
 			title:       pv.Name + " has only its standby copy",
 			explanation: fmt.Sprintf("The volume's PVC was deleted, and its data on node %s is unavailable. Node %s keeps a copy.", host, standby),
 			next:        "To use the data, promote the standby and bind the volume to a new PVC. Otherwise delete the PersistentVolume.",
-			command:     volumes.of(pv).needs("patch", commandLine("muster volume promote pv/%s", pv.Name))})
+			command:     volumes.of(pv).action(advice.Promote, "patch")})
 	}
 }
 
@@ -109,7 +111,7 @@ func (s *volumeRules) dataLost(pv *corev1.PersistentVolume) {
 	}
 	p := &problem{cause: finding.VolumeDataLost, subject: claims.of(claim), health: failing, title: claim.Name + " has lost its data",
 		explanation: fmt.Sprintf("Node %s has lost the volume's data: %s.", volumebinding.LocalHost(pv), localvolume.DataLost(pv)),
-		next:        "Mount the disk or restore the directory if you can. No standby has a copy, so otherwise restore a backup or a snapshot with `muster restore`.",
+		next:        "Mount the disk or restore the directory if you can. No standby has a copy, so otherwise restore a backup or a snapshot.",
 		command:     listMoments(claims.of(claim))}
 	if standby, copied := localvolume.PlacementOf(pv).Standby, localvolume.StandbyTime(claim); standby != "" && !copied.IsZero() {
 		p.explanation += fmt.Sprintf(" The standby on node %s has a copy as of %s.", standby, copied.UTC().Format(copyTime))
@@ -118,7 +120,7 @@ func (s *volumeRules) dataLost(pv *corev1.PersistentVolume) {
 	}
 	if disk := s.nodes.diskProblem(volumebinding.LocalHost(pv)); disk != nil {
 		disk.note("volumes", "The local volumes on the disk are DataLost until it works again. "+
-			"If it cannot be repaired, use `muster volume promote` for those with a standby, and `muster restore` for the others.")
+			"If it cannot be repaired, promote the standbys of the volumes that have one, and restore the others.")
 		disk.command = forAdmin("muster volume list -A")
 		s.blame(disk, p.subject)
 		return
@@ -168,5 +170,5 @@ func (s *volumeRules) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.
 }
 
 func promote(claim *corev1.PersistentVolumeClaim) command {
-	return ref{kind: volumes, name: claim.Spec.VolumeName}.needs("patch", commandLine("muster volume promote %s -n %s", claim.Name, claim.Namespace))
+	return ref{kind: volumes, name: claim.Spec.VolumeName}.permits("patch", advice.Action{Kind: advice.Promote, Target: claims.of(claim).target()})
 }

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/text/clip"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
@@ -97,8 +97,8 @@ func reportOthers(s *scan) {
 		}
 		p := &problem{id: other.GetId(), health: other.GetHealth(), cause: finding.Code(other.GetCause()), subject: subject, title: other.GetTitle(),
 			explanation: other.GetExplanation(), next: other.GetNextStep(), command: forAdmin(other.GetCommand())}
-		if strings.HasPrefix(other.GetCommand(), "kubectl ") && about != nil {
-			p.command = subject.needs("update", other.GetCommand())
+		for _, a := range slices.Backward(other.GetActions()) {
+			p.command = permitted(advice.FromMessage(a)).or(p.command)
 		}
 		if other.GetSince() != nil {
 			p.since = other.GetSince().AsTime()
@@ -109,11 +109,11 @@ func reportOthers(s *scan) {
 
 // message returns a problem as the caller sees it.
 func (s *scan) message(p *problem) *viewv1.Problem {
-	next, command := s.advice(p)
+	next, actions := s.advise(p)
 	out := &viewv1.Problem{
 		Id: clip.Ellipsis(p.id, maxText), Health: p.health, Cause: string(p.cause), Title: clip.Ellipsis(p.heading(), maxQuote),
-		Explanation: clip.Ellipsis(p.explanation, maxText), NextStep: clip.Ellipsis(next, maxText), Command: command,
-		AffectedTotal: uint32(len(p.affected)),
+		Explanation: clip.Ellipsis(p.explanation, maxText), NextStep: clip.Ellipsis(next, maxText), Command: firstCommand(actions),
+		AffectedTotal: uint32(len(p.affected)), Actions: actions,
 	}
 	if !p.since.IsZero() && timestamppb.New(p.since).IsValid() {
 		out.Since = timestamppb.New(p.since)

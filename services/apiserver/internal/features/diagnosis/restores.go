@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/bounded"
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -54,7 +55,7 @@ func (s *volumeRules) inPlaceRestore(claim *corev1.PersistentVolumeClaim) {
 		p.cause = finding.RestoreFailed
 		p.title = "The restore of " + claim.Name + " has failed"
 		p.explanation = sentence(r.Failure)
-		p.next = "Fix the cause, and run `muster restore` again."
+		p.next = "Fix the cause, and repeat the restore."
 	} else {
 		p.cause = finding.RestoreWaiting
 		p.title = "The restore of " + claim.Name + " has not finished"
@@ -67,7 +68,7 @@ func (s *volumeRules) inPlaceRestore(claim *corev1.PersistentVolumeClaim) {
 
 // listMoments returns the command that lists the restore points of a PVC.
 func listMoments(claim ref) command {
-	return claim.needs("get", commandLine("muster restore %s -n %s --list", "pvc/"+claim.name, claim.namespace))
+	return claim.action(advice.ListRestorePoints, "get")
 }
 
 // mayAwaitData is also true if the caller cannot read the volume, because the restore of a cluster does not mark the PVCs.

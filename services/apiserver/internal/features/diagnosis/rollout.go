@@ -9,14 +9,19 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/text/clip"
 )
 
-// blameRollout says what changed, and offers a rollback, if a Deployment's latest revision has failed from its
-// start and nothing shows that the previous revision fails too.
+// blameRollout says what changed, and offers a rollback, if the last deployment of a workload's application has
+// failed, or if a Deployment's latest revision has failed from its start and nothing shows that the previous revision fails too.
 func (s *podRules) blameRollout(found *problem, p *podGroup) {
+	rollback, newest := s.projectRollback(p.workload)
+	if newest != nil && newest.Outcome == application.Failed {
+		s.offerRollback(found, rollback)
+	}
 	if p.workload.kind != deployments {
 		return
 	}
@@ -36,38 +41,57 @@ func (s *podRules) blameRollout(found *problem, p *podGroup) {
 			old = fmt.Sprintf(" Revision %d still runs.", rollout.NumberOf(previous))
 		}
 	}
-	if undo := s.projectRollback(p.workload); undo != "" { // The project's revisions have other numbers.
+	if newest != nil { // The project's revisions have other numbers.
 		found.explanation += fmt.Sprintf(" The last update, which changed %s, has failed since its rollout.", changed)
-		found.next += fmt.Sprintf(" To roll back the project, run `%s`.", undo)
+		if old != "" {
+			found.explanation += " The previous revision still runs."
+		}
+		s.offerRollback(found, rollback)
 		return
 	}
 	found.explanation += fmt.Sprintf(" Revision %d, which changed %s, has failed since its rollout.%s", rollout.NumberOf(current), changed, old)
-	if undo := p.workload.command("kubectl rollout undo"); undo != "" && s.may(p.workload.needs("patch", undo)) {
-		found.next += fmt.Sprintf(" To roll back, run `%s --to-revision %d`.", undo, rollout.NumberOf(previous))
+	undo := advice.Action{Kind: advice.RollBack, Target: p.workload.target(), Revision: int(rollout.NumberOf(previous))}
+	s.offerRollback(found, p.workload.permits("patch", undo))
+}
+
+// offerRollback makes a rollback the first action, if the caller may perform it.
+func (s *podRules) offerRollback(found *problem, rollback command) {
+	isOffered := slices.ContainsFunc(found.command, func(other step) bool { return other.Kind == advice.RollBack })
+	if rollback != nil && !isOffered && s.may(rollback) {
+		found.next += fmt.Sprintf(" You can also roll back to revision %d.", rollback[0].Revision)
+		found.command = rollback.or(found.command)
 	}
 }
 
-// projectRollback returns the command that rolls back the Compose project whose newest revision has deployed a workload,
-// or "". A rollback of only the workload would be drift.
-func (s *podRules) projectRollback(workload ref) string {
+// projectRollback returns the application's revision that has deployed a workload, or nil, and its rollback if there is
+// one. A rollback of only the workload would be drift.
+func (s *podRules) projectRollback(workload ref) (rollback command, newest *application.Revision) {
 	live := lookUp(s.scan, workload)
 	if live == nil {
-		return ""
+		return nil, nil
 	}
 	id, isDeployed := application.IDOf(live)
-	if !isDeployed || id.Kind != application.Compose || lookUp(s.scan, ref{configMaps, id.Namespace, id.RecordName()}) == nil {
-		return ""
+	if !isDeployed {
+		return nil, nil
 	}
+	stored, _ := get[corev1.ConfigMap](s.scan, ref{configMaps, id.Namespace, id.RecordName()})
+	if stored == nil || s.hasDrifted(id, workload) {
+		return nil, nil
+	}
+	record, _ := application.Of(stored) // A damaged record has no revisions.
+	if action, isPossible := advice.RollBackOf(id, &record); isPossible {
+		rollback = permitted(action)
+	}
+	return rollback, record.Newest()
+}
+
+func (s *podRules) hasDrifted(id application.ID, workload ref) bool {
 	for d := range s.source.Drift(id.Namespace) {
 		if slices.ContainsFunc(d.Differences, func(difference Difference) bool { return difference.ref() == workload }) {
-			return ""
+			return true
 		}
 	}
-	undo := commandLine("muster undo %s -n %s", "application/"+id.Name, id.Namespace)
-	if !s.may(ref{secrets, id.Namespace, id.RecordName()}.needs("update", undo)) {
-		return ""
-	}
-	return undo
+	return false
 }
 
 // lastRevisions returns the ReplicaSets of a Deployment's last two revisions. It returns nil after a rollback,

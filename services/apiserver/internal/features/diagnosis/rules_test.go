@@ -1,6 +1,7 @@
 package diagnosis_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -114,21 +115,25 @@ func TestRollouts(t *testing.T) {
 	}.run(t)
 
 	source := parse(t, rollout(third, "v2")...)
-	if next := new(diagnosis.Finder).Find(source, nil, now).GetProblems()[0].GetNextStep(); !strings.Contains(next, "`kubectl rollout undo deployment/web -n shop --to-revision 2`") {
-		t.Errorf("next step: %s", next)
-	}
+	expect(t, find(source), "FAILING CrashLoop … | kubectl rollout undo deployment/web -n shop --to-revision 2")
 	source.denied = list{"replicasets.apps"}
 	expect(t, new(diagnosis.Finder).Find(source, nil, now), silent)
 
-	objects := rollout(third, "v2", `v1 ConfigMap shop/muster-application.compose.blog data: {}`)
-	objects[0] = strings.Replace(objects[0], "uid: d,", "uid: d, labels: {app.kubernetes.io/managed-by: muster-compose, app.kubernetes.io/part-of: blog},", 1)
-	project := parse(t, objects...)
-	edited := diagnosis.Drift{Differences: []diagnosis.Difference{difference("Deployment", "deployments.apps", "web", false)}}
-	for _, want := range []string{"`muster undo application/blog -n shop`", "`kubectl rollout undo"} {
-		if next := new(diagnosis.Finder).Find(project, nil, now).GetProblems()[0].GetNextStep(); !strings.Contains(next, want) {
-			t.Errorf("the next step is %q, want %s", next, want)
-		}
-		project.drift = []diagnosis.Drift{edited}
+	project := func(annotations, first, second string) *cluster {
+		record := fmt.Sprintf(`{"format": 1, "revisions": [{"number": 6, "outcome": %q}, {"number": 7, "outcome": %q}]}`, first, second)
+		objects := rollout(annotations, "v2", `v1 ConfigMap shop/muster-application.compose.blog data: {record.json: '`+record+`'}`)
+		objects[0] = strings.Replace(objects[0], "uid: d,", "uid: d, labels: {app.kubernetes.io/managed-by: muster-compose, app.kubernetes.io/part-of: blog},", 1)
+		return parse(t, objects...)
+	}
+	const undo, early = "… | muster undo application/blog -n shop --to-revision 6", third + ", creationTimestamp: @9h"
+	expect(t, find(project(third, "Succeeded", "Succeeded")), undo)
+	expect(t, find(project(early, "Succeeded", "Failed")), undo)
+	expect(t, find(project(early, "Succeeded", "Succeeded")), "… | muster logs")
+	expect(t, find(project(third, "Failed", "Failed")), "… | muster logs")
+	edited := project(third, "Succeeded", "Succeeded")
+	edited.drift = []diagnosis.Drift{{Differences: []diagnosis.Difference{difference("Deployment", "deployments.apps", "web", false)}}}
+	if command := find(edited).GetProblems()[0].GetCommand(); !strings.HasPrefix(command, "kubectl rollout undo") {
+		t.Errorf("after a manual edit, the command is %q, want the rollback of the Deployment", command)
 	}
 }
 

@@ -1,21 +1,16 @@
 package diagnosis
 
 import (
-	"cmp"
 	"fmt"
 	"hash/crc32"
-	"maps"
-	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	resourcehelper "k8s.io/component-helpers/resource"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/warning"
-	"github.com/musterhq/muster/internal/text/clip"
 )
 
 // unschedulable explains why the scheduler has found no node for a pod.
@@ -79,21 +74,30 @@ func missingClaim(p *podGroup, name string) *problem {
 
 // explainRejections completes a problem with the reasons for which the scheduler has rejected the nodes.
 func (s *podRules) explainRejections(out *problem, pod *corev1.Pod, findings []finding.Finding) {
-	var reasons, steps []string
 	var last obstacle
 	for _, f := range findings {
-		text, advice := rejection(pod, f.Args)
-		reasons = append(reasons, count(f.Args.Nodes, "node")+" "+text)
-		if advice != "" && !slices.Contains(steps, advice) {
-			steps = append(steps, advice)
-		}
 		if o := s.obstacleOf(pod, f.Args); o.stage > last.stage {
 			last = o
 		}
+		if f.Args.Fault == finding.Cordoned {
+			out.command = out.command.or(s.uncordon())
+		}
 	}
 	out.id = last.id
-	out.explanation = "No node can run the pod: " + enumerate(reasons) + "."
-	out.next = cmp.Or(strings.Join(steps[:min(len(steps), 2)], " "), out.next)
+	out.explainWith(advice.OfRejections(pod, findings))
+}
+
+// uncordon returns the action for the only cordoned node. Among several nodes, the user must choose.
+func (s *podRules) uncordon() (c command) {
+	for node := range each[corev1.Node](s.scan, nodes, "") {
+		if node.Spec.Unschedulable {
+			c = c.or(nodes.of(node).action(advice.Uncordon, "patch"))
+		}
+	}
+	if len(c) > 1 {
+		return nodes.in("").list()
+	}
+	return c
 }
 
 // obstacle is a reason for which the scheduler rejects nodes.
@@ -116,7 +120,7 @@ func (s *podRules) obstacleOf(pod *corev1.Pod, why finding.Args) obstacle {
 	case finding.UntoleratedTaint:
 		return shared(3, "taint", why.Key+": "+why.Value)
 	case finding.NodeAffinity:
-		return shared(4, "selector", selectorText(pod.Spec.NodeSelector), affinityHash(pod))
+		return shared(4, "selector", advice.SelectorText(pod.Spec.NodeSelector), affinityHash(pod))
 	case finding.InsufficientResource:
 		return shared(5, why.Key, s.excess(pod, corev1.ResourceName(why.Key)))
 	case finding.TooManyPods:
@@ -145,54 +149,4 @@ func affinityHash(pod *corev1.Pod) string {
 	}
 	required := pod.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(required.String())))
-}
-
-// rejection returns the scheduler's reason as a predicate for its nodes, and what to do about it.
-func rejection(pod *corev1.Pod, why finding.Args) (text, advice string) {
-	verb := func(singular, plural string) string {
-		if why.Nodes == 1 {
-			return singular
-		}
-		return plural
-	}
-	has := verb("has", "have")
-	is := verb("is", "are")
-	switch why.Fault {
-	case finding.InsufficientResource:
-		name := why.Key
-		request := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})[corev1.ResourceName(name)]
-		if name == "cpu" {
-			name = "CPU"
-		}
-		return fmt.Sprintf("%s too little free %s for its request of %s", has, name, &request), "Lower the pod's requests, or add a node with enough capacity."
-	case finding.UntoleratedTaint:
-		return has + " the taint " + strings.TrimSuffix(why.Key+"="+why.Value, "="), "Add a toleration to the pod, or remove the taint."
-	case finding.NodeAffinity:
-		mismatch := verb("does", "do") + " not match its "
-		if len(pod.Spec.NodeSelector) > 0 && (pod.Spec.Affinity == nil || pod.Spec.Affinity.NodeAffinity == nil) {
-			return mismatch + "nodeSelector " + selectorText(pod.Spec.NodeSelector), "Correct the nodeSelector, or label a node."
-		}
-		return mismatch + "node affinity", "Correct the node affinity, or label a node."
-	case finding.Cordoned:
-		return is + " cordoned", "Uncordon a node, or add a node."
-	case finding.NodeUnready:
-		return is + " not ready", ""
-	case finding.TooManyPods:
-		return has + " reached the limit of pods", "Add a node."
-	case finding.HostPortInUse:
-		return has + " its hostPort in use", "Remove the hostPort, or run fewer replicas."
-	case finding.AntiAffinity:
-		return is + " excluded by pod anti-affinity", "Relax the anti-affinity, run fewer replicas, or add a node."
-	case finding.OtherNode:
-		return is + " not the pod's designated node", ""
-	}
-	return cause.Predicate(why.Detail, why.Nodes), ""
-}
-
-func selectorText(selector labels.Set) string {
-	var pairs []string
-	for _, key := range slices.Sorted(maps.Keys(selector)) {
-		pairs = append(pairs, key+"="+selector[key])
-	}
-	return clip.Ellipsis(strings.Join(pairs, ","), maxQuote)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/compat/backuperror"
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -29,8 +30,8 @@ func (s *serverRules) run(c *viewv1.GetControlPlaneResponse) {
 	for _, place := range c.GetBackups().GetPlaces() {
 		if place.GetProblem() != "" {
 			p := s.report(&problem{id: identify(finding.BackupFailing, place.GetName()), cause: finding.BackupFailing, title: "Backups to " + place.GetName() + " are failing",
-				explanation: sentence(place.GetProblem()), next: "Check the destination, and then run `muster backup now`. " +
-					"To change the destination or its credentials, run `muster backup setup`.", command: forAdmin("muster backup status")})
+				explanation: sentence(place.GetProblem()), next: "Check the destination, or change it or its credentials. Then take a backup.",
+				command: onCluster(advice.OpenBackups).or(onCluster(advice.SetUpBackups))})
 			p.tentative = s.retriesAfterRestart(place)
 			s.blameVolumes(p, place.GetName(), c.GetBackups().GetVolumes())
 		}
@@ -155,8 +156,8 @@ func (s *serverRules) blameVolumes(p *problem, place string, volumes []*backupv1
 			continue
 		}
 		s.blame(p, ref{claims, v.GetNamespace(), v.GetClaim()})
-		p.next = "Check the destination and the nodes of the volumes, and then run `muster backup now`."
-		p.command = forAdmin("muster volume list")
+		p.next = "Check the destination and the nodes of the volumes, and then take a backup."
+		p.command = forAdmin("muster volume list").or(onCluster(advice.OpenBackups))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/numbering"
@@ -91,7 +92,7 @@ func (s *serviceRules) emptySelector(service *corev1.Service) {
 	c, near := routecheck.NoMatchingPods(service, s.space(r.namespace).pods.candidates())
 	p := problemOf(c, r, modified(service), r.edit())
 	if !near {
-		p.command = pods.in(r.namespace).needs("list", commandLine("kubectl get pods -n %s --show-labels", r.namespace))
+		p.command = pods.in(r.namespace).needs("list", advice.CommandLine("kubectl get pods -n %s --show-labels", r.namespace))
 	}
 	// Operators, charts and Compose create Services that are empty on purpose. Those matter only if a route uses them.
 	s.backends[r] = p

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
@@ -61,16 +62,16 @@ func differingSetting(key settings.Key, uses []settings.Use) *problem {
 		}
 		parts = append(parts, fmt.Sprintf("%s on %s", value, strings.Join(use.Servers, ", ")))
 	}
-	command := "muster settings set " + key.Name + "=VALUE"
+	set := forAdmin("muster settings set " + key.Name + "=VALUE")
 	if key.Name == settings.BackupTo {
-		command = "muster backup setup DESTINATION"
+		set = onCluster(advice.SetUpBackups)
 	}
 	return &problem{
 		id: identify(finding.SettingsDiffer, key.Name), cause: finding.SettingsDiffer,
 		title:       "The setting " + key.Name + " differs between the servers",
 		explanation: "The setting is " + strings.Join(parts, "; ") + ". The cluster's behaviour therefore changes when a server fails or is replaced.",
 		next:        "Set one value for all servers.",
-		command:     forAdmin(command),
+		command:     set,
 	}
 }
 

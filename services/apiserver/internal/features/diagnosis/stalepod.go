@@ -7,6 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -24,7 +25,7 @@ func (s *podRules) adviseReplacement(found *problem, p *podGroup) {
 	}
 	found.explanation += fmt.Sprintf(" Pod %s has an earlier template than its StatefulSet, which does not replace the pod.", p.pod.Name)
 	found.next = "If the new template corrects the problem, delete the pod. Otherwise: " + found.next
-	found.command = pods.of(p.pod).needs("delete", pods.of(p.pod).command("kubectl delete"))
+	found.command = pods.of(p.pod).action(advice.Delete, "delete").or(found.command)
 }
 
 // awaitsDeletion reports whether only the deletion of an unready pod gives the pod the current template.

@@ -8,8 +8,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/message/cause"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/warning"
 )
 
@@ -49,7 +51,7 @@ func (s *podRules) hangingInit(p *podGroup) *problem {
 		return nil
 	}
 	out := s.waitsForInit(p, statuses[i])
-	if spec, _ := specOf(p.pod, statuses[i].Name); out != nil && spec.StartupProbe != nil {
+	if spec, _ := podstate.SpecOf(p.pod, statuses[i].Name); out != nil && spec.StartupProbe != nil {
 		if why := s.probeFailure(p.pod, "Startup", time.Time{}); why != "" {
 			out.note("probe", "Its startup probe fails: "+why)
 		}
@@ -118,17 +120,9 @@ func (s *podRules) config(p *podGroup) *problem {
 	if found.Code == finding.MissingDevice {
 		return missingDevice(p, found.Args.Key)
 	}
-	out := &problem{
-		cause:       finding.InvalidConfig,
-		title:       p.workload.name + " cannot start",
-		unable:      "start",
-		explanation: label(p.pod, p.container.Name) + " cannot be created: " + quote(cmp.Or(found.Args.Detail, p.container.State.Waiting.Message)),
-		next:        "Correct the container's spec.",
-		command:     p.workload.edit(),
-	}
-	if found.Args.Fault == finding.RunsAsRoot {
-		out.next = "Set securityContext.runAsUser to a user ID other than 0, or use an image with a numeric non-root USER."
-	}
+	found.Args.Detail = cmp.Or(found.Args.Detail, p.container.State.Waiting.Message)
+	out := &problem{title: p.workload.name + " cannot start", unable: "start", command: p.workload.edit()}
+	out.explainWith(advice.OfConfig(p.pod, p.container.Name, found.Args))
 	return out
 }
 
@@ -137,7 +131,7 @@ func missingDevice(p *podGroup, path string) *problem {
 	return &problem{
 		cause:       finding.MissingDevice,
 		title:       fmt.Sprintf("%s needs the device %s", p.workload.name, path),
-		explanation: fmt.Sprintf("%s cannot start, because node %s has no device %s.", label(p.pod, p.container.Name), node, path),
+		explanation: fmt.Sprintf("%s cannot start, because node %s has no device %s.", advice.Container(p.pod, p.container.Name), node, path),
 		next: "Connect the device or load its driver, and the container starts automatically. If the path changes, use one in /dev/serial/by-id or " +
 			"/dev/disk/by-id. If another node has the device, select that node, in Compose with the placement constraint `node.hostname == NAME`.",
 		command: pods.of(p.pod).describe(),

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/composemeta"
 	"github.com/musterhq/muster/internal/model/composerole"
 	"github.com/musterhq/muster/internal/model/finding"
@@ -161,9 +162,14 @@ func adviseCompose(p *problem, workload metav1.Object, service string) {
 	}
 	p.title = service + " has stopped"
 	p.next = "If it is a server, start it again, and set `restart: unless-stopped` in the Compose file. " +
-		"If it is a task that has finished, run `muster compose stop SERVICE`, and set `restart: \"no\"` for its next run."
-	project := workload.GetLabels()[composemeta.ProjectLabel]
-	p.command = p.subject.needs("patch", commandLine("muster compose -p %s -n %s start %s", project, p.subject.namespace, service))
+		"If it is a task that has finished, stop it, and set `restart: \"no\"` for its next run."
+	p.command = onService(advice.Start, p.subject, workload, service).or(onService(advice.Stop, p.subject, workload, service))
+}
+
+// onService returns an action on a Compose service.
+func onService(k advice.Kind, r ref, workload metav1.Object, service string) command {
+	project := advice.ComposeProject(r.namespace, workload.GetLabels()[composemeta.ProjectLabel])
+	return r.permits("patch", advice.Action{Kind: k, Target: project, Part: service})
 }
 
 // finalExit returns the problem of a container that has failed, and that Docker's restart policy keeps stopped.
@@ -171,13 +177,16 @@ func (s *podRules) finalExit(p *podGroup) *problem {
 	c, exit := p.container, p.container.State.Terminated
 	out := s.crash(p)
 	if out.log != nil { // Otherwise the container could not start.
-		out.explanation = exited(p.pod, c.Name, exit) + "." + lastWords(exit)
+		out.explanation = advice.OfExit(p.pod, c.Name, exit).Explanation
 	}
 	if out.cause == finding.CrashLoop {
 		out.cause = finding.Stopped
 		out.title = c.Name + " has failed"
 	}
 	out.explanation += " Its restart policy keeps it stopped."
-	out.next += " Then run `muster compose up`. To restart the service automatically, set `restart: unless-stopped`."
+	out.next += " Then start the service. To restart it automatically, set `restart: unless-stopped`."
+	if owner := lookUp(s.scan, p.workload); owner != nil && composemeta.Managed(owner) {
+		out.command = out.command.or(onService(advice.Start, p.workload, owner, composerole.ServiceName(owner, c.Name)))
+	}
 	return out
 }

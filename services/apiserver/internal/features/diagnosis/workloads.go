@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/warning"
@@ -55,7 +56,7 @@ func (s *workloadRules) deployments() {
 				title: "The rollout of " + d.Name + " has stalled",
 				explanation: fmt.Sprintf("%d of %s are updated, and %d are available. %s", d.Status.UpdatedReplicas, count(int(ptr.Deref(d.Spec.Replicas, 1)), "replica"),
 					d.Status.AvailableReplicas, sentence(c.Message)),
-				next: "Check the new pods, or roll back with `kubectl rollout undo`.", command: r.describe()})
+				next: "Check the new pods, or roll back.", command: r.describe().or(r.action(advice.RollBack, "patch"))})
 		}
 	}
 }
@@ -154,7 +155,7 @@ func (s *workloadRules) cannotCreate(r ref, found finding.Finding, since time.Ti
 		p.title = "ServiceAccount " + name + " is missing"
 		p.explanation = fmt.Sprintf("%s cannot create pods, because their ServiceAccount %s does not exist.", r.name, name)
 		p.next = "Create the ServiceAccount, or correct serviceAccountName."
-		p.command = serviceAccounts.in(r.namespace).needs("create", commandLine("kubectl create serviceaccount %s -n %s", name, r.namespace))
+		p.command = serviceAccounts.in(r.namespace).needs("create", advice.CommandLine("kubectl create serviceaccount %s -n %s", name, r.namespace))
 	case finding.QuotaExceeded:
 		usage := found.Args.Usage
 		p.id = identify(p.cause, r.namespace, name)

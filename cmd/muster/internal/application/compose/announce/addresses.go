@@ -137,7 +137,7 @@ func (a *Announcer) awaitAddresses(ctx context.Context) error {
 			}
 			a.Report.Progress(workload.ServiceLabel(m.Typed), v.Text)
 			if timer.Expired(v.Fault, time.Now()) {
-				return false, fmt.Errorf("the services have started, but %s %s", m.Key(), v.Fault.Text)
+				return false, fmt.Errorf("the services have started, but %s %s", m.Key(), v.Fault.Why.Explanation)
 			}
 			return false, nil
 		}

@@ -43,7 +43,7 @@ func (p *Provider) PullService(ctx context.Context, config types.ServiceConfig, 
 func (p *Provider) ResolveOnNode(ctx context.Context, config types.ServiceConfig) (string, error) {
 	i, err := p.pullOnNode(ctx, config.Name, config.Image, corev1.PullAlways)
 	if failed, ok := errors.AsType[*verdict.ServiceError](err); ok {
-		return "", errors.New(printable.Escape(failed.Fault.Text))
+		return "", errors.New(printable.Escape(failed.Fault.Why.Explanation))
 	}
 	if err != nil {
 		return "", err

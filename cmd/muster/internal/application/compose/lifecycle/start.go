@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/safeguard"
@@ -21,7 +22,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/client/explain/causes"
-	"github.com/musterhq/muster/internal/text/printable"
+	"github.com/musterhq/muster/internal/model/advice"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -185,10 +187,8 @@ func (c *Controller) Await(ctx context.Context, v *watched.View, u *unit.Unit, s
 		if !state.Done {
 			lastIncomplete = time.Now()
 			if timer.Expired(state.Fault, lastIncomplete) {
-				if u.Checked && safeguard.HasFailed(s, u.Workload) { // The diagnosis would repeat the rollout's message.
-					return false, c.failure(ctx, svc, state.Fault)
-				}
-				return false, errors.Join(c.failure(ctx, svc, state.Fault), c.diagnosis(ctx, u, state.Fault))
+				c.Report.Progress(svc.Name, "failed")
+				return false, c.diagnose(ctx, s, u, c.failure(ctx, svc, state.Fault))
 			}
 		}
 		c.Report.Progress(svc.Name, state.Text)
@@ -197,7 +197,7 @@ func (c *Controller) Await(ctx context.Context, v *watched.View, u *unit.Unit, s
 	})
 }
 
-func (c *Controller) failure(ctx context.Context, svc workload.Service, f *verdict.Fault) error {
+func (c *Controller) failure(ctx context.Context, svc workload.Service, f *verdict.Fault) *verdict.ServiceError {
 	err := &verdict.ServiceError{Service: svc.Name, Fault: f}
 	if f.Pod != "" {
 		// The container may have been restarted since its status was written.
@@ -210,18 +210,23 @@ func (c *Controller) failure(ctx context.Context, svc workload.Service, f *verdi
 	return err
 }
 
-// diagnosis returns the root causes that `muster status` shows for a unit, or nil. A fault with a log needs none.
-func (c *Controller) diagnosis(ctx context.Context, u *unit.Unit, f *verdict.Fault) error {
-	if f.Pod != "" {
-		return nil
+// diagnose says whether the previous revision runs. If the pods do not show the cause, it uses the problem that
+// `muster status` shows for the unit.
+func (c *Controller) diagnose(ctx context.Context, s watched.Snapshot, u *unit.Unit, err *verdict.ServiceError) error {
+	if live := s[watched.KeyOf(u.Workload)]; live != nil {
+		serves := func(pod *corev1.Pod) bool { return podstate.Ready(pod) && !workload.Terminating(pod) }
+		err.PreviousRuns = slices.ContainsFunc(workload.ProgressOf(s, live).Old, serves)
+	}
+	wasRolledBack := u.Checked && safeguard.HasFailed(s, u.Workload) // The problem would repeat the rollout's message.
+	if err.Fault.Pod != "" || err.Fault.Why.Code != "" || wasRolledBack {
+		return err
 	}
 	var found causes.List
 	found.AddReported(ctx, c.API, watched.KeyOf(u.Workload).Kind, c.Namespace, u.Workload.GetName())
-	var errs []error
-	for _, cause := range found.Causes {
-		errs = append(errs, errors.New("    "+printable.Escape(cause.String())))
+	if len(found.Reported) > 0 {
+		err.Fault.Why = advice.OfProblem(found.Reported[0])
 	}
-	return errors.Join(errs...)
+	return err
 }
 
 // warnOfFailure reports a service that has started and then failed, which is not an error without --wait.
@@ -241,13 +246,13 @@ func (c *Controller) explainDelay(ctx context.Context, s watched.Snapshot, u *un
 	var errs []error
 	for _, svc := range u.Services {
 		state := verdict.Of(s, u.Workload, svc, verdict.Working)
-		f := cmp.Or(state.Fault, &verdict.Fault{Text: state.Text})
+		f := cmp.Or(state.Fault, &verdict.Fault{Why: advice.Cause{Explanation: state.Text}})
 		pods := workload.ProgressOf(s, cmp.Or(s[watched.KeyOf(u.Workload)], u.Workload)).Current
 		if state.Fault == nil && len(pods) > 0 && workload.Status(pods[0], svc.Container).State.Running != nil {
-			f = &verdict.Fault{Text: "is running, but not healthy yet", Pod: pods[0].Name, Container: svc.Container}
+			f = &verdict.Fault{Why: advice.Cause{Explanation: "is running, but not healthy yet"}, Pod: pods[0].Name, Container: svc.Container}
 		}
 		if !state.Done {
-			errs = append(errs, c.failure(ctx, svc, f), c.diagnosis(ctx, u, f))
+			errs = append(errs, c.diagnose(ctx, s, u, c.failure(ctx, svc, f)))
 		}
 	}
 	return errors.Join(errs...)

@@ -36,7 +36,7 @@ func (o *Observation) Verdict(s watched.Snapshot, w sdk.Object, svc workload.Ser
 	}
 	if i := slices.IndexFunc(doubts, func(d observe.Doubt) bool { return d.Failed }); i >= 0 {
 		v = verdict.OfFailure(doubts[i].Pod, doubts[i].Failure(), false)
-		v.Fault.Text += ", keeps exiting, and was not rolled back"
+		v.Fault.Why.Explanation += " It keeps exiting, and was not rolled back."
 		return v
 	}
 	switch {

@@ -2,10 +2,10 @@ package txn
 
 import (
 	"errors"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -32,15 +32,7 @@ func Reason(err error) error {
 // Unchanged is the error for problems that were found before the first write. It is nil if there are none.
 func Unchanged(problems ...error) error {
 	if err := errors.Join(problems...); err != nil {
-		return unchangedError{err}
+		return advice.Unchanged(err)
 	}
 	return nil
 }
-
-type unchangedError struct{ error }
-
-func (e unchangedError) Error() string {
-	return "nothing was changed:\n  " + strings.ReplaceAll(e.error.Error(), "\n", "\n  ")
-}
-
-func (e unchangedError) Unwrap() error { return e.error }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/text/printable"
 )
@@ -17,14 +18,21 @@ type ServiceError struct {
 	Service string
 	Fault   *Fault
 	Logs    []string
+	// PreviousRuns is set if a pod of the service's previous revision is ready.
+	PreviousRuns bool
 }
 
 func (e *ServiceError) Error() string {
-	text := printable.Escape("service " + e.Service + ": " + e.Fault.Text)
+	text := printable.Escape("service " + e.Service + ": " + e.Fault.Why.Explanation)
 	for _, line := range e.Logs {
 		text += "\n    | " + printable.Escape(strings.TrimSuffix(line, "\r"))
 	}
 	return text
+}
+
+// Failure implements advice.Explained.
+func (e *ServiceError) Failure() advice.Failure {
+	return advice.Failure{Cause: e.Fault.Why, Service: e.Service, Logs: e.Logs, PreviousRuns: e.PreviousRuns}
 }
 
 // PullFailure returns the service whose image could not be pulled, or "".

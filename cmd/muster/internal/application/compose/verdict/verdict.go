@@ -16,6 +16,10 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
+	"github.com/musterhq/muster/internal/model/advice"
+	"github.com/musterhq/muster/internal/model/composemeta"
+	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/podsleep"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -55,7 +59,7 @@ type Verdict struct {
 	Done bool
 	// Hold is how long the goal must hold for new pods.
 	Hold time.Duration
-	// Text describes the service's state.
+	// Text describes the service's state in a few words. The Fault has the cause.
 	Text  string
 	Fault *Fault
 	// Pending is an object whose events may explain a delay.
@@ -65,7 +69,7 @@ type Verdict struct {
 // Fault is a problem that ends the wait if it lasts for longer than its timeout.
 type Fault struct {
 	podstate.Failure
-	Text    string
+	Why     advice.Cause
 	Timeout time.Duration
 	// Pod and Container have logs that may help.
 	Pod, Container string
@@ -73,13 +77,16 @@ type Fault struct {
 
 // Failing is a state that ends the wait after a timeout.
 func Failing(timeout time.Duration, format string, args ...any) Verdict {
-	text := fmt.Sprintf(format, args...)
-	return Verdict{Text: text, Fault: &Fault{Text: text, Timeout: timeout}}
+	return failingWith(timeout, "waiting", advice.Cause{Explanation: fmt.Sprintf(format, args...)})
+}
+
+func failingWith(timeout time.Duration, text string, why advice.Cause) Verdict {
+	return Verdict{Text: text, Fault: &Fault{Why: why, Timeout: timeout}}
 }
 
 // Stalled is a state that is normal unless it lasts.
 func Stalled(text string, timeout time.Duration, why string) Verdict {
-	return Verdict{Text: text, Fault: &Fault{Text: why, Timeout: timeout}}
+	return failingWith(timeout, text, advice.Cause{Explanation: why})
 }
 
 // Of decides whether a service of a stored workload has reached a goal.
@@ -102,8 +109,11 @@ func Of(s watched.Snapshot, stored sdk.Object, of workload.Service, g Goal) Verd
 	stage := r.Stage(pods.reached)
 	switch {
 	case stage == rollout.Failed:
-		return Failing(0, "its update has failed: %s Change the service, or run `muster rollout retry %s -n %s`",
-			r.Revision.State.Message, watched.KeyOf(w), w.GetNamespace())
+		return failingWith(0, "failed", advice.Cause{
+			Explanation: "its update has failed: " + r.Revision.State.Message,
+			Next:        "Change the service, or retry the update.",
+			Actions:     []advice.Action{{Kind: advice.Retry, Target: targetOf(w)}},
+		})
 	case stage == rollout.Checking && g == Working: // The conditions of depends_on do not include the checks.
 		return Verdict{Text: "checking the update"}
 	case stage == rollout.Checking || stage == rollout.Finished:
@@ -161,9 +171,21 @@ func explainDelay(s watched.Snapshot, w sdk.Object, r workload.Progress, blockin
 	case blocking != nil:
 		return *blocking
 	}
-	v := Stalled("", ProgressTimeout, fmt.Sprintf("%s makes no progress: run `muster status -n %s`", watched.KeyOf(w), w.GetNamespace()))
+	v := failingWith(ProgressTimeout, "", advice.Cause{
+		Explanation: watched.KeyOf(w).String() + " makes no progress",
+		Actions:     []advice.Action{{Kind: advice.Open, Target: targetOf(w)}},
+	})
 	v.Pending = w
 	return v
+}
+
+func targetOf(w sdk.Object) advice.Target {
+	kind := watched.KeyOf(w).Kind
+	group := ".apps"
+	if strings.HasSuffix(kind, "Job") {
+		group = ".batch"
+	}
+	return advice.Target{Resource: strings.ToLower(kind) + "s" + group, Kind: kind, Namespace: w.GetNamespace(), Name: w.GetName()}
 }
 
 // StopLimit is how long a pod may take to terminate.
@@ -188,7 +210,9 @@ func evaluatePod(s watched.Snapshot, pod *corev1.Pod, of workload.Service, g Goa
 	var v Verdict
 	switch {
 	case podstate.StoppedOnRequest(c) && (g == Healthy || g == Completed):
-		return Failing(0, "is stopped: run `muster compose start %s`", of.Name)
+		project := advice.ComposeProject(pod.Namespace, pod.Labels[composemeta.ProjectLabel])
+		start := advice.Action{Kind: advice.Start, Target: project, Part: of.Name}
+		return failingWith(0, "stopped", advice.Cause{Explanation: "is stopped", Next: "Start the service.", Actions: []advice.Action{start}})
 	case podstate.StoppedOnRequest(c):
 		return Verdict{Done: true, Text: "stopped"}
 	case c.State.Terminated != nil && g == Healthy:
@@ -202,7 +226,7 @@ func evaluatePod(s watched.Snapshot, pod *corev1.Pod, of workload.Service, g Goa
 	case g == Started || g == Completed:
 		return Verdict{Done: g == Started, Text: "started"}
 	case health != nil && health.Status == corev1.ConditionFalse:
-		v = Failing(0, "unhealthy: %s", withoutTrailingColon(health.Message))
+		v = failingWith(0, "unhealthy", advice.OfHealthCheck(pod, of.Container, health.Message))
 	case !c.Ready || (health != nil && health.Status != corev1.ConditionTrue):
 		return Verdict{Text: "started"}
 	case health != nil:
@@ -219,26 +243,22 @@ func evaluatePod(s watched.Snapshot, pod *corev1.Pod, of workload.Service, g Goa
 	return v
 }
 
-// withoutTrailingColon tidies the message of a health check that has printed nothing.
-func withoutTrailingColon(message string) string {
-	return strings.TrimSuffix(strings.TrimSpace(message), ":")
-}
-
 // OfFailure returns the verdict on a failed pod. With retries, a crash gets the time for a restart.
 func OfFailure(pod *corev1.Pod, f podstate.Failure, retries bool) (v Verdict) {
 	switch {
 	case f.Cause == podstate.Unschedulable:
-		v = Failing(TransientTimeout, "cannot be scheduled: %s", f.Message)
+		v = failingWith(TransientTimeout, "waiting for a node", whyUnschedulable(pod, f.Message))
 	case f.Cause == podstate.ImagePull:
-		v = Failing(0, "cannot pull its image: %s", cmp.Or(f.Message, f.Reason))
+		found := cause.OfImagePull(advice.ImageOf(pod, f.Container), cmp.Or(f.Message, f.Reason))
+		v = failingWith(0, "failed", advice.OfPull(pod, f.Container, found.Args))
+	case f.Cause == podstate.Config:
+		found := cause.OfContainerConfig(f.Message)
+		found.Args.Detail = cmp.Or(found.Args.Detail, f.Message, f.Reason)
+		v = failingWith(TransientTimeout, "waiting", advice.OfConfig(pod, f.Container.Name, found.Args))
 	case f.Exit == nil:
 		v = Failing(TransientTimeout, "cannot start: %s", cmp.Or(f.Message, f.Reason))
-	case !workload.Ran(f.Exit):
-		v = Failing(0, "cannot start: %s", f.Exit.Message)
-	case f.Cause == podstate.OutOfMemory:
-		v = Failing(0, "ran out of memory, and exited with code %d", f.Exit.ExitCode)
 	default:
-		v = Failing(0, "exited with code %d", f.Exit.ExitCode)
+		v = failingWith(0, "exited", advice.OfExit(pod, f.Container.Name, f.Exit))
 	}
 	v.Fault.Failure = f
 	if !workload.Ran(f.Exit) {
@@ -252,4 +272,12 @@ func OfFailure(pod *corev1.Pod, f podstate.Failure, retries bool) (v Verdict) {
 		v.Fault.Timeout = crashTimeout
 	}
 	return v
+}
+
+func whyUnschedulable(pod *corev1.Pod, message string) advice.Cause {
+	findings := cause.OfScheduling(message)
+	if finding.First(findings).Args.Nodes == 0 {
+		return advice.Cause{Explanation: "cannot be scheduled: " + message}
+	}
+	return advice.OfRejections(pod, findings)
 }

@@ -39,10 +39,7 @@ const Exited = "Exited"
 
 // RunTime is zero for a container that could not start.
 func RunTime(exit *corev1.ContainerStateTerminated) time.Duration {
-	if exit.StartedAt.Unix() <= 0 {
-		return 0
-	}
-	return max(exit.FinishedAt.Sub(exit.StartedAt.Time), 0)
+	return podstate.RunTime(exit)
 }
 
 // Recovered reports whether a run has outlived the run that ended in exit by a margin.

@@ -1,0 +1,44 @@
+package gitsource
+
+import (
+	"cmp"
+
+	"github.com/musterhq/muster/internal/model/advice"
+	"github.com/musterhq/muster/internal/model/gitstatus"
+)
+
+// explain gives the dashboard a failure as data. For a terminal, the error's text has the commands with their flags.
+func (c *Client) explain(err error, f advice.Failure) error {
+	if c.Remote == nil {
+		return err
+	}
+	return advice.Attach(err, f)
+}
+
+func (s *Source) target() advice.Target { return advice.GitSource(s.Namespace, s.Name) }
+
+func (c *Client) errSuspended(s *Source) error {
+	return c.explain(s.errSuspended(), advice.Failure{Cause: advice.Cause{
+		Explanation: "Source " + s.Name + " is suspended.",
+		Next:        "Resume the source, which deploys its newest commit.",
+		Actions:     []advice.Action{{Kind: advice.Resume, Target: s.target()}},
+	}})
+}
+
+// failure returns the failure of the source, or of one of its targets.
+func (s *Source) failure(f *gitstatus.Failure) advice.Failure {
+	return advice.Failure{Cause: advice.OfGit(s.target(), f)}
+}
+
+// failureOfTargets returns the failure of the first target, with the others as details.
+func (s *Source) failureOfTargets(paths []string) advice.Failure {
+	first := s.Status.Targets[paths[0]]
+	f := s.failure(cmp.Or(first.Failure, &gitstatus.Failure{Message: "The state of the target is " + string(first.State) + "."}))
+	if len(s.Status.Targets) > 1 {
+		f.Explanation = "In " + title(paths[0]) + ": " + f.Explanation
+	}
+	for _, path := range paths[1:] {
+		f.Details = append(f.Details, describeTargetFailure(path, s.Status.Targets[path]))
+	}
+	return f
+}
