@@ -228,7 +228,11 @@ func stoppedProvider(t *podTemplate) *problem {
 	}
 	if composemeta.Stopped(t.workload) {
 		p.explanation = "A user has stopped the service."
-		p.command = onService(advice.Start, w, t.workload, composerole.FirstService(t.workload))
+		var service string
+		if containers := t.spec.Spec.Containers; len(containers) > 0 {
+			service = composerole.ServiceName(t.workload, containers[0].Name)
+		}
+		p.command = onService(advice.Start, w, t.workload, service)
 	}
 	return p
 }

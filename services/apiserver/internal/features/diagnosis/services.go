@@ -92,7 +92,7 @@ func (s *serviceRules) emptySelector(service *corev1.Service) {
 	c, near := routecheck.NoMatchingPods(service, s.space(r.namespace).pods.candidates())
 	p := problemOf(c, r, modified(service), r.edit())
 	if !near {
-		p.command = pods.in(r.namespace).needs("list", advice.CommandLine("kubectl get pods -n %s --show-labels", r.namespace))
+		p.command = pods.in(r.namespace).needs("list", advice.CommandLine("kubectl get pods -n %s --show-labels", r.namespace)).or(r.edit())
 	}
 	// Operators, charts and Compose create Services that are empty on purpose. Those matter only if a route uses them.
 	s.backends[r] = p

@@ -8,6 +8,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/message/cause"
+	"github.com/musterhq/muster/internal/model/podstate"
 )
 
 // heavyThrottling is the share of throttled periods from which a CPU limit is named as a likely cause.
@@ -18,7 +19,7 @@ type PodContainer struct{ Node, Namespace, Pod, Container string }
 
 // addThrottling adds the throttling of a container to the problem of a probe that a lack of CPU time can fail.
 func (s *podRules) addThrottling(out *problem, p *podGroup, probe string) {
-	spec, _ := specOf(p.pod, p.container.Name)
+	spec, _ := podstate.SpecOf(p.pod, p.container.Name)
 	limit := spec.Resources.Limits.Cpu()
 	if limit.IsZero() && p.pod.Spec.Resources != nil {
 		limit = p.pod.Spec.Resources.Limits.Cpu()
