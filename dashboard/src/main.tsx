@@ -1,6 +1,9 @@
 import './ui/theme.css'
 import { createRoot } from 'react-dom/client'
+import type { view } from './api/messages'
+import { Performer } from './objects/ActionButton'
 import { App } from './shell/App'
+import { toast } from './ui/Toasts'
 import { followTheme } from './ui/theme'
 
 followTheme()
@@ -13,4 +16,14 @@ addEventListener('vite:preloadError', async () => {
   location.reload()
 })
 
-createRoot(document.getElementById('root') as HTMLElement).render(<App />)
+const perform = (action: view.Action, onDone: () => void) =>
+  import('./objects/performAction').then(
+    ({ performAction }) => performAction(action, onDone),
+    () => toast('The dialog could not be loaded. Reload the page.', 'error'),
+  )
+
+createRoot(document.getElementById('root') as HTMLElement).render(
+  <Performer value={perform}>
+    <App />
+  </Performer>,
+)

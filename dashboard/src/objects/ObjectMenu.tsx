@@ -26,7 +26,8 @@ const losses: Record<string, string> = {
   'customresourcedefinitions.apiextensions.k8s.io': 'Every object of this kind is deleted too, in all namespaces.',
 }
 
-function DeleteDialog({ object }: { object: Ref }) {
+/** Afterwards it opens the list of the object's resource, unless stays is set. */
+export function DeleteDialog({ object, stays }: { object: Ref; stays?: boolean }) {
   const { resource, namespace, name } = object
   const kind = useResource(resource).data?.kind ?? 'object'
   const { data, error } = useLoad(object, (signal) => getObject<StatefulSet>(object, signal))
@@ -38,7 +39,7 @@ function DeleteDialog({ object }: { object: Ref }) {
   const run = async () => {
     await deleteObject(object, { uid: data?.metadata?.uid })
     toast(`Deleted the ${kind} ${name}.`)
-    navigate(listLink(resource) + query({ ns: namespace }))
+    if (!stays) navigate(listLink(resource) + query({ ns: namespace }))
   }
   return (
     <Dialog

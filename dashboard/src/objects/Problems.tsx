@@ -1,17 +1,21 @@
-import { ArrowRight, ChevronRight, ScrollText } from 'lucide-react'
+import { ChevronRight } from 'lucide-react'
 import { useState } from 'react'
 import { Link } from 'wouter'
 import type { view } from '../api/messages'
 import type { Ref } from '../api/objects'
 import { useAllowed } from '../api/permissions'
 import { useProblems } from '../api/views'
-import { logsLink, objectLink, workloadKinds } from '../lib/links'
-import { printable } from '../screens/logs/lines'
-import { ButtonLink, Command } from '../ui/Button'
+import { objectLink, workloadKinds } from '../lib/links'
 import { Card } from '../ui/Page'
+import { Prose } from '../ui/Prose'
 import { Status, Tag } from '../ui/Status'
 import { Age } from '../ui/Time'
+import { ActionButtons } from './ActionButton'
+import { newAction } from './actions'
+import { LogLines } from './Failure'
 import './problems.css'
+
+export { Prose }
 
 const reading = ({ resource, namespace, name }: Ref) => ({ verb: 'get', resource, namespace, name })
 
@@ -22,13 +26,6 @@ const same = (a: Ref | undefined, b: Ref) =>
 export const concerns = ({ subject, affected, projects = [] }: view.Problem, object: Ref) =>
   [subject, ...affected, ...projects].some((other) => same(other, object))
 
-/** Sets commands in backticks, and labels, as code. */
-export const Prose = ({ children }: { children: string }) =>
-  children.split(/(`[^`]+`|[\w./-]+=[\w.-]*\w)/).map((part, i) =>
-    // biome-ignore lint/suspicious/noArrayIndexKey: the parts have no identity.
-    i % 2 ? <code key={i}>{part.replaceAll('`', '')}</code> : part,
-  )
-
 /** Names an affected object, and links to it if the user may read it. */
 function Affected({ object, subject }: { object: view.Reference; subject: view.Reference | undefined }) {
   const { kind, namespace, name } = object
@@ -36,26 +33,29 @@ function Affected({ object, subject }: { object: view.Reference; subject: view.R
   return useAllowed(reading(object)) === false ? tag : <Link href={objectLink(object)}>{tag}</Link>
 }
 
-/** The end of a log, as text. */
-const Evidence = ({ problem: { logLines, logSource } }: { problem: view.Problem }) => (
-  <figure className="problem-log">
-    <figcaption className="muted small">Last lines of {logSource}</figcaption>
-    <pre>{printable(logLines.join('\n'))}</pre>
-  </figure>
-)
+/** Returns a problem's actions, followed by links to its log and its subject. An older server sends only a command. */
+export function useActions(problem: view.Problem): view.Action[] {
+  const { subject, command, logLines, projects, actions = [] } = problem
+  const mayOpen = useAllowed(subject && reading(subject)) !== false
+  const all = actions.length > 0 ? [...actions] : [{ ...newAction('ACTION_KIND_UNSPECIFIED'), command }]
+  if (!subject) return all
+  const hasLogs = subject.resource === 'pods' || Object.hasOwn(workloadKinds, subject.resource)
+  // The workload's logs outlast its pods.
+  const showsLog = logLines.length > 0 || all.some(({ kind }) => kind === 'ACTION_KIND_LOGS')
+  if (hasLogs && showsLog) all.unshift(newAction('ACTION_KIND_LOGS', subject))
+  // The subject of an application's problem is the ConfigMap with its status or its record.
+  const target = (subject.resource === 'configmaps' && projects?.at(-1)) || subject
+  if (mayOpen) all.push(newAction('ACTION_KIND_OPEN', target))
+  return all
+}
 
-function Details({ problem, current }: { problem: view.Problem; current?: Ref }) {
-  const { nextStep, command, subject, affected, affectedTotal, logLines } = problem
-  const hasLogs = subject && (subject.resource === 'pods' || Object.hasOwn(workloadKinds, subject.resource))
-  // The subject of a Git source's problem is the ConfigMap with its status.
-  const target =
-    (subject?.resource === 'configmaps' && problem.projects?.find(({ resource }) => resource === 'git')) || subject
-  const elsewhere = subject && target && !(current && same(target, current))
-  const mayOpen = useAllowed(elsewhere ? reading(subject) : undefined) !== false
+function Details({ problem }: { problem: view.Problem }) {
+  const { nextStep, subject, affected, affectedTotal, logLines, logSource } = problem
+  const actions = useActions(problem)
   const shown = affected.slice(0, 3)
   return (
     <div className="problem-details">
-      {logLines.length > 0 && <Evidence problem={problem} />}
+      <LogLines lines={logLines} source={logSource} />
       {shown.length > 0 && (
         <div className="problem-affected row wrap muted small">
           Affects
@@ -68,19 +68,7 @@ function Details({ problem, current }: { problem: view.Problem; current?: Ref })
       <p>
         <strong>Next step.</strong> <Prose>{nextStep}</Prose>
       </p>
-      <div className="problem-actions row wrap">
-        {hasLogs && (logLines.length > 0 || command.startsWith('muster logs')) && (
-          <ButtonLink href={logsLink(subject)} icon={ScrollText}>
-            View logs
-          </ButtonLink>
-        )}
-        {elsewhere && mayOpen && (
-          <ButtonLink href={objectLink(target)} icon={ArrowRight}>
-            Open {target.kind}
-          </ButtonLink>
-        )}
-        {command && <Command>{command}</Command>}
-      </div>
+      <ActionButtons actions={actions} />
     </div>
   )
 }
@@ -112,7 +100,7 @@ function Item({ problem, current, expanded }: { problem: view.Problem; current?:
             <Prose>{problem.explanation}</Prose>
           </span>
         </summary>
-        {open && <Details problem={problem} current={current} />}
+        {open && <Details problem={problem} />}
       </details>
     </li>
   )
@@ -134,6 +122,33 @@ export function ProblemCard({ problems = [], ...list }: Partial<ListProps>) {
   return (
     <Card flush>
       <ProblemList problems={problems.toSorted((a, b) => foreign(a) - foreign(b))} {...list} />
+    </Card>
+  )
+}
+
+/** The incidents whose problems are gone, and that stay open in case the failure recurs. */
+export function Recovering({ incidents = [] }: { incidents?: view.Problem[] }) {
+  if (incidents.length === 0) return null
+  return (
+    <Card title="Recovering" note={incidents.length} flush>
+      <ul className="recovering">
+        {incidents.map(({ id, title, subject, since, explanation }) => (
+          <li key={id}>
+            <div className="row wrap">
+              <strong>{title}</strong>
+              {subject?.namespace && <Tag>{subject.namespace}</Tag>}
+              {since && (
+                <span className="muted small">
+                  began <Age time={since} suffix=" ago" />
+                </span>
+              )}
+            </div>
+            <p className="muted">
+              <Prose>{explanation}</Prose>
+            </p>
+          </li>
+        ))}
+      </ul>
     </Card>
   )
 }

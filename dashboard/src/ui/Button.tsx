@@ -60,11 +60,18 @@ export function Button({
   )
 }
 
-export function ButtonLink({ href, needs, ...appearance }: Appearance & { href: string; needs?: Permission }) {
+type LinkProps = Appearance & Pick<ButtonProps, 'needs' | 'onPress'> & { href: string }
+
+export function ButtonLink({ href, needs, onPress, ...appearance }: LinkProps) {
   const { variant = 'secondary', icon: Icon, children, label } = appearance
   if (useAllowed(needs) === false) return <Button {...appearance} needs={needs} />
   return (
-    <Link href={href} className={`button ${variant} ${children ? '' : 'icon-only'}`} aria-label={label}>
+    <Link
+      href={href}
+      onClick={onPress}
+      className={`button ${variant} ${children ? '' : 'icon-only'}`}
+      aria-label={label}
+    >
       {Icon && <Icon />}
       {children}
     </Link>

@@ -6,6 +6,7 @@ import type { Remote } from '../api/remote'
 import { disconnectedSince } from '../api/streams'
 import { useStore } from '../lib/store'
 import { Button } from './Button'
+import { prose } from './Prose'
 import './states.css'
 
 interface EmptyProps {
@@ -21,7 +22,7 @@ export const Empty = ({ icon: Icon, title, children, action }: EmptyProps) => (
       <Icon />
     </span>
     <strong>{title}</strong>
-    {children && <p>{children}</p>}
+    {children && <p>{prose(children)}</p>}
     {action && <div className="row wrap">{action}</div>}
   </div>
 )
@@ -67,7 +68,7 @@ export function Notice({ tone = 'info', children }: { tone?: keyof typeof notice
   return (
     <div className={`notice ${tone}`} role={tone === 'bad' ? 'alert' : undefined}>
       <Icon />
-      <div className="grow">{children}</div>
+      <div className="grow">{prose(children)}</div>
     </div>
   )
 }

@@ -1,5 +1,6 @@
 import { CircleAlert, CircleCheck } from 'lucide-react'
 import { Store, useStore } from '../lib/store'
+import { Prose } from './Prose'
 import './overlays.css'
 
 const toasts = new Store<{ id: number; text: string; kind: 'done' | 'error' }[]>([])
@@ -17,7 +18,9 @@ export const Toasts = () => (
     {useStore(toasts).map(({ id, text, kind }) => (
       <div key={id} className={`toast ${kind}`}>
         {kind === 'done' ? <CircleCheck /> : <CircleAlert />}
-        {text}
+        <span>
+          <Prose>{text}</Prose>
+        </span>
       </div>
     ))}
   </div>

@@ -45,10 +45,7 @@ function pulled({ deployment, pods }: Observed): Result {
   const image = deployment.spec?.template.spec?.containers[0]?.image ?? ''
   const statuses = containers(pods)
   const error = statuses.map(({ state }) => state?.waiting).find((waiting) => /Image/.test(waiting?.reason ?? ''))
-  if (error) {
-    const cause = (error.message ?? '').split('": ').pop()
-    return failed(`The node cannot pull ${image}. Check its name, and whether the registry needs a login.\n${cause}`)
-  }
+  if (error) return failed(`The node cannot pull ${image}.`)
   const started = statuses.filter(({ imageID, state }) => imageID || state?.waiting?.reason !== 'ContainerCreating')
   return pods.length > 0 && started.length >= pods.length ? done(image) : running(image)
 }
@@ -60,9 +57,9 @@ function ready({ deployment: { spec, status }, pods, now }: Observed): Result {
   const port = spec?.template.spec?.containers[0]?.ports?.[0]?.containerPort
   for (const { state, lastState } of containers(pods).filter((container) => !container.ready)) {
     const exit = state?.terminated ?? lastState?.terminated
-    if (exit)
-      return failed(`The container exited with code ${exit.exitCode}. ${exit.message ?? 'Its logs may say why.'}`)
-    if (state?.waiting?.reason?.endsWith('Error')) return failed(state.waiting.message)
+    if (exit?.reason === 'StartError') return failed('The container could not start.')
+    if (exit) return failed(`The container exited with code ${exit.exitCode}.`)
+    if (state?.waiting?.reason?.endsWith('Error')) return failed('The container cannot be created.')
     if (now - Date.parse(state?.running?.startedAt ?? '') > startupMilliseconds) {
       return failed(
         `The container does not accept connections on port ${port}. It may still be starting, or listen on another port or only on localhost.`,

@@ -1,9 +1,11 @@
 import { useState } from 'react'
 import { rpc } from '../../api/http'
 import type { view } from '../../api/messages'
-import { Prose } from '../../objects/Problems'
-import { Button, Command } from '../../ui/Button'
+import { ActionButtons } from '../../objects/ActionButton'
+import { useActions } from '../../objects/Problems'
+import { Button } from '../../ui/Button'
 import { Card } from '../../ui/Page'
+import { Prose } from '../../ui/Prose'
 import { Tag } from '../../ui/Status'
 import { toast } from '../../ui/Toasts'
 
@@ -12,6 +14,7 @@ const dismissFor = `${366 * 24 * 3600}s`
 
 function Item({ notice }: { notice: view.Problem }) {
   const [pending, setPending] = useState(false)
+  const actions = useActions(notice)
   const namespace = notice.subject?.namespace ?? ''
   const dismiss = async () => {
     setPending(true)
@@ -41,7 +44,7 @@ function Item({ notice }: { notice: view.Problem }) {
       <p className="muted">
         <Prose>{`${notice.explanation} ${notice.nextStep}`}</Prose>
       </p>
-      {notice.command && <Command>{notice.command}</Command>}
+      <ActionButtons actions={actions} />
     </li>
   )
 }

@@ -1,4 +1,4 @@
-import { Check, KeyRound, LoaderCircle, TriangleAlert } from 'lucide-react'
+import { Check, KeyRound, LoaderCircle, RotateCw, TriangleAlert } from 'lucide-react'
 import { type ReactNode, useEffect, useRef, useState } from 'react'
 import { Redirect } from 'wouter'
 import { objectLink } from '../../../lib/links'
@@ -7,7 +7,7 @@ import { Button, ButtonLink } from '../../../ui/Button'
 import { Notice } from '../../../ui/States'
 import { toast } from '../../../ui/Toasts'
 import { RunReport } from '../../projects/actions/RunReport'
-import type { Run } from '../../projects/actions/run'
+import { type Run, withoutEditing } from '../../projects/actions/run'
 import type { Workflow } from '../../projects/actions/workflow'
 
 export interface Deployment {
@@ -46,19 +46,20 @@ export function useDeployment<D extends Deployment>(draft: { markSubmitted(): vo
   }
   const previous = last?.reviewed.result
   const isRetry = ({ result }: Run) => result?.name === previous?.name && result?.namespace === previous?.namespace
-  return { deployment: shown ? last : undefined, follow, isRetry, back: () => setShown(false) }
+  const retry = () => last && follow({ ...last, workflow: last.workflow.again() })
+  return { deployment: shown && last ? { ...last, retry } : undefined, follow, isRetry, back: () => setShown(false) }
 }
 
 interface Props {
   kind: 'compose' | 'git'
-  deployment: Deployment
+  deployment: Deployment & { retry(): void }
   onBack(): void
   /** Shows what the user must do for a deployment that has stopped early. */
   nextStep?(run: Run): ReactNode
 }
 
 /** Follows a deployment, and then opens the project's page unless there is something new to read. */
-export function ProjectProgress({ kind, deployment: { reviewed, workflow }, onBack, nextStep }: Props) {
+export function ProjectProgress({ kind, deployment: { reviewed, workflow, retry }, onBack, nextStep }: Props) {
   const run = useStore(workflow.state)
   const heading = useRef<HTMLHeadingElement>(null)
   // The button that has started the workflow is gone.
@@ -84,7 +85,13 @@ export function ProjectProgress({ kind, deployment: { reviewed, workflow }, onBa
         {state === 'running' && <p className="muted">The deployment continues if you leave this page.</p>}
       </div>
       <div className="deploy-report stack">
-        <RunReport run={{ ...run, warnings }} />
+        <RunReport run={{ ...run, warnings, error: withoutEditing(run.error) }}>
+          {run.error?.failure?.unchanged && (
+            <Button icon={RotateCw} onPress={retry}>
+              Try again
+            </Button>
+          )}
+        </RunReport>
         {noted.map(({ service, url, note }) => (
           <Notice key={`${service} ${url}`}>
             {service}: <strong>{url}</strong> {note}

@@ -9,30 +9,37 @@ import type { Project } from '../project'
 import { DeleteDialog } from './DeleteDialog'
 import { perform, type Target } from './perform'
 
+const keptData = 'The volumes keep their data, and files outside volumes are lost.'
+
 const questions = {
   stop: {
     label: 'Stop',
     request: { action: 'ACTION_STOP' },
-    text: 'All services stop until you start them again. The volumes keep their data, and files outside volumes are lost.',
+    text: (service: string) =>
+      `${service ? `${service} stops until you start it` : 'All services stop until you start them'} again. ${keptData}`,
   },
   restart: {
     label: 'Restart',
     request: { action: 'ACTION_RESTART' },
-    text: 'All services restart, and may be unavailable meanwhile. The volumes keep their data, and files outside volumes are lost.',
+    text: (service: string) =>
+      `${service ? `${service} restarts` : 'All services restart'}, and may be unavailable meanwhile. ${keptData}`,
   },
   force: {
     label: 'Force sync',
     request: { action: 'ACTION_SYNC', force: true },
-    text: 'The newest commit is applied again, even if it is unchanged or was rolled back. This overwrites manual changes to its objects.',
+    text: () =>
+      'The newest commit is applied again, even if it is unchanged or was rolled back. This overwrites manual changes to its objects.',
   },
 } as const
 
-function ask(target: Target, question: keyof typeof questions) {
+/** Asks before an action on a project, or on one of its services. */
+export function ask(target: Target, question: keyof typeof questions, service = '') {
   const { label, request, text } = questions[question]
-  const run = async () => perform({ ...target, ...request })
+  const title = service || target.name
+  const run = async () => perform({ ...target, ...request, services: service ? [service] : [] }, { title })
   openDialog(
-    <Dialog title={`${label} ${target.name}?`} action={{ label, run, danger: question !== 'restart' }}>
-      <p>{text}</p>
+    <Dialog title={`${label} ${title}?`} action={{ label, run, danger: question !== 'restart' }}>
+      <p>{text(service)}</p>
       {question === 'stop' && target.kind === 'KIND_GIT' && (
         <p>The source is suspended first, so that a new commit does not start the services.</p>
       )}

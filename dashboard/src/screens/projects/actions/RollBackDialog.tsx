@@ -11,11 +11,13 @@ interface Props {
   target: Target
   /** The application's name for the user. */
   title: string
-  revision: view.Revision
+  /** A user who may not read the record knows only the number. */
+  revision: view.Revision | Pick<view.Revision, 'number'>
+  onDone?(): void
 }
 
 /** Shows the dry run of a rollback. The server rolls back only if no revision was deployed since that dry run. */
-export function RollBackDialog({ target, title, revision }: Props) {
+export function RollBackDialog({ target, title, revision, onDone }: Props) {
   const request = { ...target, action: 'ACTION_ROLL_BACK', revision: revision.number } as const
   const plan = useLoad(request, (signal) => start(act, request, signal).outcome).data
   const result = plan?.error ? undefined : plan?.result
@@ -24,10 +26,20 @@ export function RollBackDialog({ target, title, revision }: Props) {
     <Dialog
       title={`Roll back ${title} to revision ${revision.number}?`}
       wide
-      action={{ label: 'Roll back', disabled: !confirm, run: async () => perform({ ...request, confirm }, { title }) }}
+      action={{
+        label: 'Roll back',
+        disabled: !confirm,
+        run: async () => perform({ ...request, confirm }, { title, onDone }),
+      }}
     >
       <p>
-        This deploys revision {revision.number} (<Provenance revision={revision} />) again, as a new revision.
+        This deploys revision {revision.number}{' '}
+        {'origin' in revision && (
+          <>
+            (<Provenance revision={revision} />){' '}
+          </>
+        )}
+        again, as a new revision.
       </p>
       {!plan && <Loading />}
       {plan?.error && <Rejection error={plan.error} />}

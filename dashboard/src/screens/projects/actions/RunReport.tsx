@@ -1,44 +1,61 @@
-import type { ApiError } from '../../../api/errors'
+import type { ReactNode } from 'react'
+import { navigate } from 'wouter/use-browser-location'
+import type { view } from '../../../api/messages'
+import { objectLink } from '../../../lib/links'
+import { Failure } from '../../../objects/Failure'
 import { Facts } from '../../../ui/Page'
+import { Prose } from '../../../ui/Prose'
 import { Notice } from '../../../ui/States'
-import type { Run } from './run'
+import { failureOf, type Run, type RunError, withoutEditing } from './run'
 import './run.css'
 
 export const Warnings = ({ run }: { run: Run }) =>
   run.warnings.map((warning) => (
     <Notice key={warning} tone="warn">
-      <p className="run-text">{warning}</p>
+      <p className="run-text">
+        <Prose>{warning}</Prose>
+      </p>
     </Notice>
   ))
 
 export const Notes = ({ run }: { run: Run }) =>
   run.notes.map((note) => (
     <p key={note} className="run-text muted">
-      {note}
+      <Prose>{note}</Prose>
     </p>
   ))
 
 /** The error of a dry run. */
-export const Rejection = ({ error }: { error: ApiError }) => (
-  <Notice tone="bad">
-    <strong>Nothing was changed.</strong>
-    <p className="run-text">{error.message}</p>
-  </Notice>
+export const Rejection = ({ error }: { error: RunError }) => (
+  <Failure failure={{ ...failureOf(withoutEditing(error)), unchanged: true }} />
 )
 
-/** The progress of a workflow that changes something. */
-export const RunReport = ({ run }: { run: Run }) => (
-  <>
-    <div className="run-log stack" role="log" aria-label="Steps">
-      {run.steps.size > 0 && <Facts facts={[...run.steps]} />}
-      <Notes run={run} />
-    </div>
-    <Warnings run={run} />
-    {run.error && (
-      <Notice tone="bad">
-        <p className="run-text">{run.error.message}</p>
-        {run.error.code === 0 && <p>The action may have taken effect. Check the project before you repeat it.</p>}
-      </Notice>
-    )}
-  </>
-)
+/** A failed deployment's form or panel is out of date after a rollback. */
+function leaveAfterRollback(page: string, { kind, target }: view.Action) {
+  if (kind === 'ACTION_KIND_ROLL_BACK' && target && location.href === page) navigate(objectLink(target))
+}
+
+interface Props {
+  run: Run
+  /** Additional buttons for a failure. */
+  children?: ReactNode
+}
+
+/** The progress of a workflow that changes something. Its failure comes first. */
+export function RunReport({ run, children }: Props) {
+  const page = location.href
+  return (
+    <>
+      {run.error && (
+        <Failure failure={failureOf(run.error)} onDone={(action) => leaveAfterRollback(page, action)}>
+          {children}
+        </Failure>
+      )}
+      <div className="run-log stack" role="log" aria-label="Steps">
+        {run.steps.size > 0 && <Facts facts={[...run.steps]} />}
+        <Notes run={run} />
+      </div>
+      <Warnings run={run} />
+    </>
+  )
+}

@@ -6,7 +6,7 @@ import { useStore } from '../../../lib/store'
 import { closeDialog, Dialog, openDialog } from '../../../ui/Dialog'
 import { toast } from '../../../ui/Toasts'
 import { RunReport } from './RunReport'
-import type { Run } from './run'
+import { failureOf, type Run } from './run'
 import { act, start, type Workflow } from './workflow'
 
 export type Target = Pick<project.ActRequest, 'kind' | 'namespace' | 'name'>
@@ -31,6 +31,8 @@ interface Options {
   summary?: Summary
   /** Replaces the target's name in messages. */
   title?: string
+  /** Called if the action succeeds. */
+  onDone?(): void
 }
 
 function headline({ action, name }: Request, { finished, error }: Run) {
@@ -49,7 +51,7 @@ function ActionProgress({ request, workflow, summary }: { request: Request; work
     return () => void shown.delete(workflow)
   }, [workflow])
   return (
-    <Dialog title={headline(request, run)}>
+    <Dialog title={headline(request, run)} wide={!!run.error}>
       {summary && run.finished && !run.error ? summary(run) : <RunReport run={run} />}
       {!run.finished && (
         <p className="row muted">
@@ -62,12 +64,13 @@ function ActionProgress({ request, workflow, summary }: { request: Request; work
 }
 
 /** Starts an action, and shows its progress in a dialog. The dialog stays open if there is something to read. */
-export function perform(sent: Request, { summary, title = sent.name }: Options = {}) {
+export function perform(sent: Request, { summary, title = sent.name, onDone }: Options = {}) {
   const workflow = start(act, sent)
   const request = { ...sent, name: title }
   openDialog(<ActionProgress request={request} workflow={workflow} summary={summary} />)
   workflow.outcome.then((run) => {
-    const problems = run.error ? [run.error.message] : run.warnings
+    const problems = run.error ? [failureOf(run.error).explanation.replace(/\n.*/s, '')] : run.warnings
+    if (!run.error) onDone?.()
     if (shown.has(workflow)) {
       if (summary || problems.length > 0) return
       closeDialog()

@@ -1,6 +1,9 @@
 import type { ApiError } from '../../../api/errors'
 import type { project } from '../../../api/messages'
 
+/** The error of a workflow. It has no failure if the server has rejected the request, or the connection was lost. */
+export type RunError = ApiError & { failure?: project.Failure }
+
 /** What a workflow of ProjectService has reported so far. */
 export interface Run {
   /** The last text of each service or volume, in the order of their first texts. */
@@ -9,7 +12,7 @@ export interface Run {
   warnings: string[]
   /** A workflow that fails can have a result too. */
   result?: project.Result
-  error?: ApiError
+  error?: RunError
   finished: boolean
 }
 
@@ -23,4 +26,20 @@ export function withEvent(run: Run, { progress, warning, result }: Partial<proje
   if (progress?.subject) return { ...run, steps: new Map(run.steps).set(progress.subject, progress.text) }
   if (progress) return { ...run, notes: including(run.notes, progress.text) }
   return run
+}
+
+export function failureOf({
+  failure,
+  code,
+  message,
+}: RunError): Pick<project.Failure, 'explanation'> & Partial<project.Failure> {
+  const details = code === 0 ? ['The action may have taken effect. Check the project before you repeat it.'] : []
+  return failure ?? { explanation: message, details }
+}
+
+/** Removes the link to a project's form, for a user who has come from that form. */
+export function withoutEditing<E extends RunError | undefined>(error: E): E {
+  if (!error?.failure) return error
+  const actions = error.failure.actions.filter(({ kind }) => kind !== 'ACTION_KIND_EDIT')
+  return { ...error, message: error.message, failure: { ...error.failure, actions } }
 }

@@ -15,6 +15,8 @@ export interface Workflow {
   state: Store<Run>
   /** Resolves with the last state, also after a failure. */
   outcome: Promise<Run>
+  /** Sends the same request again. */
+  again(): Workflow
 }
 
 /** Starts a workflow. It outlasts the component that shows it. */
@@ -27,9 +29,10 @@ export function start<M extends WorkflowMethod>(method: M, body: RequestOf<M>, s
       if (!state.get().result) throw unreachable()
       state.set({ ...state.get(), finished: true })
     } catch (error) {
-      state.set({ ...state.get(), error: toApiError(error), finished: true })
+      const failure = state.get().result?.failure
+      state.set({ ...state.get(), error: Object.assign(toApiError(error), { failure }), finished: true })
     }
     return state.get()
   }
-  return { state, outcome: follow() }
+  return { state, outcome: follow(), again: () => start(method, body, signal) }
 }
