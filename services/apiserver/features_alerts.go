@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/musterhq/muster/internal/security/access"
-	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory/promapi"
@@ -18,7 +17,7 @@ import (
 func (s *Server) wireAlerts() {
 	f := &s.features
 	f.prometheus = promapi.New(f.metricsHistory.For)
-	f.views = s.newViews(func() []*viewv1.Problem { return f.alerts.Problems() })
+	f.views = s.newViews()
 	f.alerts = alerts.New(alerts.Config{
 		Name: s.config.Name, ClusterID: s.config.ClusterID, ClusterName: s.config.Authority.ClusterName(),
 		Replica: s.replica, Objects: s.objects,

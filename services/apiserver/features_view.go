@@ -7,15 +7,20 @@ import (
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// newViews returns the ViewService. other returns the problems that other features have found, and may be nil.
-func (s *Server) newViews(other func() []*viewv1.Problem) *view.Service {
+// newViews returns the ViewService. The alerts are created later, because they search with it.
+func (s *Server) newViews() *view.Service {
+	f := &s.features
 	return view.New(view.Config{
 		Objects: s.objects, Store: s.replica.Store(), Authorizer: s.authorizer, Audit: s.audit,
-		ControlPlane: s.controlPlaneProblems, ConnectNode: s.agents.BorrowNode, OtherProblems: other, Held: s.config.Hold.Warning,
-		Dismissed: alerts.DismissedNotices,
+		ControlPlane: s.controlPlaneProblems, ConnectNode: s.agents.BorrowNode, Held: s.config.Hold.Warning,
+		OtherProblems: func() []*viewv1.Problem { return f.alerts.Problems() },
+		Incidents:     func(v state.View) diagnosis.Incidents { return f.alerts.Incidents(v) },
+		Dismissed:     alerts.DismissedNotices,
 	})
 }
 

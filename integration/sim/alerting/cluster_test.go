@@ -1,5 +1,6 @@
 // Package alerting_test compares the alerts of a simulated cluster with what really failed. It knows the requests, the
-// endpoints and the runs, and receives messages as a user's webhook does. It never reads Muster's diagnosis.
+// endpoints and the runs, and receives messages as a user's webhook does. It reads the status only to compare it
+// with the alerts.
 package alerting_test
 
 import (

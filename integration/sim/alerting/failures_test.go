@@ -43,6 +43,9 @@ type world struct {
 	// neighbour is a healthy Deployment with a route.
 	neighbour     string
 	secretMissing bool
+	// starts has the starts that the status has shown, and contradictions says where the status differed from the alerts.
+	starts         []time.Time
+	contradictions []string
 }
 
 type victim struct {
@@ -62,11 +65,15 @@ func (c *cluster) playSeeds(seeds []uint64) {
 		for _, w := range worlds {
 			w.step(at)
 		}
+		if at%statusInterval == statusOffset {
+			c.compareStatus(worlds, at)
+		}
 	}
 	for _, w := range worlds {
 		w.recordRuns(began)
 		r := record{pattern: w.pattern, victims: w.victims, neighbour: w.neighbour, began: began, messages: c.receiver.received(w.namespace)}
-		if violations := r.violations(); len(violations) > 0 {
+		violations := slices.Concat(r.violations(), w.contradictions, w.unknownStarts(r.messages))
+		if len(violations) > 0 {
 			c.t.Errorf("seed %d: %v\n%s\n%s", w.seed, w.pattern, strings.Join(violations, "\n"), r.timeline())
 		} else {
 			c.t.Logf("seed %d: %v: %d messages", w.seed, w.pattern, len(r.messages))

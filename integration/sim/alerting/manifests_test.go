@@ -19,7 +19,7 @@ type workload struct {
 	// needsSecret makes the containers depend on secretManifest.
 	needsSecret bool
 	// These are additional YAML fields, each followed by a comma.
-	annotations, podAnnotations, spec, container string
+	annotations, podAnnotations, spec, container, env string
 }
 
 func (w workload) manifests() []string {
@@ -32,9 +32,9 @@ func (w workload) manifests() []string {
  spec: {%[4]s replicas: %[5]d, selector: {matchLabels: {app: %[2]s}}, template: {
   metadata: {labels: {app: %[2]s}, annotations: {%[6]s}},
   spec: {automountServiceAccountToken: false, containers: [{%[7]s name: c, image: "whoami:1", command: [serve],
-   ports: [{containerPort: 8000}], env: [{name: APP, value: %[2]s}, {name: VERSION, value: "%[8]d"}, %[9]s],
+   ports: [{containerPort: 8000}], env: [{name: APP, value: %[2]s}, {name: VERSION, value: "%[8]d"}, %[10]s %[9]s],
    readinessProbe: {exec: {command: [probe, %[2]s]}, initialDelaySeconds: 5, periodSeconds: 5, failureThreshold: 1}}]}}}}`,
-			cmp.Or(w.kind, "Deployment"), w.name, w.annotations, w.spec, w.replicas, w.podAnnotations, w.container, w.version, secret),
+			cmp.Or(w.kind, "Deployment"), w.name, w.annotations, w.spec, w.replicas, w.podAnnotations, w.container, w.version, secret, w.env),
 		fmt.Sprintf(`{apiVersion: v1, kind: Service, metadata: {namespace: NAMESPACE, name: %[1]s},
  spec: {selector: {app: %[1]s}, ports: [{port: 8000}]}}`, w.name),
 	}

@@ -47,9 +47,11 @@ them. Pods that are starting and rollouts in progress are not problems. The list
 at most 100 problems, and uses only objects that you have permission to list. Without
 quorum, the list has only that problem, because any other may be out of date.
 
-Notices show missing protection of data, and an administrator also sees the host paths
-that no backup protects. Neither is a problem. The command exits with status 1 if it
-finds a problem.`,
+A failure that has lasted for a minute stays a problem until its workloads work again.
+It is then shown as recovering, for as long as its alert would stay open. Notices show
+missing protection of data, and an administrator also sees the host paths that no backup
+protects. None of these is a problem. The command exits with status 1 if it finds a
+problem.`,
 		Example: `  muster status
   muster status -n shop --watch
   muster status -o json`,
@@ -204,6 +206,9 @@ func (f *statusFlags) print(out io.Writer, response *viewv1.WatchProblemsRespons
 	} else if more := int(response.GetTotal()) - shown; more > 0 {
 		line("%d more are not shown. Select a namespace with -n.", more)
 	}
+	for _, p := range response.GetRecovering() {
+		text.WriteString(describeRecovery(p, now))
+	}
 	for _, gap := range response.GetIncomplete() {
 		line("Incomplete: %s", gap)
 	}
@@ -218,18 +223,7 @@ func describeProblem(p *viewv1.Problem, now time.Time) string {
 	line := func(format string, arguments ...any) {
 		text.WriteString(printable.Escape(fmt.Sprintf(format, arguments...)) + "\n")
 	}
-	var where []string
-	if namespace := p.GetSubject().GetNamespace(); namespace != "" {
-		where = append(where, "namespace "+namespace)
-	}
-	if p.GetSince() != nil {
-		where = append(where, "for "+duration.HumanDuration(max(now.Sub(p.GetSince().AsTime()), 0)))
-	}
-	title := p.GetTitle()
-	if len(where) > 0 {
-		title += " (" + strings.Join(where, ", ") + ")"
-	}
-	line("%-9s %s", strings.TrimPrefix(p.GetHealth().String(), "HEALTH_"), title)
+	line("%-9s %s", strings.TrimPrefix(p.GetHealth().String(), "HEALTH_"), problemHeading(p, now, "for %s"))
 	line("          %s", p.GetExplanation())
 	if len(p.GetLogLines()) > 0 {
 		line("          Log of %s:", p.GetLogSource())
@@ -246,6 +240,27 @@ func describeProblem(p *viewv1.Problem, now time.Time) string {
 	}
 	line("")
 	return text.String()
+}
+
+// describeRecovery returns an empty line, and the lines of an incident that is no longer a problem.
+func describeRecovery(p *viewv1.Problem, now time.Time) string {
+	return fmt.Sprintf("\nRECOVERING %s\n           %s\n", printable.Escape(problemHeading(p, now, "failed %s ago")), printable.Escape(p.GetExplanation()))
+}
+
+// problemHeading returns a problem's title, with its namespace and its age.
+func problemHeading(p *viewv1.Problem, now time.Time, ageFormat string) string {
+	var where []string
+	if namespace := p.GetSubject().GetNamespace(); namespace != "" {
+		where = append(where, "namespace "+namespace)
+	}
+	if p.GetSince() != nil {
+		where = append(where, fmt.Sprintf(ageFormat, duration.HumanDuration(max(now.Sub(p.GetSince().AsTime()), 0))))
+	}
+	title := p.GetTitle()
+	if len(where) > 0 {
+		title += " (" + strings.Join(where, ", ") + ")"
+	}
+	return title
 }
 
 // affectedObjects names the first few objects that a problem affects.

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
@@ -43,5 +44,19 @@ func TestStatusPrintsEvidenceAsText(t *testing.T) {
 	text := out.String()
 	if !strings.Contains(text, "pod web:\n          | panic: ") || strings.Contains(text, "\x1b") || !strings.HasSuffix(text, "n2 was not checked.\n") {
 		t.Error(text)
+	}
+}
+
+func TestStatusShowsARecoveryAsNoProblem(t *testing.T) {
+	now := time.Now()
+	response := &viewv1.WatchProblemsResponse{Recovering: []*viewv1.Problem{{
+		Title: "web is recovering", Explanation: "It is gone.", Since: timestamppb.New(now.Add(-14 * time.Minute)),
+	}}}
+	var out strings.Builder
+	if err := new(statusFlags).print(&out, response, now); err != nil {
+		t.Fatal(err)
+	}
+	if want := "No problems found.\n\nRECOVERING web is recovering (failed 14m ago)\n           It is gone.\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }

@@ -80,6 +80,8 @@ type Service struct {
 	// leading is the ledger after the last pass, while this server leads. It is ahead of the state if a disk is full.
 	leading    atomic.Pointer[ledger]
 	retryAfter retryTimes
+	// recalled is the last result of Incidents.
+	recalled atomic.Pointer[recollection]
 }
 
 // New returns a Service. Run must follow.

@@ -13,15 +13,16 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
-	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
-func TestNothingRunsOrRemainsWithoutAReceiver(t *testing.T) {
-	inBubble(t, func(t *testing.T, c *cluster) {
+func TestNothingRunsOrRemainsWithoutAReceiverAtLevel5(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClusterAt(t, level.AlertIncidents)
 		c.after(time.Hour, func() { c.problems = []string{"shop/A"} })
 		if c.searches > 0 || c.list(admin()).GetEnabled() {
 			t.Fatalf("%d searches", c.searches)
@@ -78,16 +79,6 @@ func TestDowntimeOfTheServerDoesNotCountTowardsAProblemsMinute(t *testing.T) {
 		c.expect("hook")
 		c.wait(time.Minute)
 		c.expect("hook", "firing A")
-	})
-}
-
-func TestACrashLoopsRestartsCountTowardsItsMinute(t *testing.T) {
-	inBubble(t, func(t *testing.T, c *cluster) {
-		c.add("hook", "")
-		c.after(75*time.Second, func() { c.problems = []string{"shop/CrashLoop", "shop/Other"} })
-		if got := c.take("hook"); len(got) != 1 || !strings.Contains(got[0], "firing CrashLoop") {
-			t.Errorf("got %q", got)
-		}
 	})
 }
 
@@ -155,11 +146,7 @@ func TestAddReceiverVerifiesFirst(t *testing.T) {
 
 func TestNothingIsStoredBelowFeatureLevel4(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		old := objectstest.NewReplicaLevel1()
-		if err := old.Raise(3); err != nil {
-			t.Fatal(err)
-		}
-		c := newCluster(t, old)
+		c := newClusterAt(t, 3)
 		_, added := c.service.AddReceiver(admin(), &alertsv1.AddReceiverRequest{Name: "hook", Url: "http://localhost/a/hook"})
 		_, silenced := c.service.AddSilence(admin(), &alertsv1.AddSilenceRequest{Duration: durationpb.New(time.Hour)})
 		if !strings.Contains(fmt.Sprint(added), "upgrade confirm") || !strings.Contains(fmt.Sprint(silenced), "upgrade confirm") {

@@ -66,7 +66,7 @@ func (d *dispatcher) plan(l ledger, in passInput) (deliveries []delivery) {
 		case d.inFlight[to.ID] || d.service.retryAfter.remaining(to.spec.URL, h, in.Now) > 0:
 		case !due && h.Error != "": // No retry could end the failure.
 			delete(l.receivers, to.ID)
-		case due && d.paceFor(to, batch, h).Allows(in.Now, to.isProgram()):
+		case due && d.paceFor(to, batch, h).Allows(in.Now, batch.Urgent || to.isProgram()):
 			message := in.Message
 			message.Batch = batch
 			deliveries = append(deliveries, delivery{to: to, message: message, rejected: h.Rejected})

@@ -207,7 +207,7 @@ func TestTheLastReceiverIsRemovedDuringADelivery(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster) {
 		requests := c.intercepting(func(_, _ string) string { return noResponse })
 		c.add("watchdog", "heartbeat")
-		c.wait(2 * time.Second)
+		c.wait(17 * time.Second)
 		if _, err := c.service.RemoveReceiver(admin(), &alertsv1.RemoveReceiverRequest{Name: "watchdog"}); err != nil {
 			t.Fatal(err)
 		}

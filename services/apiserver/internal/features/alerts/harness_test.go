@@ -74,12 +74,24 @@ func newCluster(t *testing.T, r *objectstest.Replica) *cluster {
 	return c
 }
 
-// start runs a Service that knows only the replicated state.
-func (c *cluster) start() {
-	c.service = alerts.New(alerts.Config{
+func newClusterAt(t *testing.T, featureLevel uint32) *cluster {
+	r := objectstest.NewReplicaLevel1()
+	if err := r.Raise(featureLevel); err != nil {
+		t.Fatal(err)
+	}
+	return newCluster(t, r)
+}
+
+func (c *cluster) newService() *alerts.Service {
+	return alerts.New(alerts.Config{
 		Name: "s1", Replica: c, Objects: c.objects, NewSearch: func() alerts.Search { return c }, Query: c.query, Dial: c.dial,
 		Dashboards: func() []string { return nil }, Logger: slog.New(slog.NewTextHandler(&c.log, nil)),
 	})
+}
+
+// start runs a Service that knows only the replicated state.
+func (c *cluster) start() {
+	c.service = c.newService()
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = c.service.Run(ctx) })

@@ -105,8 +105,11 @@ func (s *Service) historyNotices(view state.View, quorum bool) (notices []string
 	if !quorum {
 		notices = append(notices, fmt.Sprintf("Server %s cannot reach a quorum, so this history may be out of date.", s.config.Name))
 	}
-	if !hasReceiver(view) {
+	switch {
+	case !hasWork(view):
 		notices = append(notices, "The cluster has no receiver, so no alerts are evaluated or recorded.")
+	case !hasReceiver(view):
+		notices = append(notices, "The cluster has no receiver, so problems are recorded, but nothing is sent and no rules are evaluated.")
 	}
 	if view.Level() < level.AlertIncidents {
 		notices = append(notices, fmt.Sprintf("Below feature level %d, only the leader has a history, and loses it when it restarts. "+

@@ -78,6 +78,15 @@ func sameHealth(a, b health) bool {
 	return sameRejections && a.Error == b.Error && a.Warning == b.Warning && a.Since.Equal(b.Since) && a.RetryAt.Equal(b.RetryAt)
 }
 
+// versionOf returns the version of the stored ledger, or 0.
+func versionOf(view state.View) uint64 {
+	e, exists := view.Get(versionKey)
+	if !exists {
+		return 0
+	}
+	return e.ModRevision
+}
+
 func readLedger(view state.View) ledger {
 	return ledger{
 		alerts:    readSpace[alert.Alert](view, alertsSpace),
@@ -105,10 +114,19 @@ func (l ledger) clone() ledger {
 	}
 }
 
-// level4 returns the part of the ledger that may be stored below level.AlertIncidents.
-func (l ledger) level4() ledger {
-	l.history = nil
+// storable returns the part of the ledger that may be stored at a feature level.
+func (l ledger) storable(current uint32) ledger {
+	if current >= level.Operations {
+		return l
+	}
 	l.alerts = maps.Clone(l.alerts)
+	for key, a := range l.alerts {
+		l.alerts[key] = a.Level5()
+	}
+	if current >= level.AlertIncidents {
+		return l
+	}
+	l.history = nil
 	for key, a := range l.alerts {
 		l.alerts[key] = a.Level4()
 	}
@@ -130,10 +148,7 @@ type ledgerCache struct {
 
 // refresh reads the ledger, unless this server wrote it last. Transitions that could not be stored are thus kept.
 func (c *ledgerCache) refresh(view state.View) {
-	var version uint64
-	if e, ok := view.Get(versionKey); ok {
-		version = e.ModRevision
-	}
+	version := versionOf(view)
 	if c.alerts != nil && version == c.version {
 		return
 	}
@@ -151,10 +166,7 @@ func (c *ledgerCache) clear() { c.ledger = ledger{history: c.history} }
 
 // save stores the transitions, in as many transactions as their size requires.
 func (c *ledgerCache) save(ctx context.Context, replica Replica, current uint32) error {
-	wanted := c.ledger
-	if current < level.AlertIncidents {
-		wanted = wanted.level4()
-	}
+	wanted := c.storable(current)
 	space := func(name string) state.Key { return state.Key{Resource: table, Namespace: name} }
 	sameRecord := func(a, b *history.Record) bool { return a == b }
 	for {

@@ -61,7 +61,9 @@ func (s *Service) snapshot(view state.View, user access.User, namespace string) 
 		snap.ledger = readLedger(view)
 	}
 	for _, a := range snap.ledger.alerts {
-		if a.Ended.IsZero() && snap.sees(a.Namespace) {
+		cause := snap.ledger.alerts[a.Incident.Into]
+		isRepresented := cause.Firing() && snap.sees(cause.Namespace)
+		if a.Ended.IsZero() && snap.sees(a.Namespace) && !isRepresented {
 			snap.alerts = append(snap.alerts, a)
 		}
 	}
@@ -151,7 +153,7 @@ func alertMessage(a alert.Alert, silences []alert.Silence) *alertsv1.Alert {
 	return &alertsv1.Alert{
 		Id: a.ID, Name: a.Name, State: a.State(), Severity: a.Severity, Namespace: a.Namespace, Labels: a.Labels,
 		Title: a.Title, Cause: a.Explanation(), NextStep: a.Next, Command: a.Command, Path: a.Path,
-		Since: timestamp(a.Since), SilencedUntil: timestamp(a.SilencedUntil(silences)),
+		Since: timestamp(a.Began()), SilencedUntil: timestamp(a.SilencedUntil(silences)),
 		Notified: slices.ContainsFunc(slices.Collect(maps.Values(a.Notices)), func(n alert.Notice) bool { return !n.At.IsZero() }),
 	}
 }

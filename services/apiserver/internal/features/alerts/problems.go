@@ -10,7 +10,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/musterhq/muster/internal/model/finding"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/receiver"
@@ -20,8 +19,6 @@ import (
 const (
 	// A problem's alert fires when the problem has lasted problemFor, and resolves when it has been gone for as long.
 	problemFor = time.Minute
-	// crashLoopOnset is the backoff of the two restarts that precede a crash loop's problem. It counts towards problemFor.
-	crashLoopOnset = 30 * time.Second
 	// maxProblems limits the alerts about problems.
 	maxProblems = 1000
 
@@ -34,18 +31,13 @@ const (
 	maxTitle, maxText = 256, 1024
 )
 
-// slowCauses are reported minutes or hours after their problem has begun, and know when that was. The start of other
-// problems may be only a lower bound, such as an object's last change.
-var slowCauses = []finding.Code{
-	finding.CronJobNotRunning, finding.HookFailed, finding.InitStuck, finding.JobStuck, finding.NotReady, finding.SlowStart,
-	finding.StuckTerminating, finding.Unavailable,
-}
-
-func observeProblems(alerts alert.Set, report diagnosis.Report, takeover alert.Takeover, now time.Time) {
+func observeProblems(alerts alert.Set, report diagnosis.Report, in passInput) {
 	result := alert.Result{
 		Source:        alert.Problems,
-		At:            now,
-		Takeover:      takeover,
+		At:            in.Now,
+		Unheard:       len(in.receivers) == 0,
+		Unstable:      make(map[alert.Workload]time.Duration, len(report.Unstable)),
+		Past:          func(w alert.Workload) (failed, changed time.Time) { return report.Past(diagnosis.Victim(w)) },
 		For:           problemFor,
 		KeepFiringFor: problemFor,
 		Room:          maxProblems - alerts.Count(func(source string) bool { return source == alert.Problems }),
@@ -57,6 +49,9 @@ func observeProblems(alerts alert.Set, report diagnosis.Report, takeover alert.T
 	for victim, impairment := range report.Unrecovered {
 		result.Unrecovered[alert.Workload(victim)] = alert.Impairment(impairment)
 	}
+	for victim, calm := range report.Unstable {
+		result.Unstable[alert.Workload(victim)] = calm
+	}
 	for _, p := range report.Problems {
 		result.Found = append(result.Found, findingOf(p))
 	}
@@ -65,7 +60,7 @@ func observeProblems(alerts alert.Set, report diagnosis.Report, takeover alert.T
 
 func findingOf(p diagnosis.Found) alert.Finding {
 	id := alert.ID(alert.Problems, p.GetId())
-	f := alert.Finding{ID: id, Description: describe(p, id), Tentative: p.Tentative, Symptom: p.Symptom, Window: p.Window}
+	f := alert.Finding{ID: id, Description: describe(p, id), Tentative: p.Tentative, Symptom: p.Symptom}
 	f.Nodes = map[alert.Workload][][]string{}
 	for victim, nodes := range p.Nodes {
 		f.Nodes[alert.Workload(victim)] = nodes
@@ -73,8 +68,8 @@ func findingOf(p diagnosis.Found) alert.Finding {
 	for _, victim := range p.Victims {
 		f.Victims = append(f.Victims, alert.Workload(victim))
 	}
-	if p.GetCause() == "CrashLoop" {
-		f.Lasted = crashLoopOnset
+	for _, effect := range p.Effects {
+		f.Effects = append(f.Effects, alert.ID(alert.Problems, effect))
 	}
 	return f
 }
@@ -103,8 +98,12 @@ func describe(p diagnosis.Found, id string) alert.Description {
 		d.Namespace = subject.GetNamespace()
 	}
 	d.Affects = alert.Line(affected(p, d.Namespace), maxTitle)
-	if p.GetSince() != nil && slices.Contains(slowCauses, finding.Code(d.Name)) {
+	if p.GetSince() != nil && !p.Undated {
 		d.Onset = p.GetSince().AsTime()
+	}
+	d.Subject = alert.Subject{
+		Workload: alert.Workload{Kind: subject.GetKind(), Namespace: subject.GetNamespace(), Name: subject.GetName()},
+		Resource: subject.GetResource(),
 	}
 	d.Labels = map[string]string{
 		"alertname": d.Name, "severity": d.Severity, "id": id, "namespace": d.Namespace, "kind": subject.GetKind(),

@@ -33,11 +33,14 @@ func (c *cluster) chatAbout(id string, edit func(*diagnosis.Found)) string {
 	return messages.String()
 }
 
-func TestMessagesHaveTheStartOfAHang(t *testing.T) {
-	for cause, isExact := range map[string]bool{"CronJobNotRunning": true, "NoMatchingPods": false} {
+func TestMessagesHaveTheStartOfTheirProblem(t *testing.T) {
+	for cause, isExact := range map[string]bool{"RouteErrors": true, "NoMatchingPods": false} {
 		inBubble(t, func(t *testing.T, c *cluster) {
 			began := time.Now().UTC().Add(-26 * time.Hour)
-			got := c.chatAbout("shop/"+cause, func(p *diagnosis.Found) { p.Since = timestamppb.New(began) })
+			got := c.chatAbout("shop/"+cause, func(p *diagnosis.Found) {
+				p.Since = timestamppb.New(began)
+				p.Undated = !isExact
+			})
 			for _, text := range []string{"Since: " + began.Format("2006-01-02 15:04"), "Lasted: 26h"} {
 				if strings.Contains(got, text) != isExact {
 					t.Errorf("%s: has %q: %t, in %s", cause, text, !isExact, got)

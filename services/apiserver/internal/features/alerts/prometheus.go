@@ -26,7 +26,7 @@ func prometheusAlerts(alerts []alert.Alert) []object {
 	out := []object{}
 	for _, a := range alerts {
 		out = append(out, object{
-			"labels": a.Labels, "annotations": receiver.Annotations(a), "state": a.State(), "activeAt": a.Since,
+			"labels": a.Labels, "annotations": receiver.Annotations(a), "state": a.State(), "activeAt": a.Began(),
 			"value": cmp.Or(a.Value, "1e+00"),
 		})
 	}

@@ -17,32 +17,36 @@ import (
 // passInterval is the time between two searches for problems.
 const passInterval = rules.MinInterval
 
-// Run sends alerts until ctx ends. While there is no receiver, it only waits for one. Failures are logged, because
-// alerts must not stop the server.
+// Run tracks incidents and sends alerts until ctx ends. Failures are logged, because alerts must not stop the server.
 func (s *Service) Run(ctx context.Context) error {
-	for s.awaitReceiver(ctx) {
+	for s.awaitWork(ctx) {
 		newEngine(s).run(ctx)
 	}
 	return nil
 }
 
-// awaitReceiver returns false if ctx ends first.
-func (s *Service) awaitReceiver(ctx context.Context) bool {
+// hasWork reports whether incidents are tracked. Below level.Operations, only receivers need them.
+func hasWork(view state.View) bool { return view.Level() >= level.Operations || hasReceiver(view) }
+
+// awaitWork returns false if ctx ends first.
+func (s *Service) awaitWork(ctx context.Context) bool {
 	store := s.config.Replica.Store()
 	for ctx.Err() == nil {
 		view := store.View()
-		if hasReceiver(view) {
+		if hasWork(view) {
 			return true
 		}
 		if w, err := store.Watch("secrets", secretNamespace, "", view.Revision()); err == nil {
-			_, _ = w.Next(ctx) // The state is read again in any case.
+			ctx, cancel := context.WithTimeout(ctx, tick.Until(passInterval)) // No watch reports a new feature level.
+			_, _ = w.Next(ctx)                                                // The state is read again in any case.
+			cancel()
 		}
 		wait.Sleep(ctx, time.Second)
 	}
 	return false
 }
 
-// engine is the state of Run while there are receivers.
+// engine is the state of Run while it has work.
 type engine struct {
 	*Service
 	cache      ledgerCache
@@ -51,7 +55,6 @@ type engine struct {
 	unsaved bool
 	// hadQuorum is set if the last pass reached a quorum, so that some leader was searching for problems.
 	hadQuorum bool
-	takeover  alert.Takeover
 
 	// search and evaluator are nil unless this server leads.
 	search    Search
@@ -71,7 +74,7 @@ func newEngine(s *Service) *engine {
 	}
 }
 
-// run returns when ctx ends or the last receiver is gone, and all deliveries have ended.
+// run returns when ctx ends or there is no more work, and all deliveries have ended.
 func (e *engine) run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	for e.pass(ctx) && e.awaitPass(ctx) {
@@ -119,22 +122,24 @@ func (e *engine) publish() {
 	e.leading.Store(&published)
 }
 
-// pass does all that is due. It returns false when the last receiver is gone.
+// pass does all that is due. It returns false if there is no more work.
 func (e *engine) pass(ctx context.Context) bool {
 	now := time.Now().UTC()
+	if local := e.config.Replica.Store().View(); !e.config.Replica.IsLeader() && !hasReceiver(local) {
+		e.resign() // A follower reads the state only to report a lost quorum.
+		e.hadQuorum = false
+		return ctx.Err() == nil && hasWork(local)
+	}
 	view, quorum := e.read(ctx)
 	if ctx.Err() != nil {
 		return false
 	}
 	in := passInput{Message: e.message(now), receivers: receiversIn(view), silences: silencesIn(view, now)}
 	e.reportQuorum(ctx, in, quorum)
-	if !e.hadQuorum {
-		e.takeover.Watching = now
-	}
 	switch {
 	case !quorum || !e.config.Replica.IsLeader():
 		e.resign()
-	case len(in.receivers) == 0:
+	case !hasWork(view):
 		clear(e.dispatcher.paces) // The deliveries in flight are then not recorded.
 		e.cache.refresh(view)
 		e.cache.clear()
@@ -143,21 +148,24 @@ func (e *engine) pass(ctx context.Context) bool {
 		e.lead(ctx, view, in)
 	}
 	e.hadQuorum = quorum
-	return len(in.receivers) > 0
+	return hasWork(view)
 }
 
 func (e *engine) lead(ctx context.Context, view state.View, in passInput) {
 	e.cache.refresh(view)
 	if e.search == nil {
-		e.takeover.Leading = in.Now
 		e.search = e.config.NewSearch()
 		e.evaluator = newEvaluator(ctx, e.config.Query, in.Now)
 	}
 	if !e.hadQuorum {
-		e.cache.alerts.DropPending(alert.Problems)
+		e.cache.alerts.RestartPending(alert.Problems, in.Now)
 	}
-	observeProblems(e.cache.alerts, e.search.Find(ctx), e.takeover, in.Now)
-	e.evaluator.update(ctx, e.cache.ledger, e.allRules(), in.Now)
+	observeProblems(e.cache.alerts, e.search.Find(ctx), in)
+	var files []ruleFile
+	if len(in.receivers) > 0 {
+		files = e.allRules()
+	}
+	e.evaluator.update(ctx, e.cache.ledger, files, in.Now)
 	e.dispatcher.collect(e.cache.ledger)
 	deliveries := e.dispatcher.plan(e.cache.ledger, in)
 	if !e.save(ctx, view) || !e.config.Replica.IsLeader() {

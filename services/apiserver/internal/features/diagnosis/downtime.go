@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -20,14 +19,14 @@ import (
 // uptimeRules finds the workloads that fail over time, whatever the present state of their pods.
 type uptimeRules struct {
 	*podRules
-	history uptime.Summary
-	// unstable has the problem of each workload whose symptoms come and go. previousIDs has their IDs in the last search.
-	unstable    map[ref]*problem
-	previousIDs map[ref]string
+	// unstable has the problem of each workload whose symptoms come and go.
+	unstable map[ref]*problem
 }
 
 func newUptimeRules(pods *podRules) *uptimeRules {
-	return &uptimeRules{podRules: pods, history: pods.source.Uptime(), unstable: map[ref]*problem{}, previousIDs: maps.Clone(pods.stableIDs)}
+	pods.history = pods.source.Uptime()
+	pods.calm = map[ref]time.Duration{}
+	return &uptimeRules{podRules: pods, unstable: map[ref]*problem{}}
 }
 
 func uptimeKey(r ref) uptime.Key {
@@ -93,7 +92,7 @@ func (s *uptimeRules) frequentRestarts(r ref) {
 	}
 	if p.id == w.id(crashing) {
 		p.tentative = false
-		p.window = max(p.window, restarts.Calm)
+		s.calm[w] = max(s.calm[w], restarts.Calm)
 		p.note("restarts", fmt.Sprintf("In pod %s, the container has exited %s within an hour.", pod.Name, count(restarts.Count, "time")))
 	}
 }
@@ -107,7 +106,7 @@ func (s *uptimeRules) reportDowntime(w ref) *problem {
 	text := fmt.Sprintf("%s had no ready pod for %s of the last %d minutes, in %s.",
 		w.name, d.Total.Round(time.Second), int(uptime.Window.Minutes()), count(d.Outages, "outage"))
 	p := s.blamed[w]
-	if p == nil || s.isPassing(p, w, d) {
+	if p == nil {
 		p = s.report(s.unavailable(w, d, text))
 	} else if concernsOnly(p, w) {
 		p.note("downtime", text)
@@ -116,26 +115,14 @@ func (s *uptimeRules) reportDowntime(w ref) *problem {
 	if d.Flapping || !d.Current.IsZero() {
 		p.health = failing
 	}
-	if d.Flapping {
-		p.window = max(p.window, uptime.Window)
-	}
 	s.unstable[w] = p
 	return p
 }
 
 // concernsOnly reports whether a problem's ID names a workload, and not a cause that workloads can share.
-func concernsOnly(p *problem, w ref) bool { return isIDOf(p.id, w) }
-
-func isIDOf(id string, w ref) bool {
-	first, _, _ := strings.Cut(id, "/")
-	return id == w.id(finding.Code(first))
-}
-
-// isPassing reports whether a shared cause is only the latest of several, and must not replace the workload's problem.
-func (s *uptimeRules) isPassing(cause *problem, w ref, d uptime.Downtime) bool {
-	previous := s.previousIDs[w]
-	isLasting := !d.Current.IsZero() && s.past(d.Current, longGrace)
-	return previous != "" && previous != cause.id && !concernsOnly(cause, w) && !isLasting
+func concernsOnly(p *problem, w ref) bool {
+	first, _, _ := strings.Cut(p.id, "/")
+	return p.id == w.id(finding.Code(first))
 }
 
 // unavailable describes downtime by the traces in the workload's pods. It has the ID of the symptom that left them.
@@ -205,17 +192,11 @@ func (s *uptimeRules) explainByProbe(p *problem, pod *corev1.Pod) bool {
 
 // samplePods returns a few pods of a workload.
 func (s *uptimeRules) samplePods(w ref) (sample []*corev1.Pod) {
-	var selector *metav1.LabelSelector
-	switch obj := lookUp(s.scan, w).(type) {
-	case *corev1.Pod:
-		return []*corev1.Pod{obj}
-	case *appsv1.Deployment:
-		selector = obj.Spec.Selector
-	case *appsv1.StatefulSet:
-		selector = obj.Spec.Selector
-	case *appsv1.DaemonSet:
-		selector = obj.Spec.Selector
+	obj := lookUp(s.scan, w)
+	if pod, ok := obj.(*corev1.Pod); ok {
+		return []*corev1.Pod{pod}
 	}
+	selector := podSelectorOf(obj)
 	if selector == nil {
 		return nil
 	}
@@ -230,19 +211,15 @@ func (s *uptimeRules) samplePods(w ref) (sample []*corev1.Pod) {
 	return sample
 }
 
-// keepIDs gives the problem of each unstable workload its previous ID. Otherwise a workload whose cause keeps changing would
-// never have one problem for long enough to fire an alert. The ID of a shared cause is not kept, because that cause may
-// return. keepIDs runs after all rules.
-func (s *uptimeRules) keepIDs() {
-	clear(s.stableIDs)
-	for _, w := range slices.SortedFunc(maps.Keys(s.unstable), compareRefs) {
-		p := s.unstable[w]
-		previous := s.previousIDs[w]
-		if s.found[previous] == nil && isIDOf(previous, w) && concernsOnly(p, w) {
-			delete(s.found, p.id)
-			p.id = previous
-			s.found[p.id] = p
-		}
-		s.stableIDs[w] = p.id
+// podSelectorOf returns nil unless an object is a Deployment, a StatefulSet or a DaemonSet.
+func podSelectorOf(workload metav1.Object) *metav1.LabelSelector {
+	switch obj := workload.(type) {
+	case *appsv1.Deployment:
+		return obj.Spec.Selector
+	case *appsv1.StatefulSet:
+		return obj.Spec.Selector
+	case *appsv1.DaemonSet:
+		return obj.Spec.Selector
 	}
+	return nil
 }

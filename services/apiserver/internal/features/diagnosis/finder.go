@@ -13,8 +13,9 @@ import (
 
 // The limits of a response.
 const (
-	maxProblems = 100
-	maxAffected = 10
+	maxProblems   = 100
+	maxAffected   = 10
+	maxRecovering = 20
 )
 
 // A condition becomes a problem only after a grace period.
@@ -38,16 +39,13 @@ const (
 	failing  = viewv1.Health_HEALTH_FAILING
 )
 
-// Finder finds the problems for one stream. It remembers when each problem began, because the evidence moves:
-// a crashing container's status has only its last exit.
+// Finder finds the problems for one stream.
 type Finder struct {
 	// Namespace limits the result to the problems that affect one namespace.
 	Namespace string
+	// Incidents are the open incidents, which the caller sets before each Find.
+	Incidents Incidents
 
-	// stableIDs has the ID of the problem of each unstable workload.
-	stableIDs map[ref]string
-
-	since       map[string]time.Time
 	drained     map[Victim]drain
 	gitStatuses gitStatuses
 }
@@ -55,8 +53,12 @@ type Finder struct {
 // Find returns the first problems. controlPlane is nil if the caller may not read it.
 func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) *viewv1.WatchProblemsResponse {
 	s := newScan(source, f.Namespace, now)
-	all := f.search(s, controlPlane)
+	all, recovering := recall(s, f.Incidents, f.search(s, controlPlane))
+	slices.SortFunc(all, compareProblems)
 	out := &viewv1.WatchProblemsResponse{Total: uint32(len(all))}
+	for _, p := range recovering[:min(len(recovering), maxRecovering)] {
+		out.Recovering = append(out.Recovering, s.message(p))
+	}
 	s.logsRead = 0
 	for _, p := range all[:min(len(all), maxProblems)] {
 		message := s.message(p)
@@ -72,9 +74,10 @@ func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneRespons
 func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) Report {
 	s := newScan(source, f.Namespace, now)
 	all := f.search(s, controlPlane)
+	slices.SortFunc(all, compareProblems)
 	impact := assessImpact(s, f.drained)
 	f.drained = impact.drained
-	report := Report{Gaps: s.gaps, Unrecovered: impact.unrecovered}
+	report := Report{Gaps: s.gaps, Unrecovered: impact.unrecovered, Unstable: s.unstableVictims(), Past: s.pastOf}
 	for _, p := range all {
 		victims := impact.victimsOf(p)
 		report.Problems = append(report.Problems, Found{
@@ -82,7 +85,8 @@ func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneRespo
 			Namespaces: p.namespaces(),
 			Tentative:  p.tentative,
 			Symptom:    p.symptom,
-			Window:     p.window,
+			Undated:    p.undated,
+			Effects:    p.effects,
 			Victims:    victims,
 			Nodes:      impact.nodesOf(p, victims),
 			Log:        p.log,
@@ -91,29 +95,23 @@ func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneRespo
 	return report
 }
 
-// search returns the problems in the order of a Report.
+// search returns the problems in any order.
 func (f *Finder) search(s *scan, controlPlane *viewv1.GetControlPlaneResponse) []*problem {
-	if f.stableIDs == nil {
-		f.stableIDs = map[ref]string{}
-	}
-	s.stableIDs = f.stableIDs
 	s.gitStatuses = f.gitStatuses
 	runRules(s, controlPlane)
 	f.gitStatuses = s.gitStatuses
 	all := make([]*problem, 0, len(s.found))
-	since := make(map[string]time.Time, len(s.found))
-	for id, p := range s.found {
+	for _, p := range s.found {
 		if f.Namespace == "" || p.subject.kind != nodes || len(p.affected) > 0 {
-			p.since = earliest(p.since, f.since[id])
 			all = append(all, p)
-			since[id] = p.since
 		}
 	}
-	f.since = since
-	slices.SortFunc(all, func(a, b *problem) int {
-		return cmp.Or(cmp.Compare(b.health, a.health), b.since.Compare(a.since), cmp.Compare(a.id, b.id))
-	})
 	return all
+}
+
+// compareProblems orders failing before degraded, and then newest first.
+func compareProblems(a, b *problem) int {
+	return cmp.Or(cmp.Compare(b.health, a.health), b.since.Compare(a.since), cmp.Compare(a.id, b.id))
 }
 
 // runRules runs causes before their effects, so that a rule can attribute a symptom to an earlier problem.
@@ -143,5 +141,5 @@ func runRules(s *scan, controlPlane *viewv1.GetControlPlaneResponse) {
 	(&serverRules{s, node}).run(controlPlane)
 	(&versionRules{s}).run(controlPlane.GetRaft())
 	reportOthers(s)
-	uptime.keepIDs()
+	s.markEffects((&dependencyRules{scan: s}).run)
 }

@@ -105,18 +105,6 @@ func TestControlPlane(t *testing.T) {
 	}
 }
 
-func TestAProblemKeepsItsIDAndItsStart(t *testing.T) {
-	var finder diagnosis.Finder
-	const old = "creationTimestamp: @100h,"
-	source := parse(t, pod("web-1", old, onNode, restarted("@1s", "exitCode: 1")))
-	first := finder.Find(source, nil, now).GetProblems()[0]
-	source = parse(t, pod("web-1", old, onNode, crashed("exitCode: 137, reason: OOMKilled")))
-	second := finder.Find(source, nil, now).GetProblems()[0]
-	if first.GetId() != second.GetId() || !proto.Equal(first.GetSince(), second.GetSince()) || !first.GetSince().AsTime().Equal(now.Add(-5*time.Minute)) {
-		t.Errorf("%v became %v", first, second)
-	}
-}
-
 func TestNodeWithoutPodCIDR(t *testing.T) {
 	source := parse(t, node("n1", `{type: Ready, status: "False", reason: NetworkNotReady, lastTransitionTime: @5m}`))
 	if next := new(diagnosis.Finder).Find(source, nil, now).GetProblems()[0].GetNextStep(); !strings.Contains(next, "no pod CIDR") {

@@ -22,6 +22,10 @@ type Report struct {
 	// Unrecovered has the victims that do not work as they should, whether or not they have a problem yet. A victim that
 	// was deleted or scaled to zero has recovered.
 	Unrecovered map[Victim]Impairment
+	// Unstable has the victims that fail again and again, each with how long it must work to count as stable.
+	Unstable map[Victim]time.Duration
+	// Past returns when a victim has last failed, and when it was last changed. A victim that is gone has changed just now.
+	Past func(Victim) (failed, changed time.Time)
 	Gaps
 }
 
@@ -44,8 +48,10 @@ type Found struct {
 	Tentative bool
 	// Symptom is set if the problem says only that a workload has failed over time, and names no cause.
 	Symptom bool
-	// Window is set if the problem comes and goes. It is how long a server without a history must watch to find the problem.
-	Window time.Duration
+	// Undated is set if the problem's since is only a lower bound, such as an object's last change.
+	Undated bool
+	// Effects has the IDs of the problems that this problem has absorbed.
+	Effects []string
 	// Victims are the sorted workloads that the problem affects, with its subject if that is one.
 	Victims []Victim
 	// Nodes has the victims whose part in the problem is fully explained by drained or stopped nodes. Each element of a

@@ -50,6 +50,7 @@ func problemOf(c *routecheck.Cause, subject ref, since time.Time, next command) 
 		cause:       c.Code,
 		subject:     subject,
 		since:       cmp.Or(c.Since, since),
+		undated:     c.Since.IsZero(),
 		title:       c.Title,
 		explanation: c.Explanation,
 		next:        c.NextStep,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/finding"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/uptime"
 )
 
 // scan is the state of one search, which all groups of rules share. It has no rules itself.
@@ -27,8 +28,10 @@ type scan struct {
 	measurements *Measurements
 	logsRead     int
 	gaps         Gaps
-	// stableIDs is that of the Finder.
-	stableIDs map[ref]string
+	// history is what the server has seen of outages and restarts.
+	history uptime.Summary
+	// calm has the workloads whose containers are restarted frequently, each with uptime.Restarts.Calm.
+	calm map[ref]time.Duration
 	// gitStatuses begins with those of the last search.
 	gitStatuses gitStatuses
 	// failingRequests has the workloads whose requests may still fail, whatever the state of their pods.
@@ -70,8 +73,10 @@ type problem struct {
 	risk bool
 	// symptom is Found.Symptom.
 	symptom bool
-	// window is Found.Window.
-	window time.Duration
+	// undated is Found.Undated.
+	undated bool
+	// effects is Found.Effects.
+	effects []string
 	// tentative is Found.Tentative.
 	tentative bool
 	since     time.Time
@@ -91,6 +96,7 @@ func (s *scan) report(p *problem) *problem {
 	s.found[p.id] = first
 	first.health = max(first.health, p.health, degraded)
 	first.since = earliest(first.since, p.since)
+	first.undated = first.undated || p.undated
 	first.tentative = first.tentative && p.tentative
 	if p.subject != first.subject {
 		first.peers = with(first.peers, p.subject)
@@ -103,6 +109,7 @@ func (s *scan) report(p *problem) *problem {
 func (s *scan) absorb(cause, effect *problem) *problem {
 	cause.note("effect", effect.title+". "+effect.explanation)
 	cause.log = cmp.Or(cause.log, effect.log)
+	cause.effects = append(cause.effects, cmp.Or(effect.id, effect.subject.id(effect.cause)))
 	s.blame(cause, effect.subject)
 	return cause
 }

@@ -73,7 +73,28 @@ func (s *scan) markRisks(run func()) {
 	}
 }
 
+// markEffects runs rules that replace problems by their causes.
+func (s *scan) markEffects(run func()) {
+	before := maps.Clone(s.found)
+	run()
+	for _, id := range slices.Sorted(maps.Keys(before)) {
+		if cause := s.blamed[before[id].subject]; s.found[id] == nil && cause != nil {
+			cause.effects = append(cause.effects, id)
+		}
+	}
+}
+
 func (r ref) victim() Victim { return Victim{Kind: r.kind.name, Namespace: r.namespace, Name: r.name} }
+
+// ref returns a reference without a resource for a workload of a custom kind.
+func (v Victim) ref() ref {
+	for _, k := range []kind{deployments, statefulSets, daemonSets, jobs, cronJobs, pods, replicaSets, argoRollouts} {
+		if k.name == v.Kind {
+			return ref{k, v.Namespace, v.Name}
+		}
+	}
+	return ref{kind{name: v.Kind}, v.Namespace, v.Name}
+}
 
 // hasStatus reports whether a kind is a workload whose status says how it works. Other workloads are judged by their pods.
 func (k kind) hasStatus() bool {

@@ -71,6 +71,9 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 			return err
 		}
 		var response *viewv1.WatchProblemsResponse
+		if s.config.Incidents != nil {
+			seeker.finder.Incidents = s.config.Incidents(snap.view)
+		}
 		find := seeker.finder.Find
 		if !current {
 			find = diagnosis.WithoutQuorum
@@ -79,7 +82,9 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 			snap.prepare = fetch
 			return nil
 		}
-		newProjectFinder(snap).attribute(response.Problems)
+		projects := newProjectFinder(snap)
+		projects.attribute(response.Problems)
+		projects.attribute(response.Recovering)
 		if controlPlaneErr != nil {
 			response.Incomplete = append(response.Incomplete, controlPlaneUnknown)
 		}

@@ -50,6 +50,8 @@ type Config struct {
 	OtherProblems func() []*viewv1.Problem
 	// Dismissed returns the notices that users have dismissed. It must not block, and may be nil.
 	Dismissed func(view state.View, now time.Time) map[diagnosis.Dismissal]bool
+	// Incidents returns the open incidents. It must not block, and may be nil.
+	Incidents func(view state.View) diagnosis.Incidents
 	// Held returns why the server holds back its controllers, or "". It may be nil.
 	Held func() string
 	// Audit may be nil.

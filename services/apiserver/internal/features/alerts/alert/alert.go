@@ -43,10 +43,18 @@ type Description struct {
 	// Annotations and Value are those of a rule's result.
 	Annotations map[string]string `json:"annotations,omitempty"`
 	Value       string            `json:"value,omitempty"`
-	// Onset, if not zero, is a more exact start than Alert.Since, as for a hang that is found after hours. It is not stored.
-	Onset time.Time `json:"-"`
+	// Onset is when a problem began, which may be hours before it is found. Subject is the object to look at first. Both are
+	// stored from feature level 6 on.
+	Onset   time.Time `json:"onset,omitzero"`
+	Subject Subject   `json:"subject,omitzero"`
 	// LastLogLine returns the last line of the failing container's log, or "". It may be nil, and may block briefly.
 	LastLogLine func() string `json:"-"`
+}
+
+// Subject refers to an object.
+type Subject struct {
+	Workload
+	Resource string `json:"resource"`
 }
 
 // Alert is pending from Since, firing from Fired, and resolved from Ended. Its maps are replaced, never modified.
@@ -86,7 +94,7 @@ type Notice struct {
 // Firing reports whether the alert has fired, and has not resolved.
 func (a Alert) Firing() bool { return !a.Fired.IsZero() && a.Ended.IsZero() }
 
-// Began returns the start that a message for people names.
+// Began returns the start of the alert, as messages and `muster status` show it.
 func (a Alert) Began() time.Time { return cmp.Or(a.Onset, a.Since) }
 
 // State returns "pending" or "firing", as in Prometheus, or "resolved".

@@ -35,6 +35,8 @@ type Batch struct {
 	// Superseded resolves the former labels of the alerts whose severity has changed, for receivers that identify an alert by
 	// its labels.
 	Superseded []Alert
+	// Urgent is set if New has a critical failure of which the receiver has not heard.
+	Urgent bool
 }
 
 // HasNews reports whether a person needs the message.
@@ -43,6 +45,7 @@ func (b Batch) HasNews() bool { return len(b.New)+len(b.Resolved) > 0 }
 // Due returns what a receiver should be told now.
 func (s Set) Due(to Audience, silences []Silence, now time.Time) (b Batch) {
 	var ripe, remind bool
+	var merged []Alert
 	for _, a := range slices.SortedFunc(maps.Values(s), Compare) {
 		notice, owed := a.Notices[to.ID]
 		if a.Namespace == "" && len(to.Namespaces) > 0 { // The log may belong to another namespace.
@@ -57,10 +60,15 @@ func (s Set) Due(to Audience, silences []Silence, now time.Time) (b Batch) {
 			continue
 		case !a.Firing() || !to.wants(a) || a.silencedFor(to, silences).After(now):
 			continue
+		case a.Merged(): // Only Alertmanager needs to hear that it still fires.
+			if notice.Severity == a.Severity {
+				merged = append(merged, a)
+			}
+			continue
 		case !owed && a.mayBeOver(): // It may have ended while it waited for its batch.
 			continue
 		}
-		update, updateDue := a.changes(to, silences, now)
+		update, updateDue, urgent := a.changes(to, silences, now)
 		a.Cause = a.Explanation()
 		a.update = update
 		if a.Severity == notice.Severity && !updateDue {
@@ -69,7 +77,10 @@ func (s Set) Due(to Audience, silences []Silence, now time.Time) (b Batch) {
 			continue
 		}
 		b.New = append(b.New, a)
-		ripe = ripe || updateDue || a.waitedForBatch(to, now)
+		isDue := updateDue || a.waitedForBatch(to, now)
+		isNewlyCritical := a.Severity == Critical && notice.Severity != Critical
+		ripe = ripe || isDue
+		b.Urgent = b.Urgent || urgent || (isDue && isNewlyCritical)
 	}
 	if !ripe {
 		b.New = nil
@@ -78,6 +89,7 @@ func (s Set) Due(to Audience, silences []Silence, now time.Time) (b Batch) {
 		b.New = append(b.New, b.Ongoing...)
 		b.Ongoing = nil
 	}
+	b.Ongoing = append(b.Ongoing, merged...)
 	b.Superseded = superseded(slices.Concat(b.New, b.Resolved), to.ID, now)
 	return b
 }

@@ -14,8 +14,8 @@ const (
 	maxPendingHold = 5 * time.Minute
 	// flapWindow is the time after a resolution in which another incident is a recurrence.
 	flapWindow = time.Hour
-	// maxCauses limits the causes that an incident remembers.
-	maxCauses = 10
+	// maxCauses and maxEffects limit what an incident remembers.
+	maxCauses, maxEffects = 10, 100
 )
 
 // Incident is the part of a problem's alert that outlasts the problem. It is stored from feature level 5 on. Its slices
@@ -32,7 +32,11 @@ type Incident struct {
 	Revision int `json:"revision,omitempty"`
 	// Recurrences counts the incidents before this one that each followed the last within flapWindow.
 	Recurrences int `json:"recurrences,omitempty"`
-	// Window is the longest Finding.Window of the incident's problems.
+	// Effects has the IDs of the findings that the incident's problems have explained. Into is the ID of the incident that
+	// this incident has merged into. Both are stored from feature level 6 on.
+	Effects []string `json:"effects,omitempty"`
+	Into    string   `json:"into,omitempty"`
+	// Window is only in the stored form of feature level 5, where it stands for the longest Victim.Calm.
 	Window time.Duration `json:"window,omitempty"`
 }
 
@@ -65,20 +69,10 @@ func (a Alert) ProblemIDs() []string {
 	return a.Incident.Problems
 }
 
-// Level4 returns the alert without the data that needs feature level 5.
-func (a Alert) Level4() Alert {
-	a.Incident = Incident{}
-	a.Notices = maps.Clone(a.Notices)
-	for receiver, n := range a.Notices {
-		a.Notices[receiver] = Notice{At: n.At, Severity: n.Severity}
-	}
-	return a
-}
-
 func (i Incident) equal(other Incident) bool {
 	sameCause := func(a, b Cause) bool { return a.Problem == b.Problem && a.Name == b.Name }
 	return i.Revision == other.Revision && i.Recurrences == other.Recurrences && i.Window == other.Window &&
-		slices.Equal(i.Problems, other.Problems) &&
+		i.Into == other.Into && slices.Equal(i.Effects, other.Effects) && slices.Equal(i.Problems, other.Problems) &&
 		slices.EqualFunc(i.Victims, other.Victims, Victim.equal) &&
 		slices.EqualFunc(i.Causes, other.Causes, sameCause) && i.Waiting == other.Waiting
 }
@@ -105,8 +99,8 @@ type assignment struct {
 
 // observeIncidents is Observe for problems.
 func (s Set) observeIncidents(r Result) (dropped int) {
-	r = s.withoutKnownSymptoms(r)
-	x := s.assign(r.Found)
+	r = s.withoutAftermath(r)
+	x := s.assign(r.Found, r.At)
 	others := map[Workload]Alert{}
 	for _, id := range x.order {
 		a, known := s[id]
@@ -116,9 +110,9 @@ func (s Set) observeIncidents(r Result) (dropped int) {
 		}
 		if !known {
 			r.Room--
-			a = Alert{ID: id, Source: r.Source, Since: r.At.Add(-x.findings[id][0].Lasted)}
+			a = Alert{ID: id, Source: r.Source, Since: r.At}
 		}
-		a = s.continueIncident(a, x.findings[id], r)
+		a = s.continueIncident(x.inherit(a, r), x.findings[id], r)
 		s[id] = a
 		for _, v := range a.Incident.Victims {
 			if a.Firing() && v.affected() {
@@ -127,18 +121,19 @@ func (s Set) observeIncidents(r Result) (dropped int) {
 		}
 	}
 	for _, a := range x.open {
-		if len(x.findings[a.ID]) == 0 {
+		if len(x.findings[a.ID]) == 0 && x.merge(&a, r) {
 			s.awaitRecovery(a, others, r)
 		}
 	}
+	s.endMerged(r.At)
 	return dropped
 }
 
-func (s Set) assign(found []Finding) *assignment {
+func (s Set) assign(found []Finding, now time.Time) *assignment {
 	x := &assignment{set: s, byVictim: map[Workload][]string{}, findings: map[string][]Finding{}}
 	for _, a := range s {
 		if a.Source == Problems && a.Ended.IsZero() {
-			x.open = append(x.open, a.withSubjectAsVictim())
+			x.open = append(x.open, a.restored(now))
 		}
 	}
 	slices.SortFunc(x.open, Compare)
@@ -200,7 +195,7 @@ func (x *assignment) continued(f Finding, pending string) string {
 		a := x.set[id]
 		preferred := a.Firing() || pending == ""
 		sameScope := a.Namespace == "" || a.Namespace == f.Namespace
-		if !preferred || !sameScope || a.aboutNode() || !a.Incident.hasVictims(f.Victims) {
+		if !preferred || !sameScope || a.aboutNode() || a.Merged() || !a.Incident.hasVictims(f.Victims) {
 			continue
 		}
 		// A second problem belongs to an incident only if the same workloads are down already.
@@ -225,14 +220,18 @@ func (s Set) continueIncident(a Alert, findings []Finding, r Result) Alert {
 	}
 	// Receivers know all about an alert that was stored without its incident, and nothing yet about a pending alert.
 	news := a.Firing() && len(a.Incident.Problems) > 0
+	recurrences := a.Incident.Recurrences
 	if !a.Firing() {
+		var recovered time.Time
+		recurrences, recovered = s.recurrences(a.ID, main.Victims, r.At)
+		if main.Onset.Before(recovered) { // The problem's evidence includes the last incident.
+			main.Onset = time.Time{}
+		}
 		a.Incident = Incident{}
 	}
-	ended := s[endedKey(a.ID)]
-	wasFiring := a.Firing()
 	a = s.confirm(a, main, r)
-	if a.Firing() && !wasFiring {
-		a.Incident.Recurrences = s.recurrences(ended, main.Victims, r.At)
+	if a.Firing() {
+		a.Incident.Recurrences = recurrences
 	}
 	a.Incident.setProblems(findings)
 	a.Incident.setCause(main, news, r.At)
@@ -249,28 +248,31 @@ func (r Result) position(f Finding) int {
 	return position
 }
 
-// recurrences continues the count of the last incident that had the same ID, or the same victims.
-func (s Set) recurrences(sameID Alert, victims []Workload, now time.Time) (n int) {
+// recurrences continues the count of the last incident that had the same ID, or the same victims. It also returns when that
+// incident's victims recovered.
+func (s Set) recurrences(id string, victims []Workload, now time.Time) (n int, recovered time.Time) {
 	count := func(a Alert) {
 		if !a.Ended.IsZero() && !Passed(a.Ended, flapWindow, now) {
 			n = max(n, a.Incident.Recurrences+1)
+			recovered = latest(recovered, a.Cleared)
 		}
 	}
-	count(sameID)
+	count(s[endedKey(id)])
 	for _, a := range s {
 		if len(victims) > 0 && !a.Ended.IsZero() && !a.aboutNode() && a.Incident.hasVictims(victims) {
 			count(a)
 		}
 	}
-	return n
+	return n, recovered
 }
 
 func (i *Incident) setProblems(findings []Finding) {
 	i.Problems = nil
 	i.Waiting = ""
+	i.Into = ""
 	for _, f := range findings {
 		i.Problems = append(i.Problems, f.ID)
-		i.Window = max(i.Window, f.Window)
+		i.addEffects(f.Effects)
 	}
 	slices.Sort(i.Problems)
 }
@@ -297,7 +299,7 @@ func (i *Incident) setCause(f Finding, news bool, now time.Time) {
 // awaitRecovery keeps an incident without a problem open until its victims have recovered. others has the firing
 // incidents by the workloads that they affect.
 func (s Set) awaitRecovery(a Alert, others map[Workload]Alert, r Result) {
-	if a.Firing() && r.Unsure != nil && r.Unsure(a) {
+	if a.Firing() && !a.Merged() && r.Unsure != nil && r.Unsure(a) {
 		return
 	}
 	a.LastLogLine = nil
@@ -311,12 +313,7 @@ func (s Set) awaitRecovery(a Alert, others map[Workload]Alert, r Result) {
 		return a.Firing() || awaitsProblem
 	})
 	if waiting < 0 {
-		hold := r.Takeover.hold(a, r.At)
-		if hold > 0 && !Passed(cmp.Or(a.Cleared, r.At), hold, r.At) {
-			a.Incident.Waiting = "The server has restarted, and waits to see whether the failure recurs."
-		}
-		r.KeepFiringFor = max(holdAfter(a.Incident.Recurrences, r.KeepFiringFor), hold)
-		s.miss(a, r)
+		s.hold(a, r)
 		return
 	}
 	victim := a.Incident.Victims[waiting].Workload
@@ -328,4 +325,18 @@ func (s Set) awaitRecovery(a Alert, others map[Workload]Alert, r Result) {
 		a.Incident.Waiting += " Its cause is now " + other.CurrentCause() + "."
 	}
 	s[a.ID] = a
+}
+
+// hold ends an incident whose victims work, once that has lasted. A merged incident is left to endMerged.
+func (s Set) hold(a Alert, r Result) {
+	if !a.Firing() {
+		delete(s, a.ID)
+		return
+	}
+	a.Cleared = cmp.Or(a.Cleared, r.At)
+	s[a.ID] = a
+	isStable := !slices.ContainsFunc(a.Incident.Victims, func(v Victim) bool { return !v.stable(r.At) })
+	if isStable && !a.Merged() && Passed(a.Cleared, holdAfter(a.Incident.Recurrences, r.KeepFiringFor), r.At) {
+		s.end(a, r.At)
+	}
 }

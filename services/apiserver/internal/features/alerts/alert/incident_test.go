@@ -16,7 +16,9 @@ type world struct {
 	set      alert.Set
 	now      time.Time
 	silences []alert.Silence
-	takeover alert.Takeover
+	// unstable is Result.Unstable. failed and changed are the past of every workload.
+	unstable        map[alert.Workload]time.Duration
+	failed, changed time.Time
 	// unrecovered has the workloads that do not work.
 	unrecovered map[alert.Workload]alert.Impairment
 	messages    map[string][]string
@@ -58,7 +60,8 @@ func (w *world) run(d time.Duration, found ...alert.Finding) {
 	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(15 * time.Second) {
 		w.set.Observe(alert.Result{
 			Source: alert.Problems, At: w.now, For: time.Minute, KeepFiringFor: time.Minute, Room: 10,
-			Found: found, Unrecovered: w.unrecovered, Takeover: w.takeover,
+			Found: found, Unrecovered: w.unrecovered, Unstable: w.unstable,
+			Past: func(alert.Workload) (failed, changed time.Time) { return w.failed, w.changed },
 		})
 		w.set.Prune([]string{"all", "shop", "blog"}, w.now)
 		for _, to := range receivers {
@@ -163,8 +166,8 @@ func TestVictimsPartAndIncidentsMerge(t *testing.T) {
 	w.expect("all", "firing Secret: Secret", "firing Secret: Crash the cause has changed", "firing Image: Image")
 	w.run(time.Hour, problem("Image", "shop/a", "shop/b"))
 	w.expect("all", "firing Image: Image now also affects deployment/a")
-	if got := w.set["Secret"].Explanation(); !strings.Contains(got, "deployment/a has not recovered. Its cause is now Image") {
-		t.Errorf("the explanation is %q", got)
+	if got := w.set["Secret"].Incident.Into; got != "Image" {
+		t.Errorf("the first incident has merged into %q", got)
 	}
 	// The first problem returns for another workload, while its ID is still in use.
 	w.run(2*time.Minute, problem("Image", "shop/a", "shop/b"), problem("Secret", "blog/c"))
@@ -368,19 +371,23 @@ func TestDowntimeIsNoNewsAfterItsCause(t *testing.T) {
 	w.expect("all", "firing MissingSecret: MissingSecret", "firing Unavailable: Unavailable")
 }
 
-func TestANewLeaderWatchesAFlappingVictim(t *testing.T) {
-	for name, c := range map[string]struct{ window, watched, resolves time.Duration }{
-		"has restarted":         {10 * time.Minute, 0, 10 * time.Minute},
-		"has the history":       {10 * time.Minute, time.Hour, time.Minute},
-		"the failure is steady": {0, 0, time.Minute},
+func TestAnUnstableVictimMustOutlastItsPauses(t *testing.T) {
+	for name, c := range map[string]struct {
+		then     func(*world)
+		resolves time.Duration
+	}{
+		"the next leader has no history": {func(w *world) { w.failed = time.Time{} }, 8 * time.Minute},
+		"it fails between two searches":  {func(w *world) { w.failed = w.now }, 10 * time.Minute},
+		"it was changed":                 {func(w *world) { w.changed = w.now }, time.Minute},
+		"it was stored at level 5":       {func(w *world) { w.set["Crash"] = w.set["Crash"].Level5() }, 10 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			crash := problem("Crash", "shop/web")
-			crash.Window = c.window
-			w.run(2*time.Minute, crash)
-			w.takeover = alert.Takeover{Watching: w.now.Add(-c.watched), Leading: w.now}
-			w.run(time.Minute, problem("Crash", "shop/web"))
+			w.unstable = map[alert.Workload]time.Duration{workload("shop/web"): 10 * time.Minute}
+			w.failed = w.now
+			w.run(2*time.Minute, problem("Crash", "shop/web"))
+			w.unstable = nil
+			c.then(w)
 			w.run(c.resolves - 15*time.Second)
 			w.expect("shop", "firing Crash: Crash")
 			w.run(time.Minute)

@@ -25,12 +25,13 @@ type Pace struct {
 	failures int
 }
 
-// Allows reports whether a message may be sent. A receiver that is a program is exempt from the limit on bursts.
-func (p Pace) Allows(now time.Time, program bool) bool {
+// Allows reports whether a message may be sent. An urgent message, and any message to a program, is exempt from the limit
+// on bursts.
+func (p Pace) Allows(now time.Time, exempt bool) bool {
 	switch {
 	case p.failures > 0:
 		return Passed(p.tried, wait.Exponential(firstRetry, lastRetry, p.failures-1), now)
-	case !program && len(p.sent) == burst && !Passed(p.sent[burst-1], burstWindow, now):
+	case !exempt && len(p.sent) == burst && !Passed(p.sent[burst-1], burstWindow, now):
 		return Passed(p.tried, longPause, now)
 	}
 	return Passed(p.tried, minPause, now)

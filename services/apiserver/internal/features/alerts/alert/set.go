@@ -36,22 +36,24 @@ type Result struct {
 	Room int
 	// Unrecovered has the workloads that do not work as they should. It is only for problems.
 	Unrecovered map[Workload]Impairment
-	// Takeover is only for problems.
-	Takeover Takeover
+	// Unstable has the workloads that fail again and again, each with how long it must work to count as stable.
+	Unstable map[Workload]time.Duration
+	// Past returns when a workload has last failed and last changed, as far as the server knows. Unstable needs it.
+	Past func(Workload) (failed, changed time.Time)
+	// Unheard is set if the cluster has no receiver.
+	Unheard bool
 }
 
 // Finding is an alert's condition being true.
 type Finding struct {
 	ID string
 	Description
-	// Lasted is for how long the condition has been true when a source first finds it.
-	Lasted time.Duration
 	// Tentative is set if the condition may be over. The alert then keeps its state, but neither fires nor is sent.
 	Tentative bool
 	// Symptom is set if a problem says only that its one victim has failed over time, and names no cause.
 	Symptom bool
-	// Window is set if a problem comes and goes. It is how long a server without a history must watch to find the problem.
-	Window time.Duration
+	// Effects has the IDs of the findings that would be problems, if this problem did not explain them.
+	Effects []string
 	// Victims are the sorted workloads that a problem affects.
 	Victims []Workload
 	// Nodes has Victim.Nodes for the victims that have some.
@@ -72,7 +74,7 @@ func (s Set) Observe(r Result) (dropped int) {
 		}
 		if !known {
 			r.Room--
-			a = Alert{ID: f.ID, Source: r.Source, Since: r.At.Add(-f.Lasted)}
+			a = Alert{ID: f.ID, Source: r.Source, Since: r.At}
 		}
 		found[f.ID] = true
 		s[a.ID] = s.confirm(a, f, r)
@@ -108,15 +110,14 @@ func (s Set) confirm(a Alert, f Finding, r Result) Alert {
 // updated returns an alert's new description. A firing alert keeps its name and labels, by which webhooks and silences
 // recognize it, and its severity only rises.
 func (a Alert) updated(d Description) Description {
-	if d.Onset.After(a.Since) { // The problem has followed another cause, or has begun again.
-		d.Onset = time.Time{}
+	if a.Source == Problems {
+		d.Onset = a.start(d.Onset)
 	}
 	if !a.Firing() {
 		return d
 	}
 	d.Name = a.Name
 	d.Labels = a.Labels
-	d.Onset = cmp.Or(a.Onset, d.Onset)
 	if d.Namespace != a.Namespace { // The labels may name an object of another namespace.
 		d.Namespace = ""
 	}
@@ -134,9 +135,10 @@ func withSeverity(labels map[string]string, severity string) map[string]string {
 	return labels
 }
 
+// miss applies a result that lacks the alert of a rule.
 func (s Set) miss(a Alert, r Result) {
 	switch {
-	case r.Unsure != nil && r.Unsure(a) && (a.Firing() || a.Source != Problems): // A rule's For is too long to restart.
+	case r.Unsure != nil && r.Unsure(a):
 		return
 	case !a.Firing():
 		delete(s, a.ID)
@@ -146,15 +148,24 @@ func (s Set) miss(a Alert, r Result) {
 	}
 	s[a.ID] = a
 	if Passed(a.Cleared, r.KeepFiringFor, r.At) {
-		a.Ended = r.At
-		s[endedKey(a.ID)] = a
-		delete(s, a.ID)
+		s.end(a, r.At)
 	}
 }
 
-// DropPending restarts the wait of a source's pending alerts, after a time in which their conditions were not observed.
-func (s Set) DropPending(source string) {
-	maps.DeleteFunc(s, func(_ string, a Alert) bool { return a.Source == source && a.Fired.IsZero() })
+func (s Set) end(a Alert, now time.Time) {
+	a.Ended = now
+	s[endedKey(a.ID)] = a
+	delete(s, a.ID)
+}
+
+// RestartPending restarts the wait of a source's pending alerts, after a time in which their conditions were not observed.
+func (s Set) RestartPending(source string, now time.Time) {
+	for id, a := range s {
+		if a.Source == source && a.Fired.IsZero() {
+			a.Since = now
+			s[id] = a
+		}
+	}
 }
 
 // Count returns the number of pending and firing alerts whose source is selected.
@@ -206,7 +217,7 @@ func SameState(a, b Alert) bool {
 		return m.At.Equal(n.At) && m.Severity == n.Severity && m.Revision == n.Revision
 	}
 	sameTimes := a.Since.Equal(b.Since) && a.Fired.Equal(b.Fired) && a.Cleared.Equal(b.Cleared) && a.Ended.Equal(b.Ended)
-	sameIdentity := a.Name == b.Name && a.Severity == b.Severity && a.Namespace == b.Namespace
+	sameIdentity := a.Name == b.Name && a.Severity == b.Severity && a.Namespace == b.Namespace && a.Onset.Equal(b.Onset)
 	return sameTimes && sameIdentity && a.Incident.equal(b.Incident) && maps.EqualFunc(a.Notices, b.Notices, sameNotice)
 }
 

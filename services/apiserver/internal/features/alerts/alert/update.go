@@ -16,11 +16,12 @@ const firstUpdatePause, lastUpdatePause = 30 * time.Second, 15 * time.Minute
 // for a reminder, it returns "".
 func (a Alert) Update() string { return a.update }
 
-// changes describes what a receiver has not been told about an incident. It is due once a change has lasted.
-func (a Alert) changes(to Audience, silences []Silence, now time.Time) (text string, due bool) {
+// changes describes what a receiver has not been told about an incident. It is due once a change has lasted. It is urgent
+// if another workload is down, which would be a new critical alert if the workload had a different cause.
+func (a Alert) changes(to Audience, silences []Silence, now time.Time) (text string, due, urgent bool) {
 	last := a.Notices[to.ID]
 	if last.At.IsZero() {
-		return "", false
+		return "", false, false
 	}
 	var parts []string
 	if rank(a.Severity) > rank(last.Severity) {
@@ -37,7 +38,9 @@ func (a Alert) changes(to Audience, silences []Silence, now time.Time) (text str
 		case v.affected():
 			joined = append(joined, v.Workload)
 			silenced := a.victimSilencedUntil(v, silences).After(now)
-			due = due || (!silenced && Passed(v.Since, victimWait, now))
+			isNews := !silenced && Passed(v.Since, victimWait, now)
+			due = due || isNews
+			urgent = urgent || (isNews && v.down && a.Severity == Critical)
 		default: // The message uses up the victim's revision, so its return would be no news.
 			left = append(left, v.Workload)
 		}
@@ -49,7 +52,8 @@ func (a Alert) changes(to Audience, silences []Silence, now time.Time) (text str
 		parts = append(parts, "has meanwhile affected "+a.enumerate(left))
 	}
 	paused := !Passed(last.At, wait.Exponential(firstUpdatePause, lastUpdatePause, last.Updates), now)
-	return strings.Join(parts, "; "), due && !paused && !a.mayBeOver()
+	due = due && (urgent || !paused) && !a.mayBeOver()
+	return strings.Join(parts, "; "), due, due && urgent
 }
 
 // enumerate names the first workloads, with their namespaces if the alert has several.
@@ -100,12 +104,12 @@ func (a Alert) periodFor(to Audience, now time.Time) (since, cleared time.Time) 
 	var starts, recoveries []time.Time
 	for _, v := range a.Incident.Victims {
 		if to.selects(v.Namespace) && !v.Recovered.IsZero() {
-			starts = append(starts, v.Since)
+			starts = append(starts, a.StartOf(v))
 			recoveries = append(recoveries, v.Recovered)
 		}
 	}
 	if len(starts) == 0 {
-		return a.Since, now
+		return a.Began(), now
 	}
 	return slices.MinFunc(starts, time.Time.Compare), slices.MaxFunc(recoveries, time.Time.Compare)
 }

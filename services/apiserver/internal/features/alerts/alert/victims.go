@@ -50,32 +50,57 @@ type Victim struct {
 	// Released is set once the recovery has lasted. Recurrences counts how often the workload was affected again after that.
 	Released    bool `json:"released,omitempty"`
 	Recurrences int  `json:"recurrences,omitempty"`
+	// Calm is how long a workload that fails again and again must work after Failed, its last failure. A server's history is
+	// only in memory, so both are stored, from feature level 6 on.
+	Calm   time.Duration `json:"calm,omitempty"`
+	Failed time.Time     `json:"failed,omitzero"`
+
+	// down is Impairment.Down in the last search.
+	down bool
+}
+
+// stable reports whether the workload is not expected to fail again.
+func (v Victim) stable(now time.Time) bool { return v.Calm == 0 || Passed(v.Failed, v.Calm, now) }
+
+// observed adds what a search knows about the workload's failures. A change of the workload may have repaired it.
+func (v Victim) observed(r Result) Victim {
+	v.down = r.Unrecovered[v.Workload].Down
+	calm := r.Unstable[v.Workload]
+	if v.Calm+calm == 0 {
+		return v
+	}
+	failed, changed := r.Past(v.Workload)
+	if changed.After(v.Failed) {
+		v.Calm = 0
+	}
+	v.Calm = max(v.Calm, calm)
+	v.Failed = latest(v.Failed, failed)
+	return v
 }
 
 func (v Victim) affected() bool { return v.Left.IsZero() }
 
 func (v Victim) equal(other Victim) bool {
 	return v.Workload == other.Workload && v.Revision == other.Revision && v.Released == other.Released &&
+		v.Calm == other.Calm && v.Failed.Equal(other.Failed) &&
 		v.Left.Equal(other.Left) && v.Recovered.Equal(other.Recovered) && slices.EqualFunc(v.Nodes, other.Nodes, slices.Equal)
 }
 
 func (i Incident) hasVictims(workloads []Workload) bool {
 	for _, w := range workloads {
-		if !slices.ContainsFunc(i.Victims, func(v Victim) bool { return v.Workload == w }) {
+		if _, found := i.victim(w); !found {
 			return false
 		}
 	}
 	return true
 }
 
-// withSubjectAsVictim restores what the labels say about an alert that was stored without its incident.
-func (a Alert) withSubjectAsVictim() Alert {
-	subject := Workload{Kind: a.Labels["kind"], Namespace: a.Labels["namespace"], Name: a.Labels["name"]}
-	isWorkload := slices.Contains([]string{"Deployment", "StatefulSet", "DaemonSet", "CronJob", "Job", "Pod"}, subject.Kind)
-	if len(a.Incident.Problems)+len(a.Incident.Victims) == 0 && isWorkload && subject.Namespace != "" {
-		a.Incident.Victims = []Victim{{Workload: subject, Since: a.Since}}
+func (i Incident) victim(w Workload) (_ Victim, found bool) {
+	at := slices.IndexFunc(i.Victims, func(v Victim) bool { return v.Workload == w })
+	if at < 0 {
+		return Victim{}, false
 	}
-	return a
+	return i.Victims[at], true
 }
 
 // trackVictims updates the victims, and the namespaces that the alert concerns. others is as in awaitRecovery.
@@ -87,6 +112,7 @@ func (a *Alert) trackVictims(findings []Finding, news bool, others map[Workload]
 	}
 	var victims []Victim
 	for _, v := range a.Incident.Victims {
+		v = v.observed(r)
 		if untracked[v.Workload] {
 			v = v.affectedAgain()
 			v.Nodes = nodesOf(v.Workload, findings)
@@ -113,7 +139,7 @@ func (a *Alert) trackVictims(findings []Finding, news bool, others map[Workload]
 			namespaceRoom--
 		}
 		delete(untracked, w)
-		v := Victim{Workload: w, Since: a.Since, Nodes: nodesOf(w, findings)}
+		v := Victim{Workload: w, Since: a.Since, Nodes: nodesOf(w, findings)}.observed(r)
 		if news {
 			v.Since = r.At
 		}
@@ -229,6 +255,6 @@ func (a Alert) recovering(v Victim, handedOver bool, r Result) Victim {
 		v.Recovered = r.At
 	}
 	hold := holdAfter(max(v.Recurrences, a.Incident.Recurrences), r.KeepFiringFor)
-	v.Released = Passed(v.Recovered, max(hold, r.Takeover.hold(a, r.At)), r.At)
+	v.Released = Passed(v.Recovered, hold, r.At) && v.stable(r.At)
 	return v
 }

@@ -50,6 +50,9 @@ func (m Message) labels(a alert.Alert) map[string]string {
 // annotations adds to an alert's Annotations what only receivers get.
 func (m Message) annotations(a alert.Alert) map[string]string {
 	all := map[string]string{"cluster_name": m.ClusterName}
+	if a.Source == alert.Problems {
+		all["since"] = a.Began().UTC().Format(time.RFC3339)
+	}
 	if a.Firing() {
 		all["update"] = a.Update()
 		all[logAnnotation] = m.logs[a.ID]

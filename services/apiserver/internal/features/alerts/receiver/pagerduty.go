@@ -60,7 +60,7 @@ func (m Message) pagerDutyPayload(a alert.Alert) object {
 		"summary":        m.withCluster(alert.Line(headline(a), maxSummary)),
 		"source":         cmp.Or(m.ClusterName, "Muster"),
 		"severity":       a.Severity, // PagerDuty knows all of Muster's severities.
-		"timestamp":      a.Since.UTC().Format(time.RFC3339),
+		"timestamp":      a.Began().UTC().Format(time.RFC3339),
 		"class":          a.Name,
 		"custom_details": details,
 	}

@@ -124,8 +124,8 @@ func (m Message) text(s style) string {
 	if shown < len(all) {
 		counts = append(counts, fmt.Sprintf("Not shown: %d.", len(all)-shown))
 	}
-	if len(m.Ongoing) > 0 {
-		counts = append(counts, fmt.Sprintf("Still firing: %d.", len(m.Ongoing)))
+	if ongoing := slices.DeleteFunc(slices.Clone(m.Ongoing), alert.Alert.Merged); len(ongoing) > 0 {
+		counts = append(counts, fmt.Sprintf("Still firing: %d.", len(ongoing)))
 	}
 	if len(counts) > 0 || !detailed {
 		where := "muster alerts list"

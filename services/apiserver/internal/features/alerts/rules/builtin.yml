@@ -35,7 +35,7 @@ groups:
     expr: |-
       histogram_quantile(0.95, sum by (namespace, kind, name, le) (rate(muster_ingress_request_duration_seconds_bucket[5m]))) > 2.5
       unless (sum by (namespace, kind, name) (increase(muster_ingress_errors_total{reason="timeout"}[5m]) or increase(muster_ingress_hung_requests_total[5m])) >= 3)
-      / sum by (namespace, kind, name) (increase(muster_ingress_requests_total[5m])) > 0.15
+      / sum by (namespace, kind, name) (increase(muster_ingress_requests_total[5m])) >= 0.05
     for: 15m
     labels: {severity: warning}
     annotations:

@@ -161,7 +161,7 @@ func TestHangingRequestsAreNotAlsoSlow(t *testing.T) {
 	for failures, want := range map[string]int{
 		`muster_ingress_errors_total{` + route + `, reason="timeout"} 0+25x10`: 0,
 		`muster_ingress_hung_requests_total{` + route + `} 0+25x10`:            0,
-		`muster_ingress_hung_requests_total{` + route + `} 0+10x10`:            1,
+		`muster_ingress_hung_requests_total{` + route + `} 0+4x10`:             1,
 		`muster_ingress_errors_total{` + route + `, reason="backend"} 0+25x10`: 1,
 	} {
 		query := over(t, buckets+`, le="2.5"} 0+75x10`, buckets+`, le="60"} 0+100x10`, buckets+`, le="+Inf"} 0+100x10`,

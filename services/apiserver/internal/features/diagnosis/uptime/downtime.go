@@ -32,6 +32,9 @@ type Downtime struct {
 	Excessive bool
 	// Flapping is set if several outages have followed the last change of the pod template, and another is likely.
 	Flapping bool
+	// Last is the end of the last outage that has ended. Calm is how long a flapping workload must work to count as stable.
+	Last time.Time
+	Calm time.Duration
 	// Excused is the last time at which the workload was down for a reason that does not count.
 	Excused time.Time
 }
@@ -205,7 +208,14 @@ func (w *workload) remember(ended outage) {
 
 func (w *workload) summarize(now time.Time) Downtime {
 	counted := w.counted(now)
-	d := Downtime{Excused: w.excused, Flapping: now.Before(w.stableAt(counted))}
+	stable := w.stableAt(counted)
+	d := Downtime{Excused: w.excused, Flapping: now.Before(stable)}
+	if d.Flapping {
+		d.Calm = stable.Sub(counted[len(counted)-1].end)
+	}
+	if len(w.past) > 0 {
+		d.Last = w.past[len(w.past)-1].end
+	}
 	d.Total, d.Outages = sum(counted, now)
 	if len(counted) > 0 {
 		d.First = counted[0].start

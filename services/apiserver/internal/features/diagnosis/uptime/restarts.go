@@ -88,8 +88,9 @@ func summarizeExits(name string, exits []exit, now time.Time) (_ Restarts, frequ
 	var longest time.Duration
 	failed := 0
 	for i, e := range exits {
-		if i > 0 { // The first run may have lasted for weeks.
-			longest = max(longest, e.run, e.at.Sub(exits[i-1].at))
+		// The first run may have lasted for weeks. The time between two exits may include a crash loop, and is no run.
+		if i > 0 {
+			longest = max(longest, e.run)
 		}
 		if e.failed {
 			failed++
