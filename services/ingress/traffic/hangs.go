@@ -16,8 +16,9 @@ const (
 
 // waits distinguishes a backend that hangs from one that keeps requests open by design. Its size is fixed.
 type waits struct {
-	seed    maphash.Seed
-	slowest recentMax
+	seed maphash.Seed
+	// slowest has the waits of all responses, and slowestUsual omits long polls.
+	slowest, slowestUsual recentMax
 	// prompt has the hashes of URLs that have had a prompt response, each in the slot that the hash selects.
 	prompt [64]uint32
 	// polls has the hashes of the paths that were most recently found to be long polls.
@@ -45,6 +46,7 @@ func (w *waits) shouldBePrompt(r *Record) bool {
 // observe learns from a request that has ended, and reports whether the request has hung.
 func (w *waits) observe(r *Record, took time.Duration) (hung bool) {
 	w.slowest.advance(r.Began.Add(took))
+	w.slowestUsual.advance(r.Began.Add(took))
 	if r.Abandoned {
 		return w.hasHung(r)
 	}
@@ -52,6 +54,9 @@ func (w *waits) observe(r *Record, took time.Duration) (hung bool) {
 		return false
 	}
 	w.slowest.current = max(w.slowest.current, r.Waited)
+	if r.Waited < openAfter || w.shouldBePrompt(r) {
+		w.slowestUsual.current = max(w.slowestUsual.current, r.Waited)
+	}
 	if took < promptWithin && r.Status < 400 && r.Err == nil {
 		slot, hash := w.slot(r)
 		*slot = hash
@@ -62,11 +67,11 @@ func (w *waits) observe(r *Record, took time.Duration) (hung bool) {
 // hasHung evaluates an abandoned request. A user who leaves a slow page has not waited longer than responses take. A long
 // poll is overtaken by other requests, and its path is remembered for the times without other requests.
 func (w *waits) hasHung(r *Record) bool {
-	if r.Waited <= max(w.slowest.current, w.slowest.previous) {
-		return false
-	}
 	if w.shouldBePrompt(r) {
-		return true
+		return r.Waited > w.slowestUsual.value()
+	}
+	if r.Waited <= w.slowest.value() {
+		return false
 	}
 	path := w.hash(r.Path)
 	known := slices.Contains(w.polls[:], path)
@@ -95,6 +100,8 @@ type recentMax struct {
 	began             time.Time
 	current, previous time.Duration
 }
+
+func (x *recentMax) value() time.Duration { return max(x.current, x.previous) }
 
 func (x *recentMax) advance(now time.Time) {
 	switch age := now.Sub(x.began); {

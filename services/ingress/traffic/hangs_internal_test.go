@@ -48,6 +48,7 @@ func TestLongPollsAreNeitherHangsNorLatency(t *testing.T) {
 		{"a long poll", abandoned("/poll", true), false, false},
 		{"a long poll without other requests", abandoned("/poll", false), false, false},
 		{"a long poll ends", Record{Path: "/events", Status: 204, Waited: 25 * time.Second}, false, false},
+		{"a page hangs for less than that", Record{Page: true, Status: StatusClientClosed, Waited: 9 * time.Second, Abandoned: true}, true, true},
 		{"a client leaves a stream", Record{Path: "/events", Status: 200, Waited: 5 * time.Second, Interrupted: true}, false, false},
 		{"a slow response", Record{Path: "/report", Status: 200, Waited: 5 * time.Second}, false, true},
 		{"a prompt URL becomes very slow", Record{Path: "/api", Status: 200, Waited: 25 * time.Second}, false, true},
