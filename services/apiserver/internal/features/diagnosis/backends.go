@@ -78,7 +78,11 @@ func (s *routeRules) backendOf(key routeBackend, route metav1.Object) (b backend
 	if obj := lookUp(s.scan, b.workload); obj != nil {
 		downtime := s.uptime.history.Downtime[uptimeKey(b.workload)]
 		replaced := earliest(latest(modified(obj), scaled(obj)), time.Unix(oldest.Summary().Created, 0))
-		b.redeployed = latest(replaced, downtime.Excused)
+		excused := downtime.Excused
+		if b.working != nil && excused.After(b.ready) { // A server that replays its log sees an old start as a new one.
+			excused = b.ready
+		}
+		b.redeployed = latest(replaced, excused)
 		b.flapping = downtime.Flapping
 	}
 	return b
