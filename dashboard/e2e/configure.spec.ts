@@ -1,5 +1,6 @@
 import type { Page } from '@playwright/test'
 import { button, dialog, expect, expectAccessible, kubectl, test } from './fixtures'
+import { inspect, pasteVariables } from './forms'
 
 const field = (page: Page, name: string) => page.getByRole('textbox', { name, exact: true })
 
@@ -26,11 +27,10 @@ test.beforeEach(({ expectedErrors }) => void expectedErrors.push(/status of 404/
 
 test('passes on a .env file, and restarts for a secret variable', { tag: '@short' }, async ({ page, namespace }) => {
   await page.goto(`/deploy?ns=${namespace}&image=shop.example/catalog:3.1.0&port=8080`)
-  await page.getByText('More options').click()
-  await field(page, 'Variables').fill(
-    `# A comment\r\nexport A="two words" # why\r\nB='$(A) $$2a'\r\nC="x\\ty\r\nz"\r\n`,
-  )
-  await field(page, 'Secret variables').fill('TOKEN="first $(A)"')
+  await pasteVariables(page, `# A comment\r\nexport A="two words" # why\r\nB='$(A) $$2a'\r\nC="x\\ty\r\nz"\r\n`)
+  await button(page, 'Add a variable').click()
+  await page.keyboard.type('TOKEN=first $(A)')
+  await inspect(page, 'image-variables')
   await button(page, 'YAML').click()
   await expect(page.getByRole('region', { name: 'What you get' })).toContainText('TOKEN: (hidden)')
   await expectAccessible(page)
@@ -41,8 +41,9 @@ test('passes on a .env file, and restarts for a secret variable', { tag: '@short
   expect(variables(namespace, 'catalog')).toEqual(expect.arrayContaining([...plain, 'TOKEN=first $(A)']))
 
   await page.getByRole('link', { name: 'Edit', exact: true }).click()
-  await expect(field(page, 'Secret variables')).toHaveValue('TOKEN=(hidden)')
-  await field(page, 'Secret variables').fill('TOKEN=second')
+  await expect(field(page, 'TOKEN')).toHaveValue('')
+  await inspect(page, 'edit-variables')
+  await field(page, 'TOKEN').fill('second')
   await button(page, 'Review changes').click()
   await expect(dialog(page)).toContainText('TOKEN: (new value)')
   await expect(dialog(page)).not.toContainText(btoa('second'))
@@ -52,8 +53,6 @@ test('passes on a .env file, and restarts for a secret variable', { tag: '@short
 
 const chart = `
 {apiVersion: v1, kind: Secret, metadata: {name: db}, data: {password: b2xk, binary: /w==}}
----
-{apiVersion: v1, kind: Secret, metadata: {name: web-registry}, stringData: {unrelated: x}}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -87,13 +86,11 @@ test('edits an application of another tool, and notices concurrent changes', asy
   kubectl(['-n', namespace, 'apply', '-f-'], { input: chart })
   await page.goto(`/deploy/deployments.apps/${namespace}/web`)
   await expect(page.getByText('Helm manages this object in the release shop')).toBeVisible()
-  await expect(field(page, 'Variables')).toHaveValue('URL=http://$(IP)')
+  await expect(field(page, 'URL')).toHaveValue('http://$(IP)')
   await field(page, 'Image').fill('shop.example/storefront:1.9.0')
   await field(page, 'Command').fill(`sh -c 'exec /shop'`)
-  await field(page, 'Variables').fill('URL=https://$(IP)')
-  await field(page, 'Secret variables').fill('PASSWORD=new\nKEY=é')
-  await field(page, 'Registry user name').fill('me')
-  await page.getByLabel('Registry password or token').fill('letmein')
+  await field(page, 'URL').fill('https://$(IP)')
+  await pasteVariables(page, 'PASSWORD=new\nKEY=é')
   await field(page, 'Memory limit').fill('64')
   await button(page, 'Review changes').click()
   await expect(field(page, 'Memory limit')).toBeFocused()
@@ -114,7 +111,6 @@ test('edits an application of another tool, and notices concurrent changes', asy
   const url = expect.stringMatching(/^URL=https:\/\/\d/)
   expect(variables(namespace, 'web')).toEqual(expect.arrayContaining([url, 'PASSWORD=new', 'KEY=é', 'THEIRS=1']))
   expect(get(namespace, 'deployment/web').spec.template.spec).toMatchObject({
-    imagePullSecrets: [{ name: 'web-registry-2' }],
     containers: [
       {
         image: 'shop.example/storefront:1.9.0',
@@ -127,11 +123,9 @@ test('edits an application of another tool, and notices concurrent changes', asy
   const seconds = '-ojsonpath={.spec.template.spec.tolerations[0].tolerationSeconds}'
   expect(kubectl(['-n', namespace, 'get', 'deployment/web', seconds])).toBe('9007199254740993')
   expect(get(namespace, 'secret/db').data).toEqual({ password: btoa('old'), binary: '/w==' })
-  const { auths } = JSON.parse(atob(get(namespace, 'secret/web-registry-2').data['.dockerconfigjson']))
-  expect(auths['shop.example'].auth).toBe(btoa('me:letmein'))
 
   await page.goto(`/deploy/cronjobs.batch/${namespace}/report`)
-  await expect(field(page, 'Secret variables')).toHaveValue('binary=(hidden)\npassword=(hidden)')
+  for (const name of ['binary', 'password']) await expect(field(page, name)).toHaveAttribute('placeholder', 'Unchanged')
   await field(page, 'Arguments').fill('echo "two words"')
   await button(page, 'Review changes').click()
   await apply(page, 'report')

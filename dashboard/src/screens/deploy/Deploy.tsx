@@ -30,7 +30,8 @@ function FromWorkload({ namespace }: { namespace: string }) {
   if (!resource || !name) return null
   return (
     <Notice>
-      To change <strong>{name}</strong>, change its service in this file. For an emergency repair, you can{' '}
+      To change <strong>{name}</strong>, change its service in this file, or the project's variables and domains. For an
+      emergency repair, you can{' '}
       <Link className="deploy-example" href={repairLink(configureLink({ resource, namespace, name }))}>
         edit the object anyway
       </Link>

@@ -1,4 +1,4 @@
-import { FolderGit2, Pencil, Wrench } from 'lucide-react'
+import { Braces, FolderGit2, Globe, Pencil, Wrench } from 'lucide-react'
 import { Redirect, useLocation } from 'wouter'
 import type { view } from '../../api/messages'
 import type { KubeObject, Ref } from '../../api/objects'
@@ -18,13 +18,21 @@ export function useApplicationToEdit({ resource }: Ref, object: KubeObject | nul
   return object && !repair && Object.hasOwn(workloadKinds, resource) ? applicationOf(object) : undefined
 }
 
-function InRepository({ source, git, path }: { source: view.Reference; git?: view.GitSource; path?: string }) {
+interface RepositoryProps {
+  application: Required<Ref>
+  source: view.Reference
+  git?: view.GitSource
+  path?: string
+}
+
+function InRepository({ application, source, git, path }: RepositoryProps) {
+  const isCompose = application.resource === 'compose'
   return (
     <Card title="Change the repository">
       <div className="stack">
         <p>
           The Git source <strong>{source.name}</strong> deploys this workload. Commit your change, and the source
-          deploys it as a new revision.
+          deploys it as a new revision.{isCompose && ' Variables and domains need no commit.'}
         </p>
         <Facts
           facts={[
@@ -34,7 +42,17 @@ function InRepository({ source, git, path }: { source: view.Reference; git?: vie
           ]}
         />
         {git && (
-          <div className="row">
+          <div className="row wrap">
+            {isCompose && (
+              <>
+                <ButtonLink icon={Braces} href={`${objectLink(application)}?tab=variables`}>
+                  Variables
+                </ButtonLink>
+                <ButtonLink icon={Globe} href={`${objectLink(application)}?tab=domains`}>
+                  Domains
+                </ButtonLink>
+              </>
+            )}
             <ButtonLink icon={FolderGit2} href={objectLink(source)}>
               Open the Git source
             </ButtonLink>
@@ -100,7 +118,7 @@ export function EditInput({ object, application }: { object: Ref; application: R
   }
   const source = git?.source ?? record?.source
   const advice = source ? (
-    <InRepository source={source} git={git} path={git?.targets[0]?.path ?? record?.path} />
+    <InRepository application={application} source={source} git={git} path={git?.targets[0]?.path ?? record?.path} />
   ) : application.resource === 'compose' ? (
     <InComposeFile project={application} />
   ) : (

@@ -1,0 +1,51 @@
+package projectworker_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/projecttask"
+	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
+)
+
+func TestTheInputHasTheDomainsThatTheCLIHasAdded(t *testing.T) {
+	t.Parallel()
+	u := newAdmin(t).with("edit")
+	dir := t.TempDir()
+	must(0, projecttask.Unpack(dir, shop()))
+	u.muster("compose -f " + dir + "/compose.yaml up -d --docker-volumes=ignore --domain db:80=db.localhost")
+	u.ok(u.deploy(shop(), false))
+	if got := must(u.input(compose)).Domains; !slices.Equal(got, []string{"db:80=db.localhost"}) {
+		t.Errorf("the domains are %q", got)
+	}
+}
+
+func TestARejectedDomainIsNamedWithoutTheFlag(t *testing.T) {
+	t.Parallel()
+	u := newAdmin(t).with("edit")
+	input := shop()
+	input.Flags = &projectv1.ComposeFlags{Domains: []string{"db=db.localhost"}}
+	rejected := u.fails(u.deploy(input, true), "the domain db.localhost: the service does not have exactly one port")
+	if strings.Contains(rejected.err.Error(), "=db.localhost") {
+		t.Error(rejected.err)
+	}
+}
+
+func TestASourcesVariablesNeedAccessToItsSecret(t *testing.T) {
+	t.Parallel()
+	admin := newAdmin(t)
+	admin.simulateRunner("")
+	envFile := "# The database\nPASSWORD=" + password
+	request := &projectv1.AddGitSourceRequest{
+		Settings:    &projectv1.GitSettings{Url: gitURL},
+		Credentials: map[string]string{"env": envFile},
+	}
+	admin.ok(admin.add(request))
+	if got := must(admin.input(git)).GetGitEnvFile(); got != envFile {
+		t.Errorf("an administrator gets %q", got)
+	}
+	if got := must(admin.with("view").input(git)).GitEnvFile; got != nil {
+		t.Errorf("a viewer gets %q", *got)
+	}
+}
