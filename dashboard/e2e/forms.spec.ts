@@ -51,6 +51,13 @@ async function input(page: Page, namespace: string) {
   return (await callMethod(page, 'muster.project.v1.ProjectService/GetInput', request)).json()
 }
 
+/** The form stays open to show the addresses. */
+async function deployWithDomains(page: Page) {
+  await reviewAndDeploy(page)
+  await expect(page.getByRole('heading', { name: 'notes is deployed' })).toBeVisible({ timeout: 100_000 })
+  await link(page, 'Open project').click()
+}
+
 const up = (namespace: string, ...flags: string[]) =>
   muster(['compose', 'up', '-d', '-f', '-', '-n', namespace, '--docker-volumes=ignore', ...flags], { input: file() })
 
@@ -63,8 +70,7 @@ forEachUser(() => {
     await page.keyboard.type(`https://${first}/`)
     await expect(select(page, 'Service')).toHaveValue('my_web')
     await expect(field(page, 'Port')).toBeHidden()
-    await reviewAndDeploy(page)
-    await expectProjectPage(page, 'notes')
+    await deployWithDomains(page)
     const pods = () => kubectl(['-n', namespace, 'get', 'pods', '-ojsonpath={..containerID}'])
     const before = pods()
 
@@ -151,8 +157,7 @@ test('takes over a project of the CLI with its domains', { tag }, async ({ page,
   await link(page, 'Paste the Compose file').click()
   await expect(field(page, 'Hostname')).toHaveValue(old)
   await paste(page, 'Compose file', file())
-  await reviewAndDeploy(page)
-  await expectProjectPage(page, 'notes')
+  await deployWithDomains(page)
 
   // A deployment would also start the stopped services, so the user sees it first.
   muster(['compose', '-p', 'notes', '-n', namespace, 'stop'])

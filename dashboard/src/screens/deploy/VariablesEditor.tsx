@@ -6,7 +6,6 @@ import { Dialog, openDialog } from '../../ui/Dialog'
 import { Checkbox, TextArea } from '../../ui/Field'
 import {
   type Dialect,
-  expansions,
   firstError,
   isVariable,
   type Line,
@@ -14,7 +13,7 @@ import {
   readLines,
   type Variable,
 } from './dotenv'
-import { addPasted, append, byName, isBlank, isSecret, nameErrors } from './lines'
+import { addPasted, append, byName, hasReferences, isBlank, isSecret, nameErrors } from './lines'
 import './rows.css'
 
 function PasteDialog({ initial = '', dialect, add }: { initial?: string; dialect: Dialect; add(lines: Line[]): void }) {
@@ -63,6 +62,8 @@ interface RowProps {
   dialect: Dialect
   visible: boolean
   autoFocus: boolean
+  /** Whether to offer the expansion of the value. */
+  expandable: boolean
   nameError?: string
   valueError?: string
   note?: string
@@ -71,7 +72,7 @@ interface RowProps {
   onRemove(): void
 }
 
-function VariableRow({ line, dialect, visible, autoFocus, nameError, valueError, note, ...on }: RowProps) {
+function VariableRow({ line, dialect, visible, autoFocus, expandable, nameError, valueError, note, ...on }: RowProps) {
   const id = useId()
   const valueField = useRef<HTMLTextAreaElement>(null)
   const { name, value, comment, stored, suggested } = line
@@ -128,10 +129,10 @@ function VariableRow({ line, dialect, visible, autoFocus, nameError, valueError,
       <small id={id} className={`variable-note ${error ? 'error' : 'muted'}`}>
         {error ?? [comment && (visible ? comment : masked(comment)), note].filter(Boolean).join(' · ')}
       </small>
-      {dialect === 'compose' && (line.expands || expansions(value).length > 0) && (
+      {expandable && (
         <div className="variable-note">
           <Checkbox checked={!!line.expands} onChange={(expands) => edit({ expands })}>
-            Replace $NAME in this value with the variable NAME
+            Replace $NAME with that variable from the rows above
           </Checkbox>
         </div>
       )}
@@ -196,6 +197,7 @@ export function VariablesEditor({ dialect, onChange, missing = [], ...props }: P
         line={line}
         dialect={dialect}
         autoFocus={line === added}
+        expandable={dialect === 'compose' && (!!line.expands || hasReferences(line.value, values))}
         nameError={errors.get(line)}
         valueError={valueError(line)}
         note={lack(line) ?? (line.name ? props.noteOf?.(line.name) : undefined)}

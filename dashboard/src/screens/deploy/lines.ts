@@ -45,6 +45,13 @@ function setLines(before: Line[], added: Line[]): Line[] {
   return append(kept, [...appended, ...above.filter((remark) => !isBlank(remark))])
 }
 
+/** Whether a value looks as if it referred to other variables, unlike a password with a dollar sign. */
+export function hasReferences(value: string, known: ReadonlyMap<string, unknown>): boolean {
+  const parts = expansions(value)
+  const isReference = (part: string) => /^\$\{[A-Za-z_]\w*(:?[-+?].*)?\}$/s.test(part) || known.has(part.slice(1))
+  return parts.length > 0 && parts.every(isReference)
+}
+
 /** Adds the lines of a .env file. A dollar sign that refers to no variable, as in a password, stays a dollar sign. */
 export function addPasted(before: Line[], pasted: Line[], dialect: Dialect): Line[] {
   if (dialect === 'container') {
@@ -52,9 +59,8 @@ export function addPasted(before: Line[], pasted: Line[], dialect: Dialect): Lin
     return setLines(before, variables)
   }
   const known = byName([...before, ...pasted])
-  const isReference = (part: string) => /^\$\{[A-Za-z_]\w*(:?[-+?].*)?\}$/s.test(part) || known.has(part.slice(1))
   const protect = (line: Line) =>
-    isVariable(line) && line.expands && !expansions(line.value).every(isReference)
+    isVariable(line) && line.expands && !hasReferences(line.value, known)
       ? { ...line, expands: false, source: undefined }
       : line
   return setLines(before, pasted.map(protect))

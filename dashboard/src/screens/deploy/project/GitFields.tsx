@@ -160,7 +160,7 @@ export function GitFields({ namespace, services, checked, ...props }: FieldsProp
           dialect="compose"
           lines={form.variables}
           onChange={(variables) => state.change({ variables })}
-          hint={`For Compose files. ${variablesHint}`}
+          hint={variablesHint}
         />
         {existing && existing.stored.gitEnvFile === undefined && (
           <Checkbox {...checkbox('forgetEnv')}>

@@ -15,7 +15,7 @@ import './project.css'
 type Bind = FormState<FlagsForm>['field']
 
 export const variablesHint =
-  'A service gets a variable where its file has $NAME or env_file: .env. The values are stored in a Secret.'
+  'A Compose file can use them as $NAME, or pass them all to a service with “env_file: .env”. They are stored in a Secret.'
 
 export const FlagFields = ({ field, profiles = [] }: { field: Bind; profiles?: string[] }) => (
   <>
