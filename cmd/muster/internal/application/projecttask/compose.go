@@ -155,6 +155,7 @@ func (t *task) composeInput(ctx context.Context, namespace, name string) (*proje
 		return nil, err
 	}
 	response.Revision = uint32(stored.Revision)
+	response.Domains = stored.Domains
 	for _, difference := range stored.Drift {
 		response.Drift = append(response.Drift, printable.Escape(difference.String()))
 	}
