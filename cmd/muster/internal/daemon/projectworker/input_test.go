@@ -14,8 +14,7 @@ func TestTheInputHasTheDomainsThatTheCLIHasAdded(t *testing.T) {
 	u := newAdmin(t).with("edit")
 	dir := t.TempDir()
 	must(0, projecttask.Unpack(dir, shop()))
-	u.muster("compose -f " + dir + "/compose.yaml up -d --docker-volumes=ignore --domain db:80=db.localhost")
-	u.ok(u.deploy(shop(), false))
+	u.muster("compose -f " + dir + "/compose.yaml up --no-start --docker-volumes=ignore --domain db:80=db.localhost")
 	if got := must(u.input(compose)).Domains; !slices.Equal(got, []string{"db:80=db.localhost"}) {
 		t.Errorf("the domains are %q", got)
 	}
