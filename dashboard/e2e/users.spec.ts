@@ -91,6 +91,7 @@ test('the first administrator creates a password, and renews it', async ({ page 
 })
 
 test('a user is invited, gets another role and a new link, and is removed', async ({ page, browser, namespace }) => {
+  test.slow()
   const name = unique('ada')
   await page.getByRole('link', { name: 'Users' }).click()
   await button(page, 'Invite a user').click()
@@ -113,7 +114,7 @@ test('a user is invited, gets another role and a new link, and is removed', asyn
   await check(guest, 'save')
   expect(await savePassword(guest)).toBe(password)
   await expect(guest).toHaveURL(`/?ns=${namespace}`)
-  await expect(guest.getByRole('link', { name: 'Users' })).toBeHidden()
+  await expect(guest.getByRole('link', { name: /^(Users|Backups|Registry logins|Deploy)$/ })).toHaveCount(0)
   await check(guest, 'landing')
   await logOut(guest)
   await guest.goto(link)

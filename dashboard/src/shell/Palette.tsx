@@ -109,7 +109,7 @@ function useSections(text: string): { sections: [string, Entry[]][]; status: str
       .filter((entry) => words.every((word) => `${entry.text} ${entry.keywords ?? ''}`.toLowerCase().includes(word)))
       .slice(0, limit)
 
-  const links = usePages().map(({ title, icon, href, namespaced }) => ({
+  const links = usePages(ns).map(({ title, icon, href, namespaced }) => ({
     text: title,
     icon,
     target: href + query({ ns: namespaced && ns }),

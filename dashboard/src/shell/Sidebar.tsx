@@ -3,6 +3,7 @@ import { Button as AriaButton, Separator } from 'react-aria-components'
 import { Link, useLocation } from 'wouter'
 import { account } from '../api/account'
 import { query, rpc } from '../api/http'
+import { useAllowed } from '../api/permissions'
 import { session } from '../api/session'
 import { useProblems } from '../api/views'
 import { useStore } from '../lib/store'
@@ -73,7 +74,9 @@ export function Sidebar({ onSearch }: { onSearch(): void }) {
   const [path] = useLocation()
   const ns = useSelectedNamespace()
   const problems = useProblems(ns).data
-  const pages = usePages()
+  const pages = usePages(ns)
+  const mayDeploy =
+    useAllowed(ns ? { verb: 'create', resource: 'deployments.apps', namespace: ns } : undefined) !== false
   const links = (namespaced: boolean) =>
     pages
       .filter((page) => page.namespaced === namespaced)
@@ -107,9 +110,11 @@ export function Sidebar({ onSearch }: { onSearch(): void }) {
       <span className="sidebar-heading">Cluster</span>
       {links(false)}
       <span className="grow" />
-      <ButtonLink href={`/deploy${query({ ns })}`} icon={Plus}>
-        Deploy
-      </ButtonLink>
+      {mayDeploy && (
+        <ButtonLink href={`/deploy${query({ ns })}`} icon={Plus}>
+          Deploy
+        </ButtonLink>
+      )}
       <UserMenu />
     </nav>
   )

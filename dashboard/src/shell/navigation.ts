@@ -15,6 +15,7 @@ import {
   Users,
 } from 'lucide-react'
 import { account } from '../api/account'
+import { useAllowed } from '../api/permissions'
 import { useStore } from '../lib/store'
 
 /** The pages of the sidebar. Those that are namespaced follow the selected namespace. */
@@ -35,10 +36,14 @@ export const pages = [
   { href: '/cluster', title: 'Control plane', icon: Network, namespaced: false },
 ]
 
-/** The pages to offer. Most users have no use for the page Users. */
-export function usePages() {
-  const managesUsers = useStore(account)?.managesUsers
-  return pages.filter(({ href }) => href !== '/users' || managesUsers)
+/** The pages to offer, without those that would only deny access. */
+export function usePages(namespace: string) {
+  const denied: Record<string, boolean> = {
+    '/backups': useAllowed({ verb: 'get', resource: 'controlplane.muster.io' }) === false,
+    '/registries': useAllowed(namespace ? { verb: 'list', resource: 'secrets', namespace } : undefined) === false,
+    '/users': !useStore(account)?.managesUsers,
+  }
+  return pages.filter(({ href }) => !denied[href])
 }
 
 /** The page of the sidebar that a path belongs to. */

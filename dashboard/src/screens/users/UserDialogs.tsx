@@ -32,6 +32,12 @@ function LinkDialog({ name, invitation }: { name: string; invitation?: session.I
         <code>{link}</code>
         <CopyButton text={link} label="Copy the link" />
       </div>
+      {/^(localhost|127\.[\d.]+|\[::1\])$/.test(location.hostname) && (
+        <Notice tone="warn">
+          Only this machine can reach {location.hostname}. Replace it in the link with an address at which {name}{' '}
+          reaches the dashboard.
+        </Notice>
+      )}
       <div className="row">
         <span className="grow" />
         <Button variant="primary" onPress={closeDialog}>

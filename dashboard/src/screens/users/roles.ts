@@ -1,9 +1,9 @@
 import type { session } from '../../api/messages'
 
 export const standardRoles = {
-  view: 'Sees applications and their logs, but no Secrets, and changes nothing.',
-  edit: 'Deploys and changes applications, reads Secrets, and opens terminals.',
-  admin: 'The same as edit, and also grants roles in the namespace.',
+  view: 'Sees applications and their logs, but no Secrets.',
+  edit: 'Also deploys, reads Secrets and opens terminals.',
+  admin: 'Also manages the RoleBindings of the namespace.',
   'cluster-admin': 'Does everything, including users, backups and nodes.',
 }
 
