@@ -5,7 +5,7 @@ import logo from '../../shell/logo.svg'
 import { Notice } from '../../ui/States'
 import './login.css'
 
-export const describe = (cause: unknown) => sentence(toApiError(cause).message.replaceAll('`', ''))
+export const describe = (cause: unknown) => sentence(toApiError(cause).message)
 
 /** The frame of the pages that need no session. */
 export const LoginCard = ({ title, error, children }: { title: string; error?: string; children: ReactNode }) => (
