@@ -4,15 +4,7 @@ import type { project } from '../../api/messages'
 import { Button } from '../../ui/Button'
 import { Dialog, openDialog } from '../../ui/Dialog'
 import { Checkbox, TextArea } from '../../ui/Field'
-import {
-  type Dialect,
-  firstError,
-  isVariable,
-  type Line,
-  type Remark,
-  readLines,
-  type Variable,
-} from './dotenv'
+import { type Dialect, firstError, isVariable, type Line, type Remark, readLines, type Variable } from './dotenv'
 import { addPasted, append, byName, hasReferences, isBlank, isSecret, nameErrors } from './lines'
 import './rows.css'
 

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { allTexts } from '../../lib/testing'
 import { type Dialect, readLines, writeLines } from './dotenv'
-import { addPasted, isSecret, nameErrors } from './lines'
+import { addPasted, describeEdits, isSecret, nameErrors } from './lines'
 
 const read = (text: string) => readLines(text, 'compose')
 const write = (lines: Parameters<typeof writeLines>[0]) => writeLines(lines, 'compose')
@@ -49,6 +49,10 @@ test('a pasted dollar sign expands only if it refers to a variable', () => {
   expect(paste('HOST=db', 'A=$HOST\nB=${PORT:-1}\nC=$2y$10$abc\nD=x${y')).toBe(
     "HOST=db\nA=$HOST\nB=${PORT:-1}\nC='$2y$10$abc'\nD='x${y'",
   )
+})
+
+test('names the variables that an edit changes', () => {
+  expect(describeEdits(read('A=1\nB=1\nC=1'), read('A="1"\nB=2\nD=1'))).toBe('Adds D. Changes B. Removes C.')
 })
 
 test('checks the names of edited rows', () => {

@@ -76,11 +76,25 @@ export function withOverrides(lines: Line[], overrides: Record<string, string>):
   return [...first, ...lines.filter((line) => !isVariable(line) || !Object.hasOwn(overrides, line.name))]
 }
 
+const same = (a?: Variable, b?: Variable) => a?.value === b?.value && !a?.expands === !b?.expands
+
+/** Names the variables that differ, without their values. */
+export function describeEdits(before: Line[], after: Line[]): string {
+  const [old, now] = [byName(before), byName(after)]
+  const groups = {
+    Adds: [...now.keys()].filter((name) => !old.has(name)),
+    Changes: [...now.keys()].filter((name) => old.has(name) && !same(old.get(name), now.get(name))),
+    Removes: [...old.keys()].filter((name) => !now.has(name)),
+  }
+  return Object.entries(groups)
+    .flatMap(([verb, names]) => (names.length > 0 ? `${verb} ${names.join(', ')}.` : []))
+    .join(' ')
+}
+
 /** Applies the changes between base and theirs to mine. conflicts has the names that both have changed. There, mine wins. */
 export function mergeLines(base: Line[], mine: Line[], theirs: Line[]): { merged: Line[]; conflicts: string[] } {
   if (writeLines(base, 'compose') === writeLines(mine, 'compose')) return { merged: theirs, conflicts: [] }
   const [old, my, their] = [byName(base), byName(mine), byName(theirs)]
-  const same = (a?: Variable, b?: Variable) => a?.value === b?.value && !a?.expands === !b?.expands
   const changed = [...new Set([...old.keys(), ...their.keys()])].filter((name) => !same(old.get(name), their.get(name)))
   const taken = new Set(changed.filter((name) => same(old.get(name), my.get(name))))
   const oldTexts = new Set(base.map(({ source }) => source))

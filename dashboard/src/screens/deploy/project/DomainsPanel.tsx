@@ -12,9 +12,10 @@ import type { Run } from '../../projects/actions/run'
 import { isMarked, type Project, scopeOf } from '../../projects/project'
 import { focusFirstError } from '../Fields'
 import { hostnameOf } from '../site'
+import { changesMoreThanRoutes } from './changes'
 import { DomainFields, domainHint } from './DomainFields'
 import { DomainStatus, tlsOf } from './DomainStatus'
-import { checkDomain, type Domain, isValid, newDomain, type ServiceChoice } from './domains'
+import { checkDomain, type Domain, describeTarget, isValid, newDomain, type ServiceChoice } from './domains'
 import { editableOf, type Input, Obstacle, useChange, useInput } from './input'
 import { servicesInFile } from './services'
 import { useDeployedServices } from './useDeployedServices'
@@ -41,7 +42,7 @@ function sitesOf(domains: Domain[], ingresses: Ingress[]): Site[] {
 }
 
 function backendsOf({ host, domain, ingress }: Site) {
-  if (domain) return domain.port ? `${domain.service}, port ${domain.port}` : domain.service
+  if (domain) return describeTarget(domain)
   const paths = ingress?.spec?.rules?.flatMap((rule) => (rule.host === host && rule.http?.paths) || []) ?? []
   return [...new Set(paths.map(({ backend }) => backend.service?.name))].join(', ')
 }
@@ -114,10 +115,6 @@ function AddDomain({ input, services, taken, pending, onAdd }: AddProps) {
   )
 }
 
-/** A deployment also resets drift, starts stopped services and repeats tasks, which the user must see first. */
-const changesMoreThanRoutes = ({ result }: Run) =>
-  !!result?.changes.some(({ verb, subject }) => verb !== 'keep' && !/^(ingress|service)\//.test(subject))
-
 /** Lists an application's domains. Those of a Compose project or a Git source can be added and removed. */
 export function DomainsPanel({ project }: { project: Project }) {
   const input = useInput(project)
@@ -137,7 +134,7 @@ export function DomainsPanel({ project }: { project: Project }) {
   const domains = stored ? editableOf(stored).domains : []
   const sites = sitesOf(domains.filter(isOwn), own)
 
-  const needsReview = (run: Run) => !isGit && changesMoreThanRoutes(run)
+  const needsReview = (run: Run) => !isGit && (!!stored?.drift.length || changesMoreThanRoutes(run.result))
   const without = (all: Domain[], host: string) => all.filter((other) => hostnameOf(other.host) !== host)
   const add = (domain: Domain, onDone: () => void) => {
     const host = hostnameOf(domain.host)

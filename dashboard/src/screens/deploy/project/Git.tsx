@@ -99,7 +99,7 @@ export default function Git({ existing }: { existing?: Existing }) {
     const request = { ...input, confirm: run.result?.confirmation?.digest }
     const deploy = () => proceed({ reviewed: run, request, workflow: start(addGitSource, request) })
     openDialog(
-      <ProjectReview run={run} updating={!!existing || isRetry(run)} deploy={deploy}>
+      <ProjectReview isSource run={run} updating={!!existing || isRetry(run)} deploy={deploy}>
         <p className="muted">
           This review covers the source's own objects. The source then reads the repository, and deploys the newest
           commit and each later commit.

@@ -6,6 +6,7 @@ import { Dialog } from '../../../ui/Dialog'
 import { Notice } from '../../../ui/States'
 import { Notes, Warnings } from '../../projects/actions/RunReport'
 import type { Run } from '../../projects/actions/run'
+import { composeChanges, sourceChanges } from './changes'
 
 const linesOf = (diff: string) =>
   diff
@@ -43,12 +44,14 @@ interface Props {
   run: Run
   /** Whether the user has set out to change an existing project. */
   updating: boolean
+  isSource?: boolean
   deploy(): void
   children?: ReactNode
 }
 
-export function ProjectReview({ run, updating, deploy, children }: Props) {
-  const { name, namespace, exists, confirmation, changes = [] } = run.result ?? {}
+export function ProjectReview({ run, updating, isSource, deploy, children }: Props) {
+  const { name, namespace, exists, confirmation } = run.result ?? {}
+  const changes = isSource ? sourceChanges(run.result) : composeChanges(run.result)
   const collides = exists && !updating
   return (
     <Dialog

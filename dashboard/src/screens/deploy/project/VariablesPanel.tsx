@@ -10,7 +10,7 @@ import { DiscardButton } from '../../edit/Review'
 import type { Project } from '../../projects/project'
 import { type Line, writeLines } from '../dotenv'
 import { focusFirstError } from '../Fields'
-import { mergeLines, nameErrors } from '../lines'
+import { describeEdits, mergeLines, nameErrors } from '../lines'
 import { VariablesEditor } from '../VariablesEditor'
 import { composeForm, unusedNote } from './composeForm'
 import { type Editable, editableOf, type Input, Obstacle, useChange, useInput } from './input'
@@ -42,7 +42,13 @@ function VariablesForm({ input, stored }: { input: Input; stored: project.GetInp
   const review = () => {
     if (nameErrors(lines, 'compose').size > 0) return focusFirstError(element.current)
     if (!draft) return
-    submit({ edit, needsReview: () => true, done: 'Deployed the variables.', onDone: () => setDraft(undefined) })
+    submit({
+      edit,
+      needsReview: () => true,
+      summary: describeEdits(base, lines),
+      done: 'Deployed the variables.',
+      onDone: () => setDraft(undefined),
+    })
   }
   return (
     <form

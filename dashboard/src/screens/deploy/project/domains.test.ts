@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
+import type { project } from '../../../api/messages'
 import { hostnameOf } from '../site'
+import { changesMoreThanRoutes, composeChanges, sourceChanges } from './changes'
 import { checkDomain, checkDomains, forService, newDomain, readDomains, writeDomains } from './domains'
 import { deployedServices, registryInFile, servicesInFile } from './services'
 
@@ -69,3 +71,18 @@ test.each([
 
 test('a form ignores a row without a hostname', () =>
   expect(checkDomains(readDomains(['db=']), services)).toEqual([{}]))
+
+const result = (subjects: string[], diff = '') =>
+  ({ name: 'shop', changes: subjects.map((subject) => ({ verb: 'update', subject, diff })) }) as project.Result
+
+test('a change of a domain needs a review only if it changes more than routes', () => {
+  const routes = ['configmap/compose-shop', 'ingress/web', 'service/web', 'networkpolicy/web']
+  expect(changesMoreThanRoutes(result(routes))).toBe(false)
+  expect(changesMoreThanRoutes(result([...routes, 'deployment/db']))).toBe(true)
+  expect(changesMoreThanRoutes(result([...routes, 'configmap/settings']))).toBe(true)
+})
+
+test("a review does not have the flag's syntax", () => {
+  expect(composeChanges(result(['configmap/compose-shop']))).toEqual([])
+  expect(sourceChanges(result(['settings'], '+  - web:81=a.test'))[0]?.diff).toBe('+  - a.test → web, port 81')
+})

@@ -34,6 +34,8 @@ export const writeDomains = (domains: Domain[]) =>
     .map(({ service, port, host }) => `${service.trim()}${port.trim() && `:${port.trim()}`}=${hostnameOf(host)}`)
     .sort()
 
+export const describeTarget = ({ service, port }: Domain) => (port ? `${service}, port ${port}` : service)
+
 const webPorts = ['80', '8080', '8000', '3000']
 
 const webPortOf = ({ ports = [] }: ServiceChoice) => webPorts.find((port) => ports.includes(port))

@@ -96,6 +96,8 @@ interface Change {
   edit(current: Editable): Partial<Editable>
   /** Whether the user must see a dry run before the deployment. */
   needsReview(run: Run): boolean
+  /** Says in the review what the user has changed. */
+  summary?: string
   /** Reports the success. */
   done: string
   onDone?(): void
@@ -144,7 +146,11 @@ export function useChange({ owner, remote }: Input) {
     if (!run || run.error) return
     const deploy = () => follow(begin(false), change)
     if (!change.needsReview(run)) return deploy()
-    openDialog(<ProjectReview run={run} updating deploy={deploy} />)
+    openDialog(
+      <ProjectReview run={run} updating isSource={!!current.git} deploy={deploy}>
+        {change.summary && <p>{change.summary}</p>}
+      </ProjectReview>,
+    )
   }
   const submit = async (change: Change) => {
     if (pending) return
