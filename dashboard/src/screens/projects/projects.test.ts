@@ -16,7 +16,8 @@ test('a badge is never better than the problems below it', () => {
   expect(stateAbove(ready, problems('HEALTH_DEGRADED'))).toEqual({ health: 'HEALTH_DEGRADED', status: '' })
   expect(stateAbove(ready, problems('HEALTH_DEGRADED', 'HEALTH_FAILING'))).toEqual(failing)
   expect(stateAbove(drifted, problems('HEALTH_DEGRADED'))).toEqual(drifted)
-  expect(stateAbove(drifted, problems('HEALTH_FAILING'))).toEqual(failing)
+  expect(stateAbove(drifted, problems('HEALTH_FAILING'))).toEqual({ ...failing, status: 'Drifted' })
+  expect(stateAbove({ ...drifted, status: 'Degraded' }, problems('HEALTH_FAILING'))).toEqual(failing)
   expect(stateAbove(stopped, problems('HEALTH_FAILING'))).toEqual(stopped)
 })
 

@@ -6,6 +6,7 @@ const severities: view.Health[] = ['HEALTH_DEGRADED', 'HEALTH_FAILING']
 export function stateAbove({ health, status }: Pick<view.Row, 'health' | 'status'>, problems: view.Problem[] = []) {
   const worst = severities.findLast((severity) => problems.some((problem) => problem.health === severity))
   if (!worst || health === 'HEALTH_INACTIVE' || health === 'HEALTH_FAILING') return { health, status }
-  // The word of a degraded application names its failure, and any other word would deny it.
-  return { health: worst, status: health === 'HEALTH_DEGRADED' && worst === health ? status : '' }
+  // A word such as Drifted names the failure. Without a word, the badge names the health.
+  const namesFailure = health === 'HEALTH_DEGRADED' && status !== 'Degraded'
+  return { health: worst, status: namesFailure ? status : '' }
 }
