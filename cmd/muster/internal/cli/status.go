@@ -235,8 +235,8 @@ func describeProblem(p *viewv1.Problem, now time.Time) string {
 		line("          Affects: %s", affectedObjects(p))
 	}
 	line("          Next: %s", p.GetNextStep())
-	if p.GetCommand() != "" {
-		line("          $ %s", p.GetCommand())
+	for _, command := range commandsOf(p) {
+		line("          $ %s", command)
 	}
 	line("")
 	return text.String()

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/receiver"
@@ -186,12 +187,13 @@ func receiverProblem(h health) *viewv1.Problem {
 		Id: "ReceiverFailing/" + h.Name, Health: viewv1.Health_HEALTH_DEGRADED, Cause: receiverFailing, Since: timestamppb.New(h.Since),
 		Title: "Receiver " + h.Name + " gets no alerts", Explanation: "The last delivery failed: " + h.Error + ".",
 		NextStep: "Repair the receiver. If its URL has changed, remove the receiver and add it again.",
-		Command:  "muster alerts test " + h.Name,
+		Actions:  []*viewv1.Action{advice.Action{Kind: advice.TestReceiver, Part: h.Name}.Message()},
 	}
 	if h.Selective {
 		p.Title = "Receiver " + h.Name + " rejects some alerts"
 		p.NextStep = "Find the rejected alerts in the history, and change the receiver so that it accepts them."
 		p.Command = "muster alerts history"
+		p.Actions = nil
 	}
 	return p
 }
@@ -210,6 +212,8 @@ func ruleProblem(h health) *viewv1.Problem {
 		p.Command += " -n " + source.Namespace
 		p.NextStep = "Correct the rule. Until it works, its alerts neither fire nor resolve."
 		p.Subject = &viewv1.Reference{Resource: source.Resource, Kind: source.Kind, Namespace: source.Namespace, Name: source.Name}
+		target := advice.Target{Resource: source.Resource, Kind: source.Kind, Namespace: source.Namespace, Name: source.Name}
+		p.Actions = []*viewv1.Action{advice.Action{Kind: advice.Edit, Target: target}.Message()}
 	}
 	if h.Name == "" {
 		p.Explanation = "None of the object's rules is evaluated: " + h.Error + "."

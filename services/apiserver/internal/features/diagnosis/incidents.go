@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
@@ -209,12 +210,13 @@ func (m *memory) notRecovered(i *Incident, victims []Victim) *problem {
 	p.title = p.subject.name + " has not recovered"
 	p.explanation = m.quoteIncident(i) + " is gone, but " + p.subject.name + " has not been seen to work since."
 	p.next = "Wait for a rollout or a start that is in progress. Otherwise check the workload's events."
-	if p.subject.kind == cronJobs {
-		p.explanation = m.quoteIncident(i) + " is gone, but no run of " + p.subject.name + " has succeeded since."
-		p.next = "Wait for the next run, or suspend the CronJob if you no longer need it."
-	}
 	if p.subject.kind.resource != "" {
 		p.command = p.subject.describe()
+	}
+	if p.subject.kind == cronJobs {
+		p.explanation = m.quoteIncident(i) + " is gone, but no run of " + p.subject.name + " has succeeded since."
+		p.next = "Run the CronJob now, or wait for its next run. Suspend it if you no longer need it."
+		p.command = jobs.in(p.subject.namespace).permits("create", advice.Action{Kind: advice.Run, Target: p.subject.target()})
 	}
 	for _, v := range victims {
 		if v.ref() != p.subject {
