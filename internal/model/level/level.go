@@ -73,7 +73,8 @@ const (
 	Moments = 6
 	// DockerContainers covers the identity of replicas, tmpfs mounts, edited files, and the agent's exec as another user.
 	DockerContainers = 6
-	// Operations covers the cluster settings, which an older server would ignore, and the collection of unused images.
+	// Operations covers the cluster settings, which an older server would ignore, the collection of unused images, invitations,
+	// and the incidents that `muster status` shares with alerts.
 	Operations = 6
 )
 
@@ -128,5 +129,7 @@ func Features() []Feature {
 		{DockerContainers, "Docker's [hostnames, tmpfs mounts and edited files](compose.md)"},
 		{Operations, "[cluster settings](../how-to/configure.md)"},
 		{Operations, "the collection of [unused images](images.md)"},
+		{Operations, "[invitations](access-control.md#invitations-and-passwords)"},
+		{Operations, "[incidents](alerts.md#incidents) in `muster status`"},
 	}
 }
