@@ -1,10 +1,14 @@
 import { ArrowRight, BellOff, ChevronRight } from 'lucide-react'
-import { useState } from 'react'
+import { type ReactNode, useState } from 'react'
 import type { alerts, view } from '../../api/messages'
+import { useProblems } from '../../api/views'
 import { formatDateTime } from '../../lib/format'
-import { Prose } from '../../objects/Problems'
+import { useNamespace } from '../../lib/url'
+import { ActionButtons } from '../../objects/ActionButton'
+import { useActions } from '../../objects/Problems'
 import { Button, ButtonLink, Command } from '../../ui/Button'
 import { openDialog } from '../../ui/Dialog'
+import { Prose } from '../../ui/Prose'
 import { Status, Tag } from '../../ui/Status'
 import { Age } from '../../ui/Time'
 import { SilenceDialog, silencing } from './Silences'
@@ -17,11 +21,32 @@ function delivery({ state, silencedUntil, notified }: alerts.Alert) {
   return notified ? 'Sent' : 'Not sent yet'
 }
 
-function Item({ alert, expanded, reload }: { alert: alerts.Alert; expanded: boolean; reload(): void }) {
+/** An alert stores no actions, because they depend on the user. Its problem has them for as long as the problem lasts. */
+const problemOf = ({ name, title, namespace }: alerts.Alert, problems: view.Problem[]) =>
+  problems.find((p) => p.cause === name && p.title === title && (!namespace || p.subject?.namespace === namespace))
+
+const ProblemActions = ({ problem, children }: { problem: view.Problem; children: ReactNode }) => (
+  <ActionButtons actions={useActions(problem)}>{children}</ActionButtons>
+)
+
+interface ItemProps {
+  alert: alerts.Alert
+  problem: view.Problem | undefined
+  expanded: boolean
+  reload(): void
+}
+
+function Item({ alert, problem, expanded, reload }: ItemProps) {
   const { name, severity, namespace, title, cause, nextStep, command, path, since, labels } = alert
   // A new alert at the top must not close the alert that the user is reading.
   const [open] = useState(expanded)
   const silence = () => openDialog(<SilenceDialog alert={alert} namespace={namespace} reload={reload} />)
+  const silenceButton = (
+    <Button icon={BellOff} needs={silencing('create', namespace)} onPress={silence}>
+      Silence
+    </Button>
+  )
+  const hasPage = /^\/\w/.test(path)
   return (
     <li>
       <details open={open}>
@@ -54,17 +79,19 @@ function Item({ alert, expanded, reload }: { alert: alerts.Alert; expanded: bool
               <strong>Next step.</strong> <Prose>{nextStep}</Prose>
             </p>
           )}
-          <div className="problem-actions row wrap">
-            <Button icon={BellOff} needs={silencing('create', namespace)} onPress={silence}>
-              Silence
-            </Button>
-            {/^\/\w/.test(path) && !path.startsWith('/alerts') && (
-              <ButtonLink href={path} icon={ArrowRight}>
-                Open
-              </ButtonLink>
-            )}
-            {command && <Command>{command}</Command>}
-          </div>
+          {problem ? (
+            <ProblemActions problem={problem}>{silenceButton}</ProblemActions>
+          ) : (
+            <div className="problem-actions row wrap">
+              {hasPage && !path.startsWith('/alerts') && (
+                <ButtonLink href={path} icon={ArrowRight}>
+                  Open
+                </ButtonLink>
+              )}
+              {silenceButton}
+              {command && !hasPage && <Command>{command}</Command>}
+            </div>
+          )}
         </div>
       </details>
     </li>
@@ -72,10 +99,14 @@ function Item({ alert, expanded, reload }: { alert: alerts.Alert; expanded: bool
 }
 
 /** Lists alerts in the style of problems. */
-export const AlertList = ({ alerts, reload }: { alerts: alerts.Alert[]; reload(): void }) => (
-  <ul className="problems" aria-label="Alerts">
-    {alerts.map((alert, i) => (
-      <Item key={alert.id} alert={alert} expanded={i === 0} reload={reload} />
-    ))}
-  </ul>
-)
+export function AlertList({ alerts, reload }: { alerts: alerts.Alert[]; reload(): void }) {
+  const namespace = useNamespace()
+  const problems = useProblems(alerts.length > 0 ? namespace : null).data?.problems ?? []
+  return (
+    <ul className="problems" aria-label="Alerts">
+      {alerts.map((alert, i) => (
+        <Item key={alert.id} alert={alert} problem={problemOf(alert, problems)} expanded={i === 0} reload={reload} />
+      ))}
+    </ul>
+  )
+}
