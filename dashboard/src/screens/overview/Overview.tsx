@@ -9,7 +9,7 @@ import { cellOf, type Table, useNodes, useProblems, useTable } from '../../api/v
 import { count } from '../../lib/format'
 import { objectLink } from '../../lib/links'
 import { useNamespace } from '../../lib/url'
-import { ProblemList, RowStatus } from '../../objects/Problems'
+import { ProblemList, Recovering, RowStatus } from '../../objects/Problems'
 import { Button, ButtonLink } from '../../ui/Button'
 import { Card, Page } from '../../ui/Page'
 import { Empty, Loaded, Loading, Notice } from '../../ui/States'
@@ -92,7 +92,19 @@ function Applications({ table, problems, ns }: { table: Table; problems?: view.P
   )
 }
 
-const Welcome = ({ ns }: { ns: string }) => (
+function Welcome({ ns }: { ns: string }) {
+  const needs = ns ? { verb: 'create', resource: 'deployments.apps', namespace: ns } : undefined
+  if (useAllowed(needs) !== false) return <FirstSteps ns={ns} />
+  return (
+    <Card>
+      <Empty icon={Rocket} title="No applications yet">
+        The applications that others deploy in {ns} appear here.
+      </Empty>
+    </Card>
+  )
+}
+
+const FirstSteps = ({ ns }: { ns: string }) => (
   <Card>
     <Empty
       icon={Rocket}
@@ -122,6 +134,7 @@ export function Overview() {
   const nodes = useNodes(ns)
   const applications = useTable({ resource: 'applications', namespace: ns, sort: 'health', limit: shortList }).data
   const mayReadHistory = useAllowed(readHistory(ns))
+  const nodeCount = nodes.data?.filter((node) => node.name).length
   const isEmpty = applications?.total === 0
   const summary = [
     applications && count(applications.total, 'application'),
@@ -130,7 +143,7 @@ export function Overview() {
         nodes.data.reduce((sum, node) => sum + node.pods.length, 0),
         'pod',
       ),
-    nodes.data && count(nodes.data.filter((node) => node.name).length, 'node'),
+    nodeCount && count(nodeCount, 'node'),
   ]
   const allChanges = (
     <Link className="link small" href={`/changes${query({ ns })}`}>
@@ -150,6 +163,7 @@ export function Overview() {
               <Loaded remote={problems}>{(data) => <Problems {...data} />}</Loaded>
             </Card>
           )}
+          <Recovering incidents={problems.data?.recovering} />
           <Notices notices={problems.data?.notices} />
           <Protection />
           <Card title="Nodes and pods" actions={<Legend />}>
