@@ -7,7 +7,6 @@ import { useAdministrator } from '../../api/permissions'
 import { useRpc } from '../../api/remote'
 import { sentence } from '../../lib/format'
 import { useParameter } from '../../lib/url'
-import { Prose } from '../../objects/Problems'
 import { Button } from '../../ui/Button'
 import { Dialog, openDialog } from '../../ui/Dialog'
 import { Card, Page, SimpleTable } from '../../ui/Page'
@@ -101,9 +100,7 @@ function Risks({ status, admin, setUp }: { status: backup.GetStatusResponse; adm
         </Notice>
       )}
       {volumesInactive && status.places.length > 0 && (
-        <Notice tone="warn">
-          <Prose>{sentence(`volumes are not backed up, because ${volumesInactive}`)}</Prose>
-        </Notice>
+        <Notice tone="warn">{sentence(`volumes are not backed up, because ${volumesInactive}`)}</Notice>
       )}
     </>
   )

@@ -1,7 +1,6 @@
 import { type ReactNode, useEffect, useRef, useState } from 'react'
 import { toApiError } from '../../api/errors'
 import type { backup } from '../../api/messages'
-import { Prose } from '../../objects/Problems'
 import { Button } from '../../ui/Button'
 import { Checkbox, Field, Segmented, SelectField, TextArea } from '../../ui/Field'
 import { Notice } from '../../ui/States'
@@ -52,13 +51,12 @@ function BucketFields({ form, change, errorOf }: FieldsProps) {
       </div>
       {!form.credentialChain && (
         <div className="columns">
-          <Field label="Access key" hint="It must allow list, put, get and delete." {...bind('accessKey')} />
           <Field
-            label="Secret key"
-            type="password"
-            hint="It is not shown again."
-            {...bind('secretKey', 'credentials')}
+            label="Access key"
+            hint="It must allow list, put, get and delete."
+            {...bind('accessKey', 'credentials')}
           />
+          <Field label="Secret key" type="password" hint="It is not shown again." {...bind('secretKey')} />
         </div>
       )}
       <details
@@ -150,11 +148,7 @@ export function DestinationForm({ initial, cancel, onTested }: Props) {
           error={errorOf('location')}
         />
       )}
-      {rejection && !visibleFields(form).includes(rejection.field) && (
-        <Notice tone="bad">
-          <Prose>{rejection.message}</Prose>
-        </Notice>
-      )}
+      {rejection && !visibleFields(form).includes(rejection.field) && <Notice tone="bad">{rejection.message}</Notice>}
       <div className="row wrap">
         <Button type="submit" variant="primary" pending={pending}>
           Test the destination

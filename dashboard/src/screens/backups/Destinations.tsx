@@ -1,7 +1,6 @@
 import { Archive } from 'lucide-react'
 import type { backup } from '../../api/messages'
 import { count, formatBytes, formatDateTime, formatPeriod, sentence } from '../../lib/format'
-import { Prose } from '../../objects/Problems'
 import { Card, SimpleTable } from '../../ui/Page'
 import { Empty, Notice } from '../../ui/States'
 import { Status } from '../../ui/Status'
@@ -31,11 +30,7 @@ function Destination({ name, every, keep, byAge, next, running, progress, proble
           {next && ` · next on ${formatDateTime(next)}`}
         </p>
         {progress && <p className="muted small">{progress}</p>}
-        {problem && (
-          <Notice tone="bad">
-            <Prose>{sentence(problem)}</Prose>
-          </Notice>
-        )}
+        {problem && <Notice tone="bad">{sentence(problem)}</Notice>}
       </div>
       {files.length > 0 && (
         <SimpleTable
@@ -59,7 +54,7 @@ export const Destinations = ({ inactive, places }: backup.GetStatusResponse) => 
   <Card title={places.length > 1 ? 'Destinations' : 'Destination'} flush>
     {(inactive || places.length === 0) && (
       <Empty icon={Archive} title="Backups are not running">
-        <Prose>{sentence(inactive || 'no server has reported a destination yet')}</Prose>
+        {sentence(inactive || 'no server has reported a destination yet')}
       </Empty>
     )}
     {places.map((place) => (

@@ -4,7 +4,6 @@ import { toApiError } from '../../api/errors'
 import type { backup } from '../../api/messages'
 import { useRpc } from '../../api/remote'
 import { sentence } from '../../lib/format'
-import { Prose } from '../../objects/Problems'
 import { Button } from '../../ui/Button'
 import { openDialog } from '../../ui/Dialog'
 import { Card } from '../../ui/Page'
@@ -44,11 +43,7 @@ function Continue(props: { label: string; disabled?: boolean; run(): Promise<unk
   }
   return (
     <>
-      {error && (
-        <Notice tone="bad">
-          <Prose>{error}</Prose>
-        </Notice>
-      )}
+      {error && <Notice tone="bad">{error}</Notice>}
       <div className="row wrap">
         <Button variant="primary" disabled={props.disabled} pending={pending} onPress={press}>
           {props.label}
@@ -77,7 +72,7 @@ function Alerts() {
 export const Warnings = ({ warnings }: { warnings: string[] }) =>
   warnings.map((warning) => (
     <Notice key={warning} tone="warn">
-      <Prose>{sentence(warning)}</Prose>
+      {sentence(warning)}
     </Notice>
   ))
 

@@ -84,6 +84,7 @@ export default function Registries() {
     <Button
       variant="primary"
       icon={Plus}
+      disabled={!scopes.data}
       needs={only === undefined ? undefined : storingLogins(only)}
       onPress={() => openDialog(<RegistryLoginDialog namespace={only} onSaved={remote.reload} />)}
     >

@@ -1,5 +1,6 @@
 import { Info, Lock, TriangleAlert } from 'lucide-react'
 import type { recovery } from '../../api/messages'
+import { Prose } from '../../ui/Prose'
 import './restore.css'
 
 const icons = { CAUSE_UNSPECIFIED: Info, CAUSE_DENIED: Lock, CAUSE_NOT_INSTALLED: Info, CAUSE_FAILED: TriangleAlert }
@@ -13,7 +14,9 @@ export const Gaps = ({ gaps }: { gaps: recovery.Gap[] }) =>
         return (
           <p key={message} className={cause === 'CAUSE_FAILED' ? 'restore-warning' : 'muted'}>
             <Icon />
-            <span>{message.split('`').map((part, i) => (i % 2 ? <code key={part}>{part}</code> : part))}</span>
+            <span>
+              <Prose>{message}</Prose>
+            </span>
           </p>
         )
       })}

@@ -2,6 +2,7 @@ import { Link } from 'wouter'
 import type { backup, view } from '../../api/messages'
 import { formatBytes, sentence } from '../../lib/format'
 import { volumeLink } from '../../lib/links'
+import { Prose } from '../../ui/Prose'
 import { Meter, Status } from '../../ui/Status'
 import { Age } from '../../ui/Time'
 import type { ClaimName, Volume } from './volumes'
@@ -80,7 +81,11 @@ export function Backup({ backup, common }: { backup: backup.Volume | undefined; 
       <div className="volume-detail muted small">
         {backup.taken && 'Last backup '}
         <Age time={backup.taken} suffix=" ago" />
-        {backup.reason && backup.reason !== common && <div>{sentence(backup.reason)}</div>}
+        {backup.reason && backup.reason !== common && (
+          <div>
+            <Prose>{sentence(backup.reason)}</Prose>
+          </div>
+        )}
       </div>
     </>
   )
