@@ -17,6 +17,7 @@ function RunItem({ project, run }: { project: Project; run: Run }) {
   const revision = revisionOf(run, project.record?.revisions)
   if (run.length === 1 && !revision) return items
   const objects = new Set(run.flatMap(({ entries }) => entries.map(({ kind, name }) => `${kind} ${name}`)))
+  const verb = revision?.outcome === 'Failed' ? 'Failed to deploy' : 'Deployed'
   const details = revision?.changes.length ? revision.changes : [...objects]
   return (
     <li>
@@ -26,9 +27,7 @@ function RunItem({ project, run }: { project: Project; run: Run }) {
             <Layers />
           </span>
           <span className="activity-text">
-            <span>
-              {revision ? `Deployed revision ${revision.number}` : `Changed ${count(objects.size, 'object')}`}
-            </span>
+            <span>{revision ? `${verb} revision ${revision.number}` : `Changed ${count(objects.size, 'object')}`}</span>
             <span className="activity-detail">{git ? describeCommit(git) : details.slice(0, 5).join(' · ')}</span>
             <span className="activity-author activity-detail">
               <span className="truncate">{user && `by ${user.replace(/^system:serviceaccount:/, '')}`}</span>
