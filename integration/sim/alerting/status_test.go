@@ -46,14 +46,26 @@ func (c *cluster) compareStatus(worlds []*world, at time.Duration) {
 			if a.GetNamespace() != w.namespace || a.GetState() != "firing" || a.GetLabels()["id"] == "" {
 				continue
 			}
-			// The status shows a victim that has joined another incident only as a part of that incident.
-			isHandedOver := strings.Contains(a.GetCause(), "has not recovered") && len(starts) > 0
-			if !isHandedOver && !slices.ContainsFunc(starts, a.GetSince().AsTime().Equal) {
+			if !slices.ContainsFunc(starts, a.GetSince().AsTime().Equal) && !isHandedOver(a, list, status) {
 				const text = "at %v, %q fires since %v, but the starts in the status are %v"
 				w.contradictions = append(w.contradictions, fmt.Sprintf(text, at, a.GetTitle(), a.GetSince().AsTime(), starts))
 			}
 		}
 	}
+}
+
+// isHandedOver reports whether the status shows an alert's victim as a part of another incident, with that incident's start.
+func isHandedOver(a *alertsv1.Alert, list *alertsv1.ListResponse, status *viewv1.WatchProblemsResponse) bool {
+	for _, p := range status.GetProblems() {
+		namesVictim := strings.Contains(p.String(), a.GetLabels()["name"]) || strings.Contains(a.GetCause(), "has not recovered")
+		isOthers := slices.ContainsFunc(list.GetAlerts(), func(other *alertsv1.Alert) bool {
+			return other.GetNamespace() == a.GetNamespace() && other.GetSince().AsTime().Equal(p.GetSince().AsTime())
+		})
+		if namesVictim && isOthers && p.GetSubject().GetNamespace() == a.GetNamespace() {
+			return true
+		}
+	}
+	return false
 }
 
 // unknownStarts checks that each message about a problem has a start that the status has shown.
