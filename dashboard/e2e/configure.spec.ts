@@ -151,6 +151,9 @@ test('adds, changes and removes a domain, and restarts no pod', async ({ page, r
   }
   await setDomain(`a.${namespace}.test`, 'Create Service web')
   await expect.poll(() => status(`a.${namespace}.test`)).toBe(200)
+  await page.goto(`/deploy/deployments.apps/${namespace}/web`)
+  await expect(page.getByText(`Point a.${namespace}.test at`)).toBeVisible()
+  await inspect(page, 'edit-domain')
   await setDomain(`b.${namespace}.test`, 'Update Ingress web')
   await expect.poll(() => status(`b.${namespace}.test`)).toBe(200)
   await setDomain(`c.${namespace}.test`, 'Update Ingress web', 'Add another domain')

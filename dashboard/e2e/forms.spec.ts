@@ -24,6 +24,7 @@ const server = `    image: busybox
     stop_grace_period: 1s`
 
 const file = (extra = '') => `name: notes
+x-muster: {issuer: absent}
 services:
   my_web:
 ${server}
@@ -97,9 +98,9 @@ forEachUser(() => {
     expect((await input(page, namespace)).revision).toBe(3)
     expect(pods()).toBe(before)
 
-    // The test's network has no route to a CA.
+    // The project's issuer does not exist, so no CA is contacted.
     await addDomain(page, 'my_web', `${namespace}.example.com`)
-    await expect(site(page, 'example.com').getByRole('definition').last()).toContainText('letsencrypt')
+    await expect(site(page, 'example.com').getByRole('definition').last()).toContainText(/issuer.*absent/i)
     await inspect(page, 'domains')
   })
 }, ['editor'])

@@ -25,6 +25,7 @@ import { ContainerVariables } from './ContainerVariables'
 import { type Bind, CommandFields, focusFirstError, HttpsFields, LimitFields } from './Fields'
 import { references } from './literal'
 import { checkValues, completeValues, plan, readValues, type Values } from './plan'
+import { LiveDomainStatus } from './project/DomainStatus'
 import { RegistryLoginButton } from './RegistryLoginButton'
 import { anotherDomain, domainsOf, needsIssuer, type Routing, readSite } from './routing'
 import { loadSnapshot, type Snapshot } from './snapshot'
@@ -44,6 +45,7 @@ function DomainFields({ bind, routing, values, onChoose }: DomainProps) {
     return <p className="muted">To change the domain, you need permission to list Services and Ingresses.</p>
   const domains = domainsOf(routing)
   const edited = readSite(routing).domain
+  const ingress = routing.ingresses.find(({ spec }) => spec?.rules?.some(({ host }) => edited && host === edited))
   const field = (hint: string) => (
     <Field label="Domain" inputMode="url" placeholder="shop.example.com" hint={hint} {...bind('domain')} />
   )
@@ -71,6 +73,7 @@ function DomainFields({ bind, routing, values, onChoose }: DomainProps) {
           {field(edited ? 'To remove the domain, clear this field.' : `It gets the same paths as ${domains[0]}.`)}
         </div>
       )}
+      {ingress && values.domain === edited && <LiveDomainStatus host={edited} ingress={ingress} />}
       <HttpsFields bind={bind} site={values} automatic={needsIssuer(routing, values.domain)} />
     </>
   )

@@ -6,7 +6,7 @@ import { hostnameOf } from '../site'
 import { checkDomains, type Domain, forService, newDomain, portsOf, type ServiceChoice } from './domains'
 import '../rows.css'
 
-export const domainHint = "Each domain gets HTTPS from Let's Encrypt, and you accept its terms of service."
+export const domainHint = "A public domain gets HTTPS from Let's Encrypt, and you accept its terms of service."
 
 interface ChoiceProps {
   label: string

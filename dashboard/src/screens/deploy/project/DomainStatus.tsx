@@ -1,6 +1,6 @@
 import type { Event } from 'kubernetes-types/core/v1'
 import type { Ingress } from 'kubernetes-types/networking/v1'
-import { named } from '../../../api/objects'
+import { named, useObject, useObjects } from '../../../api/objects'
 import { useAllowed } from '../../../api/permissions'
 import { useTable } from '../../../api/views'
 import { CopyButton } from '../../../ui/Button'
@@ -8,6 +8,7 @@ import { Facts } from '../../../ui/Page'
 import { Status } from '../../../ui/Status'
 import { issuerAnnotation } from '../site'
 import { certificate, route, type Step } from '../steps'
+import '../rows.css'
 
 const healths = {
   waiting: 'HEALTH_INACTIVE',
@@ -75,3 +76,11 @@ export const DomainStatus = (props: Props) => (
     ]}
   />
 )
+
+/** The status of a domain whose Ingress the caller does not follow. */
+export function LiveDomainStatus({ host, ingress: { metadata } }: Omit<Props, 'events'>) {
+  const { namespace, name = '', uid } = metadata ?? {}
+  const ingress = useObject<Ingress>({ resource: 'ingresses.networking.k8s.io', namespace, name }).data
+  const events = useObjects<Event>('events', { namespace, fieldSelector: `involvedObject.uid=${uid}` }).data
+  return ingress && <DomainStatus host={host} ingress={ingress} events={events ?? []} />
+}
