@@ -42,10 +42,13 @@ func OfPull(pod *corev1.Pod, container *corev1.ContainerStatus, why finding.Args
 	}
 	c.Explanation, c.Next = explainPull(pod.Spec.NodeName, image, why)
 	if why.Fault == finding.AccessDenied || why.Fault == finding.RegistryRateLimited {
-		secrets := Target{Resource: "secrets", Kind: "Secret", Namespace: pod.Namespace}
-		c.Actions = []Action{{Kind: AddRegistryLogin, Target: secrets, Part: RegistryOf(image)}}
+		c.Actions = []Action{registryLogin(pod.Namespace, RegistryOf(image))}
 	}
 	return c
+}
+
+func registryLogin(namespace, registry string) Action {
+	return Action{Kind: AddRegistryLogin, Target: Target{Resource: "secrets", Kind: "Secret", Namespace: namespace}, Part: registry}
 }
 
 const correctImage = "Correct the image's name and tag, or push the image."

@@ -1,6 +1,8 @@
 package advice
 
 import (
+	"cmp"
+
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/gitstatus"
@@ -20,7 +22,7 @@ func RollBackOf(id application.ID, record *application.Record) (Action, bool) {
 	return Action{Kind: RollBack, Target: target, Revision: previous.Number}, true
 }
 
-// OfGit returns the cause of a Git source's failure, or of a failure of one of its targets.
+// OfGit returns the cause of a Git source's failure.
 func OfGit(source Target, f *gitstatus.Failure) Cause {
 	c := Cause{Code: finding.GitDeployFailed, Explanation: f.Message}
 	if f.Cause.IsFetch() {
@@ -45,13 +47,24 @@ func OfGit(source Target, f *gitstatus.Failure) Cause {
 		c.Next = "Push a commit that fixes the error, or correct the source's variables and settings."
 		c.Actions = []Action{edit}
 	case gitstatus.CauseRolledBack:
-		c.Next = "Push a commit or an image that fixes the error. A forced sync tries the same version again."
+		c.Next = "Push a commit or an image that fixes the error. To try the same version again, retry the rollout and force a sync."
 		c.Actions = []Action{{Kind: ForceSync, Target: source}}
 	case gitstatus.CauseImages:
 		c.Next = "Check the image and its registry."
 	default:
 		c.Next = "Push a commit that fixes the error, or create what the commit depends on. Then sync the source."
 		c.Actions = []Action{sync}
+	}
+	return c
+}
+
+// OfGitTarget is OfGit for a target, which has a Failure.
+func OfGitTarget(source Target, t gitstatus.Target) Cause {
+	c := OfGit(source, t.Failure)
+	namespace := cmp.Or(t.Namespace, source.Namespace)
+	if t.Failure.Registry != "" && gitstatus.Reaches(source.Namespace, namespace) {
+		c.Next = "Check the image's name, and add a login for the registry (imagePullSecrets). Then sync the source."
+		c.Actions = append([]Action{registryLogin(namespace, t.Failure.Registry)}, c.Actions...)
 	}
 	return c
 }

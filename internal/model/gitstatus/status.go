@@ -64,6 +64,8 @@ type Failure struct {
 	Since time.Time `json:"since,omitzero"`
 	// HostKeys has the known_hosts lines of the keys that the server offers, with CauseHostKey. They are not verified.
 	HostKeys []string `json:"hostKeys,omitempty"`
+	// Registry has denied a target's image, and may accept a login. It is set from feature level 6.
+	Registry string `json:"registry,omitempty"`
 }
 
 // Cause classifies a failure. Readers must accept unknown causes.

@@ -25,15 +25,11 @@ func (c *Client) errSuspended(s *Source) error {
 	}})
 }
 
-// failure returns the failure of the source, or of one of its targets.
-func (s *Source) failure(f *gitstatus.Failure) advice.Failure {
-	return advice.Failure{Cause: advice.OfGit(s.target(), f)}
-}
-
 // failureOfTargets returns the failure of the first target, with the others as details.
 func (s *Source) failureOfTargets(paths []string) advice.Failure {
 	first := s.Status.Targets[paths[0]]
-	f := s.failure(cmp.Or(first.Failure, &gitstatus.Failure{Message: "The state of the target is " + string(first.State) + "."}))
+	first.Failure = cmp.Or(first.Failure, &gitstatus.Failure{Message: "The state of the target is " + string(first.State) + "."})
+	f := advice.Failure{Cause: advice.OfGitTarget(s.target(), first)}
 	if len(s.Status.Targets) > 1 {
 		f.Explanation = "In " + title(paths[0]) + ": " + f.Explanation
 	}

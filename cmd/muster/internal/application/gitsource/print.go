@@ -90,7 +90,7 @@ func (s *Source) details() (lines []string) {
 	for _, path := range s.targetPaths() {
 		t := s.Status.Targets[path]
 		if t.HasFailed() {
-			lines = append(lines, "Error: "+describeTargetFailure(path, t))
+			lines = append(lines, "Error: "+describeTargetFailure(path, t)+s.retryHint(t))
 		}
 		for _, difference := range s.Drift[path] {
 			lines = append(lines, "Drift: "+title(path)+": "+difference)
@@ -156,6 +156,14 @@ func describeTargetFailure(path string, t gitstatus.Target) string {
 		return fmt.Sprintf("%s: %s", title(path), t.State)
 	}
 	return fmt.Sprintf("%s: %s: %s", title(path), t.Failure.Cause, strings.ReplaceAll(t.Failure.Message, "\n", "\n  "))
+}
+
+// retryHint returns a line to append to the failure of a target that was rolled back, or "".
+func (s *Source) retryHint(t gitstatus.Target) string {
+	if t.Failure == nil || t.Failure.Cause != gitstatus.CauseRolledBack {
+		return ""
+	}
+	return fmt.Sprintf("\n  Push a fix or a revert. To try the same content again, run `muster rollout retry` and then `%s --force`", s.command("sync"))
 }
 
 func (s *Source) pruneAdvice() (lines []string) {

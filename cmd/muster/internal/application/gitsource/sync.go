@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/sdk"
 )
@@ -65,7 +66,7 @@ func (c *Client) sourceError(ctx context.Context, s *Source) error {
 		return nil
 	}
 	s.DeployKey = c.deployKey(ctx, s.ID)
-	return c.explain(errors.New(printable(s.describeFailure())), s.failure(s.Status.Failure))
+	return c.explain(errors.New(printable(s.describeFailure())), advice.Failure{Cause: advice.OfGit(s.target(), s.Status.Failure)})
 }
 
 // reportResult tells the targets that this request has deployed from those that the runner has skipped.
@@ -81,7 +82,7 @@ func (c *Client) reportResult(ctx context.Context, before, s *Source) error {
 		wasForced := s.Status.Forced > before.Status.Forced
 		switch {
 		case target.HasFailed():
-			failures = append(failures, describeTargetFailure(path, target))
+			failures = append(failures, describeTargetFailure(path, target)+s.retryHint(target))
 			failed = append(failed, path)
 		case hasVanished(target):
 			continue

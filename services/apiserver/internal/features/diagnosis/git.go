@@ -127,7 +127,7 @@ func (s *gitRules) failedSource(g gitSource) {
 	}
 	p.since = g.Failure.Since
 	p.explanation = "New commits are not deployed: " + quote(g.Failure.Message)
-	g.advise(p, g.Failure)
+	p.follow(advice.OfGit(g.target(), g.Failure))
 	s.report(p)
 }
 
@@ -153,7 +153,7 @@ func (s *gitRules) failedTargets(g gitSource) {
 	}
 	p := g.problem(finding.GitDeployFailed, "cannot deploy "+what)
 	p.explanation = fmt.Sprintf("In %s, at %s: %s", first.name(), first.commit(), quote(first.Failure.Message))
-	g.advise(p, first.Failure)
+	p.follow(advice.OfGitTarget(g.target(), first.Target))
 	var names []string
 	for _, t := range failed {
 		names = append(names, t.name())
@@ -177,8 +177,7 @@ func (s *gitRules) addToRollouts(g gitSource, t gitTarget) (found bool) {
 		found = true
 		p.note("git", fmt.Sprintf("Git source %s deployed it from %s.", g.name, t.commit()))
 		if p.cause == finding.RolloutRolledBack {
-			p.command = p.subject.describe()
-			g.advise(p, t.Failure)
+			p.follow(advice.OfGitTarget(g.target(), t.Target))
 		}
 	}
 	return found
@@ -239,9 +238,8 @@ func (s *gitRules) heldObjects(g gitSource) {
 
 func (g gitSource) target() advice.Target { return advice.GitSource(g.runner.Namespace, g.name) }
 
-// advise sets the next step after a failure. Its actions follow the one that shows the whole failure.
-func (g gitSource) advise(p *problem, f *gitstatus.Failure) {
-	cause := advice.OfGit(g.target(), f)
-	p.next = cause.Next
-	p.command = p.command.or(permitted(cause.Actions...))
+// follow sets the next step after a Git source's failure. Its actions follow the one that shows the whole failure.
+func (p *problem) follow(c advice.Cause) {
+	p.next = c.Next
+	p.command = p.command.or(permitted(c.Actions...))
 }

@@ -13,9 +13,11 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -23,8 +25,6 @@ const (
 	// jobTimeout limits pruning, and a deployment of manifests apart from the steps of its rollouts.
 	jobTimeout  = 10 * time.Minute
 	maxWarnings = 20
-
-	rollbackAdvice = "Push a fix or a revert. To try the same content again, run `muster rollout retry` and then `muster git sync --force`"
 )
 
 // job is the execution of a plan.Job.
@@ -58,14 +58,26 @@ func (s *snapshot) Run(ctx context.Context, planned plan.Job, progress func(stri
 		j.advice = ""
 	case errors.Is(err, revision.ErrOwned):
 		j.cause = gitstatus.CauseConflict
-	case j.Action == plan.Deploy && j.cause == gitstatus.CauseRolledBack:
-		j.advice = rollbackAdvice
 	}
 	j.result.Failure = newFailure(j.filter, j.cause, err)
+	j.result.Failure.Registry = j.deniedRegistry(ctx, err)
 	if j.advice != "" {
 		j.result.Failure.Message += "\n" + j.advice
 	}
 	return j.result
+}
+
+// deniedRegistry returns the registry whose login may end an error, or "".
+func (j *job) deniedRegistry(ctx context.Context, err error) string {
+	actions := advice.FailureOf(err).Actions
+	at := slices.IndexFunc(actions, func(a advice.Action) bool { return a.Kind == advice.AddRegistryLogin })
+	if at < 0 {
+		return ""
+	}
+	if current, _ := j.snapshot.Client.FeatureLevel(ctx); current < level.Operations {
+		return ""
+	}
+	return j.filter.Text(actions[at].Part)
 }
 
 func (j *job) run(ctx context.Context) (err error) {
