@@ -53,7 +53,11 @@ test('rolls back an update with a missing command', { tag }, async ({ page, name
 for (const [name, text, cause] of [
   ['crash', file(`command: [sh, -c, "echo '<b>no database</b>'; exit 3"]`), 'exited with code 3'],
   ['image', file(sleeps, 'shop.example/missing:1'), 'shop.example/missing:1'],
-  ['health', file(`${sleeps}, healthcheck: {test: [CMD, "false"], interval: 1s, retries: 1}`), 'fails its health check'],
+  [
+    'health',
+    file(`${sleeps}, healthcheck: {test: [CMD, "false"], interval: 1s, retries: 1}`),
+    'fails its health check',
+  ],
 ] as const) {
   test(`a first deployment has no rollback: ${name}`, { tag }, async ({ page, namespace }) => {
     await deploy(page, namespace, text)

@@ -142,6 +142,7 @@ func OfHealthCheck(pod *corev1.Pod, container, output string) Cause {
 		Explanation: Container(pod, container) + " runs, but fails its health check",
 		Next:        "Check the health check's command, and read the logs.",
 	}
+	output = strings.TrimPrefix(output, "container "+container+":") // The condition covers the whole pod.
 	if strings.TrimSpace(output) == "" {
 		c.Explanation += "."
 	} else {

@@ -47,13 +47,13 @@ func (s *Store) Capture(ctx context.Context, r Request, content Content, repeats
 	})
 	switch code := status.Code(err); {
 	case err == nil:
-		return s.describeCapture(response)
+		return s.describeCapture(response, r.Client.Client)
 	case ctx.Err() != nil, code == codes.Unimplemented, code == codes.Aborted: // Claim reports an interruption or a conflict.
 		return Captured{}
 	case number == 0 && code == codes.PermissionDenied: // Every deployment of a user who may not write the record is the first.
 		return Captured{}
 	}
-	return s.describeCapture(&recoveryv1.CaptureResponse{Skipped: recoveryv1.Skip_SKIP_FAILED, Detail: status.Convert(err).Message()})
+	return s.describeCapture(&recoveryv1.CaptureResponse{Skipped: recoveryv1.Skip_SKIP_FAILED, Detail: status.Convert(err).Message()}, r.Client.Client)
 }
 
 func (s *Store) planCapture(r Request, content Content, repeatsTasks bool) (number int, mode capture.Mode, isDue bool) {
@@ -90,11 +90,11 @@ func decodeAll(content Content) (objects []prune.Object) {
 	return objects
 }
 
-func (s *Store) describeCapture(r *recoveryv1.CaptureResponse) (c Captured) {
+func (s *Store) describeCapture(r *recoveryv1.CaptureResponse, client application.Client) (c Captured) {
 	skipped := "the data is not captured before this update: " + printable.Escape(r.GetDetail())
 	switch r.GetSkipped() {
 	case recoveryv1.Skip_SKIP_UNSPECIFIED:
-		c.Note = s.describeMoment(r)
+		c.Note = s.describeMoment(r, client)
 	case recoveryv1.Skip_SKIP_NOT_APPLICABLE:
 	case recoveryv1.Skip_SKIP_EXPENSIVE:
 		setting := "the annotation " + capture.Annotation
@@ -113,7 +113,7 @@ func (s *Store) describeCapture(r *recoveryv1.CaptureResponse) (c Captured) {
 	return c
 }
 
-func (s *Store) describeMoment(r *recoveryv1.CaptureResponse) string {
+func (s *Store) describeMoment(r *recoveryv1.CaptureResponse, client application.Client) string {
 	at := r.GetMoment() // The restore searches for the namespace, which may not be that of the record.
 	if r.GetRevision() != 0 {
 		at = fmt.Sprintf("revision/%d -n %s", r.GetRevision(), s.ID.Namespace)
@@ -121,6 +121,9 @@ func (s *Store) describeMoment(r *recoveryv1.CaptureResponse) string {
 	text := "the data is captured"
 	if omitted := r.GetOmitted(); len(omitted) > 0 {
 		text += ", except for PVC " + strings.Join(omitted, ", ")
+	}
+	if client == application.Dashboard {
+		return printable.Escape(text + "; the tab Restore points can return to it")
 	}
 	return printable.Escape(fmt.Sprintf("%s; `muster restore %s --at %s` returns to it", text, s.ID.Name, at))
 }

@@ -41,21 +41,36 @@ interface Props {
   children?: ReactNode
 }
 
-/** The progress of a workflow that changes something. Its failure comes first. */
+const Steps = ({ run }: { run: Run }) => (
+  <div className="run-log stack" role="log" aria-label="Steps">
+    {run.steps.size > 0 && <Facts facts={[...run.steps]} />}
+    <Notes run={run} />
+  </div>
+)
+
+/** The progress of a workflow that changes something. After a failure, the steps are folded below its cause. */
 export function RunReport({ run, children }: Props) {
   const page = location.href
+  if (!run.error) {
+    return (
+      <>
+        <Steps run={run} />
+        <Warnings run={run} />
+      </>
+    )
+  }
   return (
     <>
-      {run.error && (
-        <Failure failure={failureOf(run.error)} onDone={(action) => leaveAfterRollback(page, action)}>
-          {children}
-        </Failure>
-      )}
-      <div className="run-log stack" role="log" aria-label="Steps">
-        {run.steps.size > 0 && <Facts facts={[...run.steps]} />}
-        <Notes run={run} />
-      </div>
+      <Failure failure={failureOf(run.error)} onDone={(action) => leaveAfterRollback(page, action)}>
+        {children}
+      </Failure>
       <Warnings run={run} />
+      {run.steps.size + run.notes.length > 0 && (
+        <details className="run-steps">
+          <summary className="muted">Steps</summary>
+          <Steps run={run} />
+        </details>
+      )}
     </>
   )
 }

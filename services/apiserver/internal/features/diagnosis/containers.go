@@ -77,18 +77,6 @@ func crashingSince(pod *corev1.Pod, c *corev1.ContainerStatus, exit *corev1.Cont
 	return earliest(exit.FinishedAt.Time, condition(pod, corev1.PodReady).LastTransitionTime.Time)
 }
 
-func specOf(pod *corev1.Pod, name string) (*corev1.Container, bool) {
-	return podstate.SpecOf(pod, name)
-}
-
-func label(pod *corev1.Pod, name string) string { return advice.Container(pod, name) }
-
-func exited(pod *corev1.Pod, name string, exit *corev1.ContainerStateTerminated) string {
-	return advice.Exited(pod, name, exit)
-}
-
-func lastWords(exit *corev1.ContainerStateTerminated) string { return advice.LastWords(exit) }
-
 // failure explains a pod in the phase Failed.
 func failure(pod *corev1.Pod) string {
 	if f := podstate.FailureOf(pod); f.Exit != nil && pod.Status.Message == "" {
@@ -136,6 +124,7 @@ func (s *podRules) crash(p *podGroup) *problem {
 	case exit.ExitCode == 0:
 		out.title, out.next = p.workload.name+" keeps exiting", "Keep the process in the foreground, or use a Job for work that completes."
 	}
+	out.undated = p.since.Equal(p.pod.CreationTimestamp.Time) // The pod may have worked at first.
 	out.tentative = p.recovering && out.cause == finding.CrashLoop
 	return out
 }

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/uptime"
@@ -164,9 +165,9 @@ func (s *uptimeRules) explainByExit(p *problem, pod *corev1.Pod) bool {
 		if exit == nil || podstate.Rebooted(&status) || exit.FinishedAt.Time.Before(p.since.Add(-shortGrace)) {
 			continue
 		}
-		text := exited(pod, status.Name, exit) + "." + lastWords(exit)
+		text := advice.Exited(pod, status.Name, exit) + "." + advice.LastWords(exit)
 		if probe := s.killingProbe(pod, status.Name, exit); probe != "" {
-			text = fmt.Sprintf("%s was restarted, because it failed its %s probe.", label(pod, status.Name), strings.ToLower(probe))
+			text = fmt.Sprintf("%s was restarted, because it failed its %s probe.", advice.Container(pod, status.Name), strings.ToLower(probe))
 		}
 		p.id = p.subject.id(crashing)
 		p.note("cause", text)

@@ -14,10 +14,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/warning"
-	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
 )
 
 const (
@@ -59,7 +59,7 @@ func (s *podRules) heldOpen(pod *corev1.Pod) symptom {
 		if ended.Name != pod.Spec.Containers[0].Name {
 			return symptom{}
 		}
-		wait = max(recently, health.RunTime(ended.State.Terminated))
+		wait = max(recently, podstate.RunTime(ended.State.Terminated))
 	}
 	explain := func(s *podRules, p *podGroup) *problem {
 		out := heldOpenProblem(p, running.Name)
@@ -72,7 +72,7 @@ func (s *podRules) heldOpen(pod *corev1.Pod) symptom {
 // looksLikeSidecar reports whether a container has the name of a well-known sidecar, or serves requests and is not the first.
 // An exporter needs a port, because a worker that exports data has the same name.
 func looksLikeSidecar(pod *corev1.Pod, name string) bool {
-	spec, _ := specOf(pod, name)
+	spec, _ := podstate.SpecOf(pod, name)
 	serves := len(spec.Ports) > 0 || spec.ReadinessProbe != nil
 	names := name + " " + path.Base(spec.Image)
 	exportsMetrics := len(spec.Ports) > 0 && strings.Contains(names, "exporter")
@@ -84,7 +84,7 @@ func heldOpenProblem(p *podGroup, running string) *problem {
 		cause: finding.JobStuck,
 		title: p.workload.name + " does not finish",
 		explanation: fmt.Sprintf("%s, but container %s keeps running. A Job's pod ends only when all its containers have exited.",
-			exited(p.pod, p.container.Name, p.container.State.Terminated), running),
+			advice.Exited(p.pod, p.container.Name, p.container.State.Terminated), running),
 		next:    "If " + running + " is a sidecar, move it to initContainers with restartPolicy: Always. Then delete the Job.",
 		command: p.workload.edit(),
 		log:     logOfExit(p.pod, p.container),
@@ -100,7 +100,7 @@ func heldOpenProblem(p *podGroup, running string) *problem {
 func (s *podRules) stuckInStartup(pod *corev1.Pod, c *corev1.ContainerStatus, probe *corev1.Probe) symptom {
 	found := symptom{name: crashing, since: c.State.Running.StartedAt.Time, container: c, explain: (*podRules).startupProbe}
 	found.recovering = s.withinStartupBudget(probe, found.since)
-	if exit := c.LastTerminationState.Terminated; exit != nil && health.RunTime(exit) > longGrace && s.killingProbe(pod, c.Name, exit) == "Startup" {
+	if exit := c.LastTerminationState.Terminated; exit != nil && podstate.RunTime(exit) > longGrace && s.killingProbe(pod, c.Name, exit) == "Startup" {
 		found.since = exit.StartedAt.Time
 		found.recovering = false
 	}
@@ -120,7 +120,7 @@ func (s *podRules) startupProbe(p *podGroup) *problem {
 	out := &problem{
 		cause:       finding.SlowStart,
 		title:       p.workload.name + " does not pass its startup probe",
-		explanation: label(p.pod, p.container.Name) + " runs, but has not passed its startup probe within 5 minutes",
+		explanation: advice.Container(p.pod, p.container.Name) + " runs, but has not passed its startup probe within 5 minutes",
 		next:        "Check the probe's port and path, and read the logs. If the application needs this long, set the probe's initialDelaySeconds.",
 		command:     containerLogs(p.pod, p.container.Name),
 		log:         logOfRun(p.pod, p.container.Name),
@@ -194,7 +194,7 @@ func (s *podRules) terminating(pod *corev1.Pod) symptom {
 		return found
 	}
 	for i, c := range pod.Status.ContainerStatuses {
-		spec, _ := specOf(pod, c.Name)
+		spec, _ := podstate.SpecOf(pod, c.Name)
 		if c.State.Running == nil || spec.Lifecycle == nil || spec.Lifecycle.PreStop == nil || spec.Lifecycle.PreStop.Sleep != nil {
 			continue
 		}
@@ -262,7 +262,7 @@ func (s *scan) replicasOf(workload ref) (ready, desired int32) {
 
 // startsAgain returns the symptom of a pod that has run before, and whose containers do not return, as after a reboot.
 func (s *podRules) startsAgain(pod *corev1.Pod, c *corev1.ContainerStatus, unready time.Time) symptom {
-	spec, _ := specOf(pod, c.Name)
+	spec, _ := podstate.SpecOf(pod, c.Name)
 	hasHook := spec.Lifecycle != nil && spec.Lifecycle.PostStart != nil
 	initializing := slices.ContainsFunc(pod.Status.InitContainerStatuses, initRuns)
 	if !hasHook && !initializing {

@@ -1,11 +1,9 @@
 package diagnosis
 
 import (
-	"cmp"
-	"fmt"
 	"strings"
 
-	"github.com/musterhq/muster/internal/text/clip"
+	"github.com/musterhq/muster/internal/model/advice"
 )
 
 // The limits of texts, in bytes.
@@ -16,11 +14,7 @@ const (
 )
 
 // quote prepares the message of another component for the end of a sentence.
-func quote(message string) string {
-	message = strings.Join(strings.Fields(clip.Ellipsis(message, maxQuote)), " ")
-	message = cmp.Or(message, "no reason was reported")
-	return strings.TrimRight(message, ".:") + "."
-}
+func quote(message string) string { return advice.Quote(message) }
 
 // sentence turns the message of another component into a sentence.
 func sentence(message string) string {
@@ -31,21 +25,7 @@ func sentence(message string) string {
 	return strings.ToUpper(message[:1]) + message[1:]
 }
 
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
+func count(n int, noun string) string { return advice.Count(n, noun) }
 
 // enumerate joins the first few names.
-func enumerate(names []string) string {
-	const shown = 4
-	if len(names) > shown+1 {
-		names = append(names[:shown:shown], fmt.Sprintf("%d more", len(names)-shown))
-	}
-	if len(names) < 2 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
-}
+func enumerate(names []string) string { return advice.Enumerate(names) }

@@ -37,14 +37,9 @@ const Stopped = "Stopped"
 // Exited is the status word of a workload with a server that has exited with code 0, and stays stopped.
 const Exited = "Exited"
 
-// RunTime is zero for a container that could not start.
-func RunTime(exit *corev1.ContainerStateTerminated) time.Duration {
-	return podstate.RunTime(exit)
-}
-
 // Recovered reports whether a run has outlived the run that ended in exit by a margin.
 func Recovered(exit *corev1.ContainerStateTerminated, started, now time.Time) bool {
-	return now.Sub(started) > min(2*RunTime(exit), longRun)+minRecovery
+	return now.Sub(started) > min(2*podstate.RunTime(exit), longRun)+minRecovery
 }
 
 // Interrupted reports whether a reboot or a user has ended the last run of a container.
@@ -62,7 +57,7 @@ func CrashLoops(pod *corev1.Pod, c *corev1.ContainerStatus, roleOf composerole.F
 	if c.State.Running == nil && !c.Ready {
 		exits++
 	}
-	if exit == nil || exits < 2 || RunTime(exit) > longRun || Interrupted(c) {
+	if exit == nil || exits < 2 || podstate.RunTime(exit) > longRun || Interrupted(c) {
 		return false
 	}
 	if exit.ExitCode == 0 && (mayComplete(pod, c.Name) || recycles(pod, c.Name, exit, roleOf)) {
@@ -84,7 +79,7 @@ func PodCrashLoops(pod *corev1.Pod, roleOf composerole.Finder, now time.Time) bo
 // recycles reports whether Docker's restart policy starts a container again without a delay, as workers expect after each
 // batch. The clients of a server lose their connections each time.
 func recycles(pod *corev1.Pod, name string, exit *corev1.ContainerStateTerminated, roleOf composerole.Finder) bool {
-	hasNoDelay := RunTime(exit) >= dockerStableRun && dockercompat.OptionsOf(pod.Annotations, name).Restart != nil
+	hasNoDelay := podstate.RunTime(exit) >= dockerStableRun && dockercompat.OptionsOf(pod.Annotations, name).Restart != nil
 	return hasNoDelay && roleOf(pod, name) != composerole.Server
 }
 

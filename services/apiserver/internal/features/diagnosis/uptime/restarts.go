@@ -54,7 +54,7 @@ func (r Restarts) outranks(other Restarts) bool {
 // ObserveContainer records the last restart of a container, unless it is known or followed a reboot or a user's request.
 func (r *Record) ObserveContainer(pod Key, status *corev1.ContainerStatus, now time.Time) {
 	last := status.LastTerminationState.Terminated
-	if last == nil || health.Interrupted(status) || health.RunTime(last) < minRun || now.Sub(last.FinishedAt.Time) > RestartWindow {
+	if last == nil || health.Interrupted(status) || podstate.RunTime(last) < minRun || now.Sub(last.FinishedAt.Time) > RestartWindow {
 		return
 	}
 	r.mu.Lock()
@@ -72,7 +72,7 @@ func (r *Record) ObserveContainer(pod Key, status *corev1.ContainerStatus, now t
 	}
 	latest := exit{
 		at:     last.FinishedAt.Time,
-		run:    health.RunTime(last),
+		run:    podstate.RunTime(last),
 		failed: last.ExitCode != 0 || podstate.CauseOfExit(last) == podstate.OutOfMemory,
 	}
 	exits = slices.DeleteFunc(exits, func(e exit) bool { return latest.at.Sub(e.at) > RestartWindow })
