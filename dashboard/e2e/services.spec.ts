@@ -101,7 +101,8 @@ test('shows a failed revision below its problem', { tag }, async ({ page, namesp
   await page.goto(`/projects/compose/${namespace}/notes`)
   await expect(page.locator('.problems')).toContainText('no license', { timeout: 90_000 })
   await expect(badge(page)).not.toHaveText('Ready')
-  await expect(row(page, 'job-queue')).toContainText('0/1 ready')
+  // The previous pod ends only if the new container was ready for a moment.
+  await expect(row(page, 'job-queue')).toContainText(/UpdateFailing1\/1 ready|0\/1 ready/)
   await expect(revisions(page).first()).toContainText('Failed')
   await inspect(page, 'application-failing')
   await button(page, 'Roll back to revision 1').click()

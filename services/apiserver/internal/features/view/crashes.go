@@ -12,6 +12,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/uptime"
+	"github.com/musterhq/muster/services/apiserver/internal/features/view/project"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -48,6 +49,8 @@ func (s *snapshot) ownConditionOf(it *item) condition {
 		return condition{viewv1.Health_HEALTH_HEALTHY, it.status}
 	case resource == jobs && s.isExitedServer(it):
 		return condition{viewv1.Health_HEALTH_FAILING, health.Exited}
+	case s.isUpdateFailing(it):
+		return condition{viewv1.Health_HEALTH_DEGRADED, project.UpdateFailing}
 	case it.health != viewv1.Health_HEALTH_HEALTHY:
 	case resource == "pods" && s.crashLoops(it):
 		return condition{viewv1.Health_HEALTH_FAILING, health.Crashing}

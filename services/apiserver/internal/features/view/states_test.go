@@ -24,10 +24,12 @@ func podStates() map[string]podState {
 	crashed := fmt.Sprintf(`containerStatuses: [{name: main, ready: true, restartCount: 3, state: {running: {startedAt: %q}},
 		lastState: {terminated: {exitCode: 1, startedAt: %q, finishedAt: %[1]q}}}]`, ago(time.Second), ago(2*time.Second))
 	return map[string]podState{
-		"ready":       {policy: "Always", status: ready, replica: true, runs: true, works: true},
-		"crashing":    {policy: "Always", status: ready + ", " + crashed, replica: true, runs: true},
-		"unready":     {policy: "Always", status: "phase: Running", runs: true},
-		"new":         {policy: "Always", status: "phase: Pending", metadata: `creationTimestamp: "` + ago(0) + `"`, runs: true},
+		"ready":    {policy: "Always", status: ready, replica: true, runs: true, works: true},
+		"crashing": {policy: "Always", status: ready + ", " + crashed, replica: true, runs: true},
+		"unready":  {policy: "Always", status: "phase: Running", runs: true},
+		"new":      {policy: "Always", status: "phase: Pending", metadata: `creationTimestamp: "` + ago(0) + `"`, runs: true},
+		"rejected": {policy: "Always", metadata: `creationTimestamp: "` + ago(0) + `"`,
+			status: "phase: Pending, containerStatuses: [{name: main, state: {waiting: {reason: ImagePullBackOff}}}]"},
 		"terminating": {policy: "Always", status: ready, metadata: `deletionTimestamp: "` + ago(0) + `"`, runs: true},
 		"completed":   {policy: "OnFailure", status: "phase: Succeeded, containerStatuses: [{name: main, state: {terminated: {}}}]", replica: true},
 	}
@@ -162,6 +164,25 @@ func TestStateFollowsThePodsOfAStopAndAStart(t *testing.T) {
 		equal(t, "a new pod", table.summary(), "compose:blog Starting 0/1")
 		time.Sleep(75 * time.Second)
 		equal(t, "a pod that does not start", table.summary(), "compose:blog Unavailable 0/1")
+	})
+}
+
+func TestAnUpdateFailsWithItsNewestPod(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		update := func(pods ...string) {
+			c.putPods("a", "web", pods...)
+			c.put(deployments, "a/web", `{metadata: {`+inCompose("blog")+`}, spec: {replicas: 1},
+				status: {replicas: 2, updatedReplicas: 1, readyReplicas: 1, availableReplicas: 1}}`)
+		}
+		summary := func() string {
+			table := c.applications("admin", "")
+			defer table.cancel()
+			return table.summary()
+		}
+		update("crashing", "new")
+		equal(t, "a repair", summary(), "compose:blog Updating 1/1")
+		update("ready", "rejected")
+		equal(t, "a missing image", summary(), "compose:blog UpdateFailing 1/1")
 	})
 }
 

@@ -18,6 +18,8 @@ const (
 // livePods counts the pods of a workload that have not finished.
 type livePods struct {
 	all, starting, terminating int32
+	// newest is nil if all pods are terminating.
+	newest *item
 }
 
 // transitionOf returns project.Starting or project.Stopping for a workload whose own status is ahead of its pods, or else "".
@@ -41,6 +43,15 @@ func (s *snapshot) transitionOf(it *item) string {
 	}
 	s.awaitsPods = true
 	return project.Stopping
+}
+
+// isUpdateFailing reports whether a rollout's newest pod fails while the previous pods keep the workload ready.
+func (s *snapshot) isUpdateFailing(it *item) bool {
+	if !runsPods(it.entry.Key.Resource) || it.status != "Updating" || factsOf(it).pods.Ready == 0 {
+		return false
+	}
+	pod := s.countLivePods(it.namespace)[workloadKey{it.kind.GVK.Kind, it.name}].newest
+	return pod != nil && (pod.health == viewv1.Health_HEALTH_FAILING || s.crashLoops(pod))
 }
 
 // countLivePods counts the pods of a namespace that the caller may list. It decodes one pod of each controller.
@@ -68,6 +79,9 @@ func (s *snapshot) countLivePods(namespace string) map[workloadKey]livePods {
 			counts.terminating++
 		case it.health == viewv1.Health_HEALTH_PROGRESSING && s.now.Unix()-it.created <= startGrace:
 			counts.starting++
+		}
+		if it.status != "Terminating" && (counts.newest == nil || it.created > counts.newest.created) {
+			counts.newest = it
 		}
 		all[key] = counts
 	}

@@ -27,6 +27,9 @@ const (
 	Stopping = "Stopping"
 )
 
+// UpdateFailing is the status word of a workload whose previous pods still work, and whose new pods do not.
+const UpdateFailing = "UpdateFailing"
+
 // Count says how many of the pods or services that are expected to work do so. For a Job, it has the completions.
 type Count struct{ Ready, Desired int32 }
 
