@@ -100,3 +100,12 @@ test('the Image form shows the cause in its step', { tag }, async ({ page, names
   await expect(link(page, 'Edit Deployment')).toBeVisible()
   await inspect(page, 'failure-image-form')
 })
+
+test('a Git source with a wrong URL leads to its settings', { tag }, async ({ page, namespace }) => {
+  await page.goto(`/deploy?mode=git&ns=${namespace}`)
+  await field(page, 'Repository URL').fill('https://git.invalid/shop.git')
+  await reviewAndDeploy(page)
+  await expect(failure(page)).toContainText('Check the source', { timeout: 150_000 })
+  await expect(page.getByRole('main')).not.toContainText('muster git')
+  await inspect(page, 'failure-git')
+})

@@ -15,8 +15,6 @@ import { newAction } from './actions'
 import { LogLines } from './Failure'
 import './problems.css'
 
-export { Prose }
-
 const reading = ({ resource, namespace, name }: Ref) => ({ verb: 'get', resource, namespace, name })
 
 const same = (a: Ref | undefined, b: Ref) =>

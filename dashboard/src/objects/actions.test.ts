@@ -1,6 +1,8 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { view } from '../api/messages'
 import { arrange, newAction } from './actions'
+
+vi.mock('../api/session', () => ({}))
 
 const web = { resource: 'deployments.apps', kind: 'Deployment', namespace: 'shop', name: 'web' }
 const pod = { resource: 'pods', kind: 'Pod', namespace: 'shop', name: 'web-1' }
