@@ -78,6 +78,14 @@ func TestEveryKindRendersItsCommand(t *testing.T) {
 	}
 }
 
+func TestAHealthCheckOmitsTheRuntime(t *testing.T) {
+	const missing = `exec: "curl": executable file not found in $PATH`
+	output := "container web: failed to exec in container: OCI runtime exec failed: exec failed: unable to start container process: " + missing + ": unknown"
+	if got := advice.OfHealthCheck(&corev1.Pod{}, "web", output).Explanation; got != "Container web runs, but fails its health check: "+missing+"." {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestAStartErrorOmitsTheRuntime(t *testing.T) {
 	const layers = "failed to create containerd task: failed to create shim task: OCI runtime create failed: "
 	const missing = `exec: "nope": executable file not found in $PATH`

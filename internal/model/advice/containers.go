@@ -49,6 +49,7 @@ func withoutRuntime(message string) string {
 		"failed to create containerd task: ",
 		"failed to create shim task: ",
 		"OCI runtime create failed: ",
+		"OCI runtime exec failed: ",
 		"runc create failed: ",
 		"unable to start container process: ",
 		"error during container init: ",
@@ -146,7 +147,7 @@ func OfHealthCheck(pod *corev1.Pod, container, output string) Cause {
 	if strings.TrimSpace(output) == "" {
 		c.Explanation += "."
 	} else {
-		c.Explanation += ": " + Quote(output)
+		c.Explanation += ": " + Quote(withoutRuntime(output))
 	}
 	return c
 }

@@ -62,7 +62,14 @@ func traffic(fault string, counts ...[2]int) diagnosis.Measurements {
 	return diagnosis.Measurements{Routes: []diagnosis.RouteTraffic{route}}
 }
 
+// withoutBackend returns the measurements of requests for which the proxy has chosen no Service.
+func withoutBackend(m diagnosis.Measurements) diagnosis.Measurements {
+	m.Routes[0].Service = ""
+	return m
+}
+
 func TestRequestErrors(t *testing.T) {
+	const servesUnready = "v1 Service shop/web spec: {publishNotReadyAddresses: true, selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}"
 	bad, good, idle := [2]int{10, 10}, [2]int{10, 0}, [2]int{}
 	const zero = "apps/v1 Deployment shop/web spec: {replicas: 0, template: {metadata: {labels: {app: web}}}}"
 	withPod := func(status string) list { return append(site()[1:], pod("web-1", "", onNode, status)) }
@@ -83,6 +90,9 @@ func TestRequestErrors(t *testing.T) {
 		"pods crash":            {withPod(crashed("exitCode: 1")), traffic("no_endpoint", bad, bad), list{"FAILING CrashLoop … 20 of 20 recent requests"}},
 		"Service is missing":    {site()[2:], traffic("no_endpoint", bad, bad), list{"FAILING MissingService"}},
 		"route was deleted":     {site()[:2], traffic("backend", bad, bad), nil},
+		"port is missing":       {append(site()[:2], ingress("web", 81)), withoutBackend(traffic("no_endpoint", bad, bad)), list{"FAILING WrongPort … 20 of 20 recent requests"}},
+		"unready pods serve": {list{withPod(unready("@1h"))[2], servesUnready, ingress("web", 80)}, traffic("backend", good, good),
+			list{"FAILING NotReady … fails its readiness probe. | muster"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			source := parse(t, c.objects...)

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/message/cause"
@@ -107,7 +108,9 @@ func (s *routeRules) unreachable(r ref, service *corev1.Service, port corev1.Ser
 	if p := s.services.backends[services.of(service)]; p != nil {
 		p = s.report(p)
 		p.health = failing
-		p.note("route", route+" responds with 503.")
+		if p.cause != finding.NotReady || !servesUnready(service) {
+			p.note("route", route+" responds with 503.")
+		}
 		return p
 	}
 	if p := s.services.targetPort(service, port, true); p != nil {
@@ -123,6 +126,11 @@ func (s *routeRules) unreachable(r ref, service *corev1.Service, port corev1.Ser
 		return nil
 	}
 	return s.policies.blocksProxies(r, service, port, s.failing(r, service.Name))
+}
+
+// servesUnready reports whether a Service forwards to pods that are not ready, as a Compose service's does.
+func servesUnready(service *corev1.Service) bool {
+	return service.Spec.PublishNotReadyAddresses || dockercompat.Enabled(service.Annotations, dockercompat.NotReadyFallback)
 }
 
 func (s *routeRules) ingresses() {

@@ -154,8 +154,11 @@ func (s *routeRules) causeOf(key routeBackend, b backendPods, fault string) *pro
 	if p := cmp.Or(s.causes[key], b.cause); p != nil {
 		return p
 	}
-	if p := s.blamed[key.route]; p != nil && p.cause == finding.RouteRejected {
-		return p
+	if p := s.blamed[key.route]; p != nil {
+		lacksBackend := key.service == "" && (p.cause == finding.MissingService || p.cause == finding.WrongPort)
+		if lacksBackend || p.cause == finding.RouteRejected {
+			return p
+		}
 	}
 	if p := s.uptime.unstable[b.workload]; p != nil {
 		return p
