@@ -5,6 +5,8 @@ test('shows the servers, the certificates and a requested backup', async ({ page
   await expect(page.getByRole('table', { name: 'Servers' }).getByRole('row', { name: /Healthy Leader/ })).toHaveCount(1)
   await expect(page.getByRole('row', { name: /Cluster CA Expires in \d+y/ })).toBeVisible()
 
+  await page.getByRole('link', { name: 'All backups' }).click()
+  await expect(page.getByText('Your data is not backed up')).toBeVisible()
   const newest = page
     .getByRole('table', { name: /^Backups in/ })
     .first()
@@ -13,6 +15,7 @@ test('shows the servers, the certificates and a requested backup', async ({ page
   const [previous = 'none'] = await newest.getByText(/\.age$/).allTextContents()
   await page.getByRole('button', { name: 'Back up now' }).click()
   await page.getByRole('dialog').getByRole('button', { name: 'Back up', exact: true }).click()
+  await expect(page.getByText('The backup is complete')).toBeVisible()
   await expect(newest.filter({ hasNotText: previous })).toContainText('Passed')
   await expectAccessible(page)
 })

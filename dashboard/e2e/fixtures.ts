@@ -10,7 +10,7 @@ import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
-import { type BrowserContext, test as base, expect, type Page } from '@playwright/test'
+import { type Browser, type BrowserContext, test as base, expect, type Page } from '@playwright/test'
 import type axe from 'axe-core'
 
 export { expect }
@@ -124,6 +124,13 @@ async function replaceAssets(context: BrowserContext, directory: string) {
       body: readFileSync(`${directory}/index.html`, 'utf8').replaceAll('CSP_NONCE', nonce),
     })
   })
+}
+
+/** Opens a page for a second person, who shares no session with the test's page. */
+export async function newGuest(browser: Browser) {
+  const page = await browser.newPage()
+  if (process.env.DASHBOARD_ASSETS) await replaceAssets(page.context(), process.env.DASHBOARD_ASSETS)
+  return page
 }
 
 /** Waits until all servers are healthy, moves the leadership away from one of them, and returns the leader. */

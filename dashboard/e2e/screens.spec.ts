@@ -23,6 +23,9 @@ const always: Screen[] = [
   ['changes', '/changes'],
   ['nodes', '/nodes'],
   ['cluster', '/cluster'],
+  ['users', '/users'],
+  ['backups', '/backups'],
+  ['registries', '/registries'],
 ]
 
 const forms: Screen[] = [

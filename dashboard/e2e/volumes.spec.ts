@@ -1,4 +1,5 @@
-import { button, expect, expectAccessible, kubectl, test } from './fixtures'
+import { button, expect, expectAccessible, grant, kubectl, test } from './fixtures'
+import { inspect } from './forms'
 
 const workload = (storageClass: string) => `
 apiVersion: apps/v1
@@ -48,7 +49,7 @@ test('says that a volume is unprotected until it has a standby', async ({ page, 
   const row = page.getByRole('row', { name: `${namespace}/data-notes-0` })
   await expect(row).toContainText(nodeOf(namespace))
   await expect(row).toContainText('Not backed up')
-  await expect(page.getByText('1 volume is unprotected')).toContainText('muster backup setup')
+  await expect(page.getByText('1 volume is unprotected')).toContainText('Set up backups')
   await expectAccessible(page)
 
   const pv = kubectl(['get', 'pvc', 'data-notes-0', '-n', namespace, '-o', 'jsonpath={.spec.volumeName}'])
@@ -90,6 +91,29 @@ test.describe('a tenant', () => {
     await page.goto(`/volumes?ns=${namespace}`)
     const row = page.getByRole('row', { name: `${namespace}/data-notes-0` })
     await expect(row).toContainText(/Replicated.* old/, { timeout: 30_000 })
-    await expect(page.getByText('Only administrators can see backups')).toBeVisible()
+    await expect(page.getByRole('columnheader', { name: 'Backup' })).toBeHidden()
+  })
+})
+
+test.describe('a viewer', () => {
+  test.use({ user: 'viewer' })
+
+  test('opens the volumes of several namespaces, and sees no error', async ({ page, namespace }) => {
+    const second = `${namespace}-second`
+    kubectl(['create', 'namespace', second])
+    grant('viewer', second)
+    deploy(namespace, 'local')
+    await page.goto('/volumes')
+    const name = page.getByRole('link', { name: `${namespace}/data-notes-0` })
+    await expect(name).toBeVisible()
+    await expect(page.getByRole('region', { name: 'Deleted volumes' })).toContainText('A deleted volume is listed')
+    await expect(page.locator('.notice')).toHaveCount(0)
+    await inspect(page, 'volumes-viewer')
+    await name.click()
+    await expect(page.getByRole('region', { name: 'Details' })).toContainText('notes-0')
+    await expect(page.getByRole('region', { name: 'Restore points' })).toContainText('No restore points')
+    await expect(page.locator('.notice')).toHaveCount(0)
+    await inspect(page, 'volume-viewer')
+    kubectl(['delete', 'namespace', second, '--wait=false'])
   })
 })

@@ -4,7 +4,6 @@ package dashboard_test
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -25,7 +24,7 @@ func TestComposeForm(t *testing.T) {
 // TestGitForm deploys a repository over HTTPS and SSH.
 func TestGitForm(t *testing.T) {
 	b := newBrowser(t, 1, 1)
-	server := gitserver.New(t, fmt.Sprintf("10.89.%d.1", b.cluster.State(t).Index))
+	server := gitserver.New(t, b.gateway(t))
 	repository := server.Repository("shop")
 	_, _, hostKey, _, _, err := ssh.ParseKnownHosts([]byte(server.KnownHost(gitserver.KeyTypes()[0])))
 	if err != nil {

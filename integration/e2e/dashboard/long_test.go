@@ -14,7 +14,7 @@ import (
 )
 
 // special matches the browser tests that need a dedicated cluster or environment.
-const special = "@(screens|outage|nodeloss|benchmark|churn|oidc|compose|git)"
+const special = "@(screens|outage|nodeloss|benchmark|churn|oidc|compose|git|week|registry)"
 
 func TestAll(t *testing.T) {
 	b := newBrowser(t, 1, 2)
