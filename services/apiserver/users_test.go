@@ -166,6 +166,22 @@ func TestNobodyGrantsMoreThanRBACAllows(t *testing.T) {
 	if s.isValid(code) {
 		t.Error("the invitation outlasts its creator's permission")
 	}
+	s.expectUsers(s.admin, "bob NO_PASSWORD view/default; lead ACTIVE admin/default; root ACTIVE cluster-admin")
+	s.check(credentialv1.NewCredentialServiceClient(s.objects.Conn()).RevokeTokens(ctx, &credentialv1.RevokeTokensRequest{Users: []string{"bob"}}))
+	s.check(s.admin.SetRoles(ctx, &sessionv1.SetRolesRequest{Name: "lead", Roles: grantsOf("cluster-admin")}))
+	if s.isValid(code) {
+		t.Error("the revoked invitation returns with its creator's permission")
+	}
+}
+
+func TestFinalizerKeepsNoRole(t *testing.T) {
+	s := startForUsers(t)
+	s.check(sdk.Create(t.Context(), s.objects, &rbacv1.ClusterRoleBinding{
+		ObjectMeta: metav1.ObjectMeta{Name: "ada", Finalizers: []string{"example.test/keep"}},
+		Subjects:   []rbacv1.Subject{{Kind: "User", Name: "ada"}}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "admin"},
+	}))
+	s.check(s.admin.SetRoles(t.Context(), &sessionv1.SetRolesRequest{Name: "ada", Roles: grantsOf("view")}))
+	s.expectUsers(s.admin, "ada NO_PASSWORD view")
 }
 
 func TestChangeAndRemoveAUser(t *testing.T) {

@@ -43,8 +43,18 @@ func (a *Authorizer) AuthorizeImpersonation(caller access.User, name string) err
 	return a.Authorize(part{Kind: "User", Name: name}.request(caller))
 }
 
-// Invite creates an invitation that replaces the user's earlier one. The caller must be allowed to impersonate the
-// user. Invite calls prepare after its own checks, and stores nothing if prepare fails. Errors have a gRPC status.
+// suspended reports whether the creator of an invitation may not impersonate its user at present.
+func (t *Tokens) suspended(g grant) bool {
+	if !g.isInvitation() {
+		return false
+	}
+	creator := g.Session.Inviter
+	return t.authorizer.AuthorizeImpersonation(access.User{Name: creator.Name, Groups: creator.Groups}, g.User) != nil
+}
+
+// Invite creates an invitation that replaces the user's earlier one, and ends with the caller's user token. The caller
+// must be allowed to impersonate the user. Invite calls prepare after its own checks, and stores nothing if prepare
+// fails. Errors have a gRPC status.
 func (t *Tokens) Invite(ctx context.Context, name string, prepare func(state.View) error) (*sessionv1.Invitation, error) {
 	caller, _ := access.UserFrom(ctx)
 	view, err := t.read(ctx)
@@ -61,8 +71,11 @@ func (t *Tokens) Invite(ctx context.Context, name string, prepare func(state.Vie
 		return nil, status.Error(codes.PermissionDenied, "an administrator chose when your token expires, so you cannot extend it: ask an administrator for a link")
 	}
 	g := grant{User: name, Expires: time.Now().Add(invitationLife), Session: &session{
-		Code: true, CA: t.pair.Issuer(), Inviter: &inviter{Name: caller.Name, Groups: caller.Groups},
+		Code: true, Parent: own.tokenID, CA: t.pair.Issuer(), Inviter: &inviter{Name: caller.Name, Groups: caller.Groups},
 	}}
+	if !own.Expires.IsZero() {
+		g.Expires = earlier(g.Expires, own.Expires)
+	}
 	code, put, err := g.put()
 	if err != nil || len(put.GetValue()) > maxSessionBytes {
 		return nil, errSessionSize
@@ -195,6 +208,8 @@ type Credential struct {
 	// Renewable is true for a password.
 	Renewable     bool
 	IsCertificate bool
+	// tokenID is set for a user token.
+	tokenID string
 }
 
 // CredentialOf returns a caller's credential. It is empty for an impersonated caller.
@@ -211,9 +226,10 @@ func (t *Tokens) CredentialOf(view state.View, caller access.User) Credential {
 		return Credential{IsCertificate: namesCertificate(g.Extra)}
 	}
 	if g.Session != nil {
-		g, _ = grantOf(findToken(view, g.Session.Parent))
+		id = g.Session.Parent
+		g, _ = grantOf(findToken(view, id))
 	}
-	return Credential{Expires: g.Expires, Renewable: g.Password}
+	return Credential{Expires: g.Expires, Renewable: g.Password, tokenID: id}
 }
 
 func namesCertificate(extra map[string][]string) bool {

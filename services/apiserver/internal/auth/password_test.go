@@ -68,6 +68,22 @@ func TestInvitationWorksOnceForAWeek(t *testing.T) {
 	})
 }
 
+func TestInvitationEndsWithItsCreatorsToken(t *testing.T) {
+	withSessions(t, func(t *testing.T, s *sessions) {
+		token, err := s.Issue(t.Context(), access.User{Name: "temp", Groups: []string{pki.GroupAdmins}}, time.Hour)
+		s.check(err)
+		invitation, err := s.Invite(s.byToken(s.logInAs("temp", token)), "alice", nothingToPrepare)
+		s.check(err)
+		if life := time.Until(invitation.GetExpires().AsTime()); life != time.Hour || !s.HasCode(invitation.GetCode()) {
+			t.Errorf("the invitation lasts %v, or is invalid", life)
+		}
+		s.accept(s.invite("temp")) // This revokes the token.
+		if s.HasCode(invitation.GetCode()) {
+			t.Error("the invitation outlasts its creator's token")
+		}
+	})
+}
+
 func TestSecretsAreNotInterchangeable(t *testing.T) {
 	withSessions(t, func(t *testing.T, s *sessions) {
 		password := s.accept(s.invite("alice"))

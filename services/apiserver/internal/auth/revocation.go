@@ -36,7 +36,17 @@ var ErrRevoked = errors.New("the token was revoked or has expired")
 func TokenID(secret string) string { return tokenKey(secret).Name[:idLength] }
 
 // List returns the bearer tokens, login codes and invitations in a view, by their keys. Some may have expired.
+// It includes suspended invitations, which must be revocable because their creators can regain the permission.
 func (t *Tokens) List(view state.View) (map[state.Key]*credentialv1.Token, error) {
+	return t.list(view, func(grant) bool { return false })
+}
+
+// ListUnsuspended is List without the invitations whose creators have lost the permission.
+func (t *Tokens) ListUnsuspended(view state.View) (map[state.Key]*credentialv1.Token, error) {
+	return t.list(view, t.suspended)
+}
+
+func (t *Tokens) list(view state.View, omit func(grant) bool) (map[state.Key]*credentialv1.Token, error) {
 	out := map[state.Key]*credentialv1.Token{}
 	for entry := range view.List(tokenTable, "") {
 		id := entry.Key.Name[:idLength]
@@ -44,7 +54,7 @@ func (t *Tokens) List(view state.View) (map[state.Key]*credentialv1.Token, error
 		if err := json.Unmarshal(entry.Value(), &g); err != nil {
 			return nil, fmt.Errorf("read token %s: %w", id, err)
 		}
-		if t.orphaned(view, g) {
+		if t.orphaned(view, g) || omit(g) {
 			continue
 		}
 		token := &credentialv1.Token{

@@ -53,15 +53,13 @@ func (t *Tokens) WithSessions(pair *pki.KeyPair, authorizer *Authorizer) *Tokens
 	return t
 }
 
-// orphaned reports whether a session has lost the credential that created it, or an invitation the permission.
+// orphaned reports whether a session or an invitation has lost the credential that created it.
 func (t *Tokens) orphaned(view state.View, g grant) bool {
 	switch s := g.Session; {
 	case s == nil:
 		return false
 	case t.pair == nil || !t.pair.Trusted().Has(s.CA):
 		return true
-	case s.Inviter != nil:
-		return t.authorizer.AuthorizeImpersonation(access.User{Name: s.Inviter.Name, Groups: s.Inviter.Groups}, g.User) != nil
 	default:
 		return s.Parent != "" && findToken(view, s.Parent) == nil
 	}

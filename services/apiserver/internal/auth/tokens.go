@@ -112,7 +112,7 @@ func (t *Tokens) Issue(ctx context.Context, user access.User, ttl time.Duration)
 }
 
 func (t *Tokens) valid(view state.View, g grant) bool {
-	return time.Now().Before(g.Expires) && !t.orphaned(view, g)
+	return time.Now().Before(g.Expires) && !t.orphaned(view, g) && !t.suspended(g)
 }
 
 // lookUp returns the entry and the grant of a secret, if the grant is valid and of the wanted kind.

@@ -75,9 +75,10 @@ func (b binding) object() sdk.Marshaler {
 }
 
 // without returns the operation that takes a user out of the binding, and deletes a binding with no other subject.
+// A binding with a finalizer is only emptied, because it would keep granting its role after its deletion.
 func (b binding) without(name string) (*apiv1.Operation, error) {
 	b.Subjects = slices.DeleteFunc(slices.Clone(b.Subjects), isUser(name))
-	if len(b.Subjects) == 0 {
+	if len(b.Subjects) == 0 && len(b.Finalizers) == 0 {
 		key := &apiv1.ObjectKey{Type: sdk.TypeName(b.object()), Namespace: b.Namespace, Name: b.Name}
 		return &apiv1.Operation{Request: &apiv1.Operation_Delete{Delete: &apiv1.DeleteRequest{Key: key, ResourceVersion: b.ResourceVersion}}}, nil
 	}

@@ -52,7 +52,7 @@ func (d directory) user(name string) *sessionv1.User {
 
 // users returns everyone who has a user token, an invitation or a binding.
 func (s *Service) users(view state.View) (directory, error) {
-	tokens, err := s.config.Tokens.List(view)
+	tokens, err := s.config.Tokens.ListUnsuspended(view)
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
