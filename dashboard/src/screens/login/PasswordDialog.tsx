@@ -38,7 +38,10 @@ function RenewPassword({ name }: { name: string }) {
   }
   return (
     <Dialog title="Renew the password" action={{ label: 'Renew', run, disabled: !current.trim() }}>
-      <p>You get a new password that is valid for a year. The current password and its sessions end immediately.</p>
+      <p>
+        You get a new password that is valid for a year. The current password, its sessions and the unused links that
+        you created with it end immediately.
+      </p>
       <input hidden readOnly name="username" autoComplete="username" value={name} />
       <Field
         label="Current password"
