@@ -138,7 +138,8 @@ func (s *dependencyRules) rootOf(p *problem, visited map[*problem]bool) (root pr
 		}
 		if len(s.needs[n.problem]) > 0 {
 			var ok bool
-			if next, ok = s.rootOf(n.problem, visited); !ok {
+			next, ok = s.rootOf(n.problem, visited)
+			if !ok {
 				continue
 			}
 		}
