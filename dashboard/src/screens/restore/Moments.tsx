@@ -1,5 +1,6 @@
 import { Archive, Camera, CircleArrowUp, History, Trash2, Undo2 } from 'lucide-react'
 import type { recovery } from '../../api/messages'
+import { useAllowed } from '../../api/permissions'
 import { formatDateTime } from '../../lib/format'
 import { Button } from '../../ui/Button'
 import { Empty } from '../../ui/States'
@@ -55,6 +56,8 @@ interface Props {
 /** The restore points of one target. */
 export function Moments({ namespace, listed: { timelines, gaps }, onRestore }: Props) {
   const moments = timelines[0]?.moments ?? []
+  // The button names a missing permission, which is no flaw of a restore point.
+  const mayRestore = useAllowed(restorePermission(namespace)) !== false
   const item = (moment: recovery.Moment) => {
     const [Icon] = occasions[moment.occasion]
     return (
@@ -62,9 +65,9 @@ export function Moments({ namespace, listed: { timelines, gaps }, onRestore }: P
         <span className="restore-icon">
           <Icon />
         </span>
-        <MomentSummary moment={moment} />
+        <MomentSummary moment={mayRestore ? moment : { ...moment, unavailable: '' }} />
         <Button
-          disabled={!!moment.unavailable}
+          disabled={mayRestore && !!moment.unavailable}
           needs={restorePermission(namespace)}
           onPress={() => onRestore(moment.id)}
         >
