@@ -12,7 +12,7 @@ test('shows the servers, the certificates and a requested backup', async ({ page
     .first()
     .getByRole('row')
     .nth(1)
-  const [previous = 'none'] = await newest.getByText(/\.age$/).allTextContents()
+  const [previous = 'no earlier file'] = await newest.getByText(/\.age$/).allTextContents()
   await page.getByRole('button', { name: 'Back up now' }).click()
   await page.getByRole('dialog').getByRole('button', { name: 'Back up', exact: true }).click()
   await expect(page.getByText('The backup is complete')).toBeVisible()
