@@ -23,6 +23,11 @@ type waits struct {
 	prompt [64]uint32
 	// polls has the hashes of the paths that were most recently found to be long polls.
 	polls [8]uint32
+	// served has the hashes of paths that have had a response, each in the slot that the hash selects.
+	served [64]uint32
+	// abandoned is the hash of the last path whose wait was unusual. stalled is set if no response has followed.
+	abandoned uint32
+	stalled   bool
 }
 
 func (w *waits) hash(text string) uint32 {
@@ -57,29 +62,47 @@ func (w *waits) observe(r *Record, took time.Duration) (hung bool) {
 	if r.Waited < openAfter || w.shouldBePrompt(r) {
 		w.slowestUsual.current = max(w.slowestUsual.current, r.Waited)
 	}
-	if took < promptWithin && r.Status < 400 && r.Err == nil {
+	w.stalled = false
+	if r.Status >= 400 || r.Err != nil {
+		return false
+	}
+	path := w.hash(r.Path)
+	w.served[path%uint32(len(w.served))] = path
+	if took < promptWithin {
 		slot, hash := w.slot(r)
 		*slot = hash
 	}
 	return false
 }
 
-// hasHung evaluates an abandoned request. A user who leaves a slow page has not waited longer than responses take. A long
-// poll is overtaken by other requests, and its path is remembered for the times without other requests.
+// hasHung evaluates an abandoned request. A user who leaves a slow page has not waited longer than responses take.
 func (w *waits) hasHung(r *Record) bool {
 	if w.shouldBePrompt(r) {
-		return r.Waited > w.slowestUsual.value()
-	}
-	if r.Waited <= w.slowest.value() {
-		return false
+		hung := r.Waited > w.slowestUsual.value()
+		w.stalled = w.stalled || hung
+		return hung
 	}
 	path := w.hash(r.Path)
-	known := slices.Contains(w.polls[:], path)
-	if r.Overtaken && !known {
+	if r.Waited <= w.slowest.value() || slices.Contains(w.polls[:], path) {
+		return false
+	}
+	isPoll := r.Overtaken || w.looksLikePoll(r, path)
+	if isPoll {
 		copy(w.polls[1:], w.polls[:])
 		w.polls[0] = path
 	}
-	return !r.Overtaken && !known
+	w.abandoned = path
+	w.stalled = !r.Overtaken
+	return !isPoll
+}
+
+// looksLikePoll recognizes a long poll that no request has overtaken. A backend that hangs stalls more than one path, or a
+// path that it has served before.
+func (w *waits) looksLikePoll(r *Record, path uint32) bool {
+	if w.stalled || w.served[path%uint32(len(w.served))] == path {
+		return false
+	}
+	return r.Waited >= openAfter || path == w.abandoned
 }
 
 // isLatency reports whether the backend's speed has determined how long a request took.

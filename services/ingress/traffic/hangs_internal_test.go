@@ -63,6 +63,34 @@ func TestLongPollsAreNeitherHangsNorLatency(t *testing.T) {
 	}
 }
 
+func TestLongPollsThatNoRequestOvertakes(t *testing.T) {
+	left := func(path string, seconds time.Duration) Record {
+		return Record{Path: path, Status: StatusClientClosed, Waited: seconds * time.Second, Abandoned: true}
+	}
+	served := func(path string) Record {
+		return Record{Path: path, Query: "q=1", Status: 200, Waited: time.Millisecond}
+	}
+	for name, c := range map[string]struct {
+		records []Record
+		hung    uint64
+	}{
+		"only polls":              {[]Record{left("/poll", 25), left("/poll", 25), left("/poll", 25)}, 0},
+		"polls between responses": {[]Record{left("/poll", 3), served("/"), left("/poll", 3), left("/poll", 3)}, 1},
+		"impatient clients":       {[]Record{served("/"), left("/api", 3), left("/api", 3), left("/api", 3)}, 3},
+		"a path that was served":  {[]Record{served("/search"), left("/search", 25), left("/search", 25)}, 2},
+		"all paths hang":          {[]Record{left("/a", 25), left("/b", 25), left("/c", 25), left("/b", 25)}, 3},
+	} {
+		var m Meter
+		for _, r := range c.records {
+			r.Began = time.Unix(1e9, 0)
+			m.count(&r, r.Waited)
+		}
+		if m.hung != c.hung {
+			t.Errorf("%s: got %d hung requests, want %d", name, m.hung, c.hung)
+		}
+	}
+}
+
 func TestFewEndpointsAreCounted(t *testing.T) {
 	var all failingEndpoints
 	start := time.Unix(1e9, 0)
