@@ -92,8 +92,7 @@ func dependentsNote(names []string) string {
 // needsOf returns the providers that the workload of a problem uses, the observed ones first.
 func (s *dependencyRules) needsOf(p *problem) (needs []need) {
 	providers := s.providersIn(p.subject.namespace)
-	providers = slices.DeleteFunc(slices.Clone(providers), func(other provider) bool { return other.problem == p })
-	if len(providers) == 0 {
+	if !slices.ContainsFunc(providers, func(other provider) bool { return other.problem != p }) {
 		return nil
 	}
 	c := s.clientOf(p)
@@ -101,15 +100,15 @@ func (s *dependencyRules) needsOf(p *problem) (needs []need) {
 		return nil
 	}
 	for _, other := range providers {
-		if c.provides(other) {
+		if other.problem == p || c.provides(other) {
 			continue
 		}
-		// The start of a crash loop is known only roughly, so only a much older failure is known to have another cause.
-		isOlder := other.problem != nil && !p.since.IsZero() && other.problem.since.Sub(p.since) > recently
+		// Only a failure that is known to be much older has another cause.
+		isOlder := other.problem != nil && !p.undated && !p.since.IsZero() && other.problem.since.Sub(p.since) > recently
 		switch {
-		case c.complainsOf(other.service), c.declares(other) && !isOlder:
+		case c.logged.has(other.service), c.declares(other) && !isOlder:
 			needs = slices.Insert(needs, 0, need{provider: other, client: c.workload, observed: true})
-		case c.isConfiguredFor(other.service) && !isOlder:
+		case c.configured.has(other.service) && !isOlder:
 			needs = append(needs, need{provider: other, client: c.workload})
 		}
 	}
@@ -157,9 +156,11 @@ func (s *dependencyRules) adopt(cause, effect *problem) *problem {
 	cause = cmp.Or(s.found[cause.id], cause)
 	if s.found[cause.id] == nil {
 		cause.since = effect.since
+		cause.undated = effect.undated
 		s.report(cause)
 	}
 	delete(s.found, effect.id)
+	cause.effects = append(cause.effects, effect.id)
 	cause.health = max(cause.health, effect.health)
 	for _, r := range effect.objects() {
 		if s.blamed[r] == effect {

@@ -59,6 +59,30 @@ func TestDependentsJoinTheProblemOfTheirDependency(t *testing.T) {
 	}
 }
 
+// The restarts of a pod do not show for how long it worked at first.
+func TestThePodsAgeDoesNotDateADependent(t *testing.T) {
+	crash := crashed("exitCode: 1")
+	api := append(component("api", "args: [db]", crash)[:2], pod("api-1", "creationTimestamp: @30m,", onNode, crash))
+	db := append(component("db", "", crash)[:2], pod("db-1", "creationTimestamp: @2m,", onNode, crash))
+	expect(t, find(parse(t, join(db, api)...)), "FAILING CrashLoop deployments.apps/db … Its dependent api fails too.")
+
+	problems := new(diagnosis.Finder).Report(parse(t, join(component("db", "", ""), api)...), nil, now).Problems
+	if len(problems) != 1 || !problems[0].Undated {
+		t.Errorf("the stopped database has the start of its dependent's pod: %v", problems)
+	}
+}
+
+// Otherwise the failed requests would become the title of the incident while the database starts again.
+func TestTheCauseKnowsItsEffectOnARouteWithAnotherProblem(t *testing.T) {
+	web := append(component("web", "args: [db]", ready), ingress("web", 80), event("Ingress", "site", "CertificateFailed", "no DNS record"))
+	source := parse(t, join(component("db", "", crashed("exitCode: 1")), web)...)
+	source.measured = traffic("backend", samples(4, 1000)...)
+	problems := new(diagnosis.Finder).Report(source, nil, now).Problems
+	if len(problems) != 2 || len(problems[0].Effects) != 1 || len(problems[1].Effects) != 0 {
+		t.Errorf("got %+v", problems)
+	}
+}
+
 func TestADependentAwaitsTheStartOfItsDependency(t *testing.T) {
 	const recent = `phase: Running, conditions: [{type: Ready, status: "False", lastTransitionTime: @1m}], containerStatuses: [{name: app, restartCount: 2,
 		state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: {startedAt: @25s, finishedAt: @20s, exitCode: 1}}}]`

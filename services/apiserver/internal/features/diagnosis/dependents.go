@@ -27,7 +27,7 @@ type client struct {
 	workload ref
 	object   metav1.Object
 	// configured and logged have the possible hostnames in its configuration, and in the last lines of its log.
-	configured, logged []string
+	configured, logged hostSet
 }
 
 // clientOf returns the only workload of a problem, or nil.
@@ -46,8 +46,8 @@ func (s *scan) clientOf(p *problem) *client {
 		return nil
 	}
 	c := found[0]
-	c.configured = hostsIn(configuredHost, s.configurationOf(c.workload.namespace, spec))
-	c.logged = hostsIn(loggedHost, s.logLines(p.log))
+	c.configured = hostsIn(configuredHost, c.workload.namespace, s.configurationOf(c.workload.namespace, spec))
+	c.logged = hostsIn(loggedHost, c.workload.namespace, s.logLines(p.log))
 	return c
 }
 
@@ -105,13 +105,14 @@ func sortedValues[T string | []byte](data map[string]T) (values []string) {
 }
 
 // hostsIn returns the groups of a pattern's matches in the first maxConfiguration bytes.
-func hostsIn(pattern *regexp.Regexp, texts []string) (hosts []string) {
+func hostsIn(pattern *regexp.Regexp, namespace string, texts []string) hostSet {
+	hosts := hostSet{}
 	left := maxConfiguration
 	for _, text := range texts {
 		text = text[:min(len(text), left)]
 		left -= len(text)
 		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
-			hosts = append(hosts, strings.TrimRight(strings.Join(match[1:], ""), "."))
+			hosts.add(strings.TrimRight(strings.Join(match[1:], ""), "."), namespace)
 		}
 	}
 	return hosts
@@ -126,21 +127,19 @@ func (c *client) declares(p provider) bool {
 	return p.workload != nil && composerole.DependsOn(c.object, p.workload.workload)
 }
 
-func (c *client) complainsOf(service *corev1.Service) bool { return namesService(c.logged, service) }
+// hostSet has IP addresses, and the names of the Services in one namespace that hostnames may refer to.
+type hostSet map[string]bool
 
-func (c *client) isConfiguredFor(service *corev1.Service) bool {
-	return namesService(c.configured, service)
+// add understands the names of a Service, and those of its pods.
+func (h hostSet) add(host, namespace string) {
+	host, _, _ = strings.Cut(host, ".svc")
+	name := strings.TrimSuffix(host, "."+namespace)
+	h[name] = true
+	if pod, parent, found := strings.Cut(name, "."); found && strings.Contains(pod, "-") {
+		h[parent] = true
+	}
 }
 
-// namesService reports whether a host is a Service's IP address, a name of the Service, or the name of one of its pods.
-func namesService(hosts []string, service *corev1.Service) bool {
-	return slices.ContainsFunc(hosts, func(host string) bool {
-		if slices.Contains(service.Spec.ClusterIPs, host) {
-			return true
-		}
-		host, _, _ = strings.Cut(host, ".svc")
-		name := strings.TrimSuffix(host, "."+service.Namespace)
-		pod, parent, _ := strings.Cut(name, ".")
-		return name == service.Name || (parent == service.Name && strings.Contains(pod, "-"))
-	})
+func (h hostSet) has(service *corev1.Service) bool {
+	return h[service.Name] || slices.ContainsFunc(service.Spec.ClusterIPs, func(ip string) bool { return h[ip] })
 }

@@ -141,5 +141,5 @@ func runRules(s *scan, controlPlane *viewv1.GetControlPlaneResponse) {
 	(&serverRules{s, node}).run(controlPlane)
 	(&versionRules{s}).run(controlPlane.GetRaft())
 	reportOthers(s)
-	s.markEffects((&dependencyRules{scan: s}).run)
+	(&dependencyRules{scan: s}).run()
 }

@@ -73,17 +73,6 @@ func (s *scan) markRisks(run func()) {
 	}
 }
 
-// markEffects runs rules that replace problems by their causes.
-func (s *scan) markEffects(run func()) {
-	before := maps.Clone(s.found)
-	run()
-	for _, id := range slices.Sorted(maps.Keys(before)) {
-		if cause := s.blamed[before[id].subject]; s.found[id] == nil && cause != nil {
-			cause.effects = append(cause.effects, id)
-		}
-	}
-}
-
 func (r ref) victim() Victim { return Victim{Kind: r.kind.name, Namespace: r.namespace, Name: r.name} }
 
 // ref returns a reference without a resource for a workload of a custom kind.
