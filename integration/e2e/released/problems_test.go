@@ -20,7 +20,8 @@ type problem struct {
 	ID     string
 	Health viewv1.Health
 	Cause  string
-	Title  string
+	// Title is a part of the title. In newer versions, a route's title also has its hostnames.
+	Title string
 	// Detail is the part of the explanation that comes from another component.
 	Detail string
 }
@@ -49,7 +50,7 @@ var brokenProblems = map[string]problem{
 	"PersistentVolumeClaim/no-class": {"MissingStorageClass/tape", degraded, "MissingStorageClass", "StorageClass tape is missing", ""},
 
 	"Ingress/no-service":     {"MissingService/broken/absent", failing, "MissingService", "Service absent is missing", "503"},
-	"Ingress/no-certificate": {"CertificateFailed/Secret/broken/certificate", degraded, "CertificateFailed", "no-certificate has a certificate problem", "does not exist"},
+	"Ingress/no-certificate": {"CertificateFailed/Secret/broken/certificate", degraded, "CertificateFailed", "has a certificate problem", "does not exist"},
 }
 
 const printFindings = `kubectl get events -n broken -o jsonpath='{.items[*].metadata.annotations.muster\.io/findings}'`
@@ -107,7 +108,11 @@ func compareProblems(status string, want map[string]problem) error {
 		if strings.Contains(detail, want[subject].Detail) {
 			detail = want[subject].Detail
 		}
-		got[subject] = problem{p.GetId(), p.GetHealth(), p.GetCause(), p.GetTitle(), detail}
+		title := p.GetTitle()
+		if strings.Contains(title, want[subject].Title) {
+			title = want[subject].Title
+		}
+		got[subject] = problem{p.GetId(), p.GetHealth(), p.GetCause(), title, detail}
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		return fmt.Errorf("problems (-want +got):\n%s", diff)

@@ -16,6 +16,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/musterhq/muster/internal/model/numbering"
+	"github.com/musterhq/muster/internal/model/routecheck"
 )
 
 // backendPods is the state of the pods behind a route's Service.
@@ -28,7 +29,7 @@ type backendPods struct {
 	cause *problem
 	// starting is set if the Service has pods, but none works yet.
 	starting bool
-	// changed is the last change of the route, the Service or the policies.
+	// changed is the last change of the route, the Service or the policies that may have repaired the failures.
 	changed time.Time
 	// ready is since when the working pods have been ready.
 	ready time.Time
@@ -43,15 +44,11 @@ type backendPods struct {
 }
 
 func (s *routeRules) backendOf(key routeBackend, route metav1.Object) (b backendPods) {
-	b.changed = modified(route)
-	for _, policy := range s.policies.policiesIn(key.route.namespace) {
-		b.changed = latest(b.changed, modified(policy))
-	}
 	b.service, _ = get[corev1.Service](s.scan, ref{services, key.route.namespace, key.service})
 	if b.service == nil {
+		b.changed = modified(route)
 		return b
 	}
-	b.changed = latest(b.changed, modified(b.service))
 	var oldest *member
 	for m := range s.space(key.route.namespace).pods.matching(b.service.Spec.Selector) {
 		if oldest == nil || m.Summary().Created < oldest.Summary().Created {
@@ -67,6 +64,7 @@ func (s *routeRules) backendOf(key routeBackend, route metav1.Object) (b backend
 			b.ready = earliest(b.ready, condition(pod, corev1.PodReady).LastTransitionTime.Time)
 		}
 	}
+	b.changed = s.lastRepair(key, route, b)
 	// If an application has responded with errors, the stopped container is only its neighbour in the pod.
 	responds := b.working != nil && slices.ContainsFunc(s.traffic[key], func(i Interval) bool { return i.Faults[FaultBackend] > 0 })
 	b.stopped = (!responds && s.stoppedByUser(b.service)) || (b.working == nil && s.scaledToZero(b.service))
@@ -77,7 +75,7 @@ func (s *routeRules) backendOf(key routeBackend, route metav1.Object) (b backend
 	b.workload = s.workloadOf(oldest.Object())
 	if obj := lookUp(s.scan, b.workload); obj != nil {
 		downtime := s.uptime.history.Downtime[uptimeKey(b.workload)]
-		replaced := earliest(latest(modified(obj), scaled(obj)), time.Unix(oldest.Summary().Created, 0))
+		replaced := redeployed(obj, time.Unix(oldest.Summary().Created, 0))
 		excused := downtime.Excused
 		if b.working != nil && excused.After(b.ready) { // A server that replays its log sees an old start as a new one.
 			excused = b.ready
@@ -86,6 +84,28 @@ func (s *routeRules) backendOf(key routeBackend, route metav1.Object) (b backend
 		b.flapping = downtime.Flapping
 	}
 	return b
+}
+
+// lastRepair returns backendPods.changed. A write cannot be told from a note, so it counts only if it could have helped. That
+// excludes the Service while the route still forwards to the endpoint that has failed, and also the route if the application
+// itself has failed.
+func (s *routeRules) lastRepair(key routeBackend, route metav1.Object, b backendPods) (at time.Time) {
+	for _, policy := range s.policies.policiesIn(key.route.namespace) {
+		at = latest(at, modified(policy))
+	}
+	f := summarize(s.traffic[key])
+	pod, endpoint := b.culprit(f)
+	forwardsToEndpoint := func(backend networkingv1.IngressServiceBackend) bool {
+		port, found := routecheck.ServicePort(b.service, backend.Port, key.route.kind == ingresses)
+		return backend.Name == key.service && found && routecheck.TargetPort(pod, port) == endpoint.Port()
+	}
+	switch {
+	case pod == nil || !slices.ContainsFunc(backendsOf(route), forwardsToEndpoint):
+		return latest(at, modified(route), modified(b.service))
+	case f.fault == FaultBackend || f.fault == FaultHung:
+		return latest(at, route.GetCreationTimestamp().Time)
+	}
+	return latest(at, modified(route))
 }
 
 // scaledToZero reports whether a Service selects the pods of workloads that all have zero replicas.
@@ -167,6 +187,16 @@ func ingressHosts(ing *networkingv1.Ingress, service string) (hosts []string) {
 		}
 	}
 	return hosts
+}
+
+// titleName returns the subject of a title. It names a route by its hostnames, because the route's name may be generated.
+func (s *scan) titleName(r ref) string {
+	if r.kind == ingresses || r.kind == httpRoutes {
+		if hosts := hostnames(lookUp(s, r), ""); hosts != "" {
+			return "The route for " + hosts
+		}
+	}
+	return r.name
 }
 
 // forHosts returns the end of a title that does not name the hostnames yet.

@@ -45,12 +45,13 @@ func configures(m metav1.ManagedFieldsEntry, generation int64) bool {
 	return false
 }
 
-// scaled returns the last write to a workload's scale subresource.
-func scaled(workload metav1.Object) (at time.Time) {
+// redeployed returns the last change of a workload that has replaced all its pods. A note replaces no pod.
+func redeployed(workload metav1.Object, oldestPod time.Time) time.Time {
+	at := modified(workload)
 	for _, m := range workload.GetManagedFields() {
 		if m.Subresource == "scale" && m.Time != nil {
 			at = latest(at, m.Time.Time)
 		}
 	}
-	return at
+	return earliest(at, oldestPod)
 }

@@ -104,13 +104,11 @@ func (s *uptimeRules) reportDowntime(w ref) *problem {
 		return p
 	}
 	d := s.history.Downtime[uptimeKey(w)]
-	text := fmt.Sprintf("%s had no ready pod for %s of the last %d minutes, in %s.",
-		w.name, d.Total.Round(time.Second), int(uptime.Window.Minutes()), count(d.Outages, "outage"))
 	p := s.blamed[w]
 	if p == nil {
-		p = s.report(s.unavailable(w, d, text))
-	} else if concernsOnly(p, w) {
-		p.note("downtime", text)
+		p = s.report(s.unavailable(w, d))
+	} else if d.Outages > 1 && concernsOnly(p, w) { // A duration could contradict the problem's age, which outlasts the history.
+		p.note("downtime", fmt.Sprintf("%s had %d outages in the last %d minutes.", w.name, d.Outages, int(uptime.Window.Minutes())))
 	}
 	p.tentative = false
 	if d.Flapping || !d.Current.IsZero() {
@@ -127,7 +125,9 @@ func concernsOnly(p *problem, w ref) bool {
 }
 
 // unavailable describes downtime by the traces in the workload's pods. It has the ID of the symptom that left them.
-func (s *uptimeRules) unavailable(w ref, d uptime.Downtime, text string) *problem {
+func (s *uptimeRules) unavailable(w ref, d uptime.Downtime) *problem {
+	text := fmt.Sprintf("%s had no ready pod for %s of the last %d minutes, in %s.",
+		w.name, d.Total.Round(time.Second), int(uptime.Window.Minutes()), count(d.Outages, "outage"))
 	p := &problem{
 		id:          w.id(finding.NotReady),
 		cause:       finding.Unavailable,
@@ -139,11 +139,13 @@ func (s *uptimeRules) unavailable(w ref, d uptime.Downtime, text string) *proble
 		next:        "Check the events of the workload and of its pods.",
 		command:     w.describe(),
 	}
-	if d.Outages <= 1 {
+	switch {
+	case d.Outages > 1:
+	case d.Current.IsZero():
+		p.title = w.name + " was unavailable"
+	default:
 		p.title = w.name + " is unavailable"
-		if d.Current.IsZero() {
-			p.title = w.name + " was unavailable"
-		}
+		p.explanation = w.name + " has no ready pod."
 	}
 	sample := s.samplePods(w)
 	for _, pod := range sample {

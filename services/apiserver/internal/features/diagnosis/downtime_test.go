@@ -32,7 +32,7 @@ func TestDowntime(t *testing.T) {
 		"probe":         {web(readyAgain, event("Pod", "web-1", "Unhealthy", "Readiness probe failed: status 503")), unavailable + " … status 503."},
 		"exit":          {web(restarted("@4m", "exitCode: 3")), unavailable + " Container app exited with code 3"},
 		"replaced pods": {list{webDeployment, pod("web-1", young, onNode, ready)}, unavailable + " Its pods were replaced"},
-		"known cause":   {web(crashed("exitCode: 1")), "FAILING CrashLoop … had no ready pod for 2m0s"},
+		"known cause":   {web(crashed("exitCode: 1")), "FAILING CrashLoop … web had 8 outages in the last 10 minutes."},
 	} {
 		t.Run(name, func(t *testing.T) {
 			source := parse(t, c.objects...)
@@ -41,6 +41,30 @@ func TestDowntime(t *testing.T) {
 			source.only = "bank"
 			expect(t, find(source))
 		})
+	}
+}
+
+func TestOneOutageHasNoDurationBesideItsAge(t *testing.T) {
+	began := now.Add(-5 * time.Minute)
+	for _, objects := range []list{{webDeployment}, {webDeployment, pod("web-1", "", onNode, crashed("exitCode: 1"))}} {
+		source := parse(t, objects...)
+		source.uptime.Downtime = map[uptime.Key]uptime.Downtime{
+			{Kind: "Deployment", Namespace: "shop", Name: "web"}: {Total: 5 * time.Minute, Outages: 1, First: began, Current: began, Excessive: true},
+		}
+		if got := render(find(source)); len(got) != 1 || strings.Contains(got[0], "outage") {
+			t.Errorf("got %q", got)
+		}
+	}
+}
+
+func TestANoteDoesNotStabilizeAWorkload(t *testing.T) {
+	written := strings.Replace(webDeployment, "spec:", "meta: {managedFields: [{time: @10s}]}, spec:", 1)
+	for podMeta, want := range map[string]bool{"": false, young: true} {
+		report := new(diagnosis.Finder).Report(parse(t, written, pod("web-1", podMeta, onNode, ready)), nil, now)
+		_, changed := report.Past(diagnosis.Victim{Kind: "Deployment", Namespace: "shop", Name: "web"})
+		if got := now.Sub(changed) < time.Minute; got != want {
+			t.Errorf("with the pod {%s}, the workload has changed at %s", podMeta, changed)
+		}
 	}
 }
 

@@ -160,11 +160,12 @@ func failuresIn(intervals []Interval, now time.Time) *failures {
 }
 
 func summarize(episode []Interval) *failures {
-	f := &failures{first: episode[0].Start, endpoints: map[string]int{}}
+	f := &failures{endpoints: map[string]int{}}
 	byFault := map[string]int{}
 	// between is the end of the first successes after the first failure.
 	var between time.Time
 	for _, i := range episode {
+		f.first = cmp.Or(f.first, i.Start)
 		f.requests += max(i.Requests, i.failed())
 		if i.fails() {
 			f.failed += i.failed()
@@ -177,7 +178,11 @@ func summarize(episode []Interval) *failures {
 			between = earliest(between, i.End)
 		}
 	}
-	f.fault = slices.MaxFunc(slices.Sorted(maps.Keys(byFault)), func(a, b string) int { return cmp.Compare(byFault[a], byFault[b]) })
+	for _, fault := range slices.Sorted(maps.Keys(byFault)) {
+		if byFault[fault] > byFault[f.fault] {
+			f.fault = fault
+		}
+	}
 	return f
 }
 

@@ -66,13 +66,9 @@ func (s *routeRules) httpRoutes() {
 		}
 		r := httpRoutes.of(route)
 		conditions := []string{"Accepted", "ResolvedRefs"}
-		for _, rule := range route.Spec.Rules {
-			for _, b := range rule.BackendRefs {
-				// A backend in another namespace is left to the conditions, which respect ReferenceGrants.
-				local := ptr.Deref(b.Group, "") == "" && ptr.Deref(b.Kind, "Service") == "Service" && (b.Namespace == nil || string(*b.Namespace) == r.namespace)
-				if local && b.Port != nil && ptr.Deref(b.Weight, 1) > 0 && s.backend(httpRoutes, route, string(b.Name), networkingv1.ServiceBackendPort{Number: *b.Port}) {
-					conditions = conditions[:1]
-				}
+		for _, b := range backendsOf(route) {
+			if s.backend(httpRoutes, route, b.Name, b.Port) {
+				conditions = conditions[:1]
 			}
 		}
 		s.routeWarnings(httpRoutes, route)

@@ -234,7 +234,7 @@ func (m *memory) recovering(i *Incident) *problem {
 	p.health = viewv1.Health_HEALTH_PROGRESSING
 	p.title = "The control plane is recovering"
 	if p.subject.name != "" {
-		p.title = p.subject.name + " is recovering"
+		p.title = m.titleName(p.subject) + " is recovering"
 	}
 	p.explanation = m.quoteIncident(i) + " is gone. Its incident stays open until the recovery has lasted."
 	return p

@@ -37,11 +37,16 @@ func (s *scan) pastOf(v Victim) (failed, changed time.Time) {
 		matchLabels = selector.MatchLabels
 	}
 	failed = s.history.Downtime[uptimeKey(w)].Last
+	var oldest time.Time
 	for m := range s.space(w.namespace).pods.matching(matchLabels) {
 		pod := m.Summary()
+		oldest = earliest(oldest, time.Unix(pod.Created, 0))
 		if pod.Restarted > 0 && (selector != nil || pod.Name == w.name) {
 			failed = latest(failed, time.Unix(pod.Restarted, 0))
 		}
 	}
-	return failed, modified(obj)
+	if selector == nil {
+		return failed, modified(obj)
+	}
+	return failed, redeployed(obj, oldest)
 }

@@ -2,12 +2,14 @@ package diagnosis
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/finding"
@@ -42,7 +44,7 @@ func (s *routeRules) run() {
 	s.requestErrors()
 }
 
-// maxBackends limits the backends that are checked for one Ingress.
+// maxBackends limits the backends that are checked for one route.
 const maxBackends = 100
 
 // problemOf returns the problem for a cause that package routecheck has found. since applies if the cause has no start.
@@ -138,19 +140,8 @@ func (s *routeRules) ingresses() {
 		if ing.DeletionTimestamp != nil || !s.past(ing.CreationTimestamp.Time, shortGrace) {
 			continue
 		}
-		backends := []*networkingv1.IngressBackend{ing.Spec.DefaultBackend}
-		for _, rule := range ing.Spec.Rules {
-			for _, path := range ptr.Deref(rule.HTTP, networkingv1.HTTPIngressRuleValue{}).Paths {
-				backends = append(backends, &path.Backend)
-			}
-		}
-		checked := map[networkingv1.IngressServiceBackend]bool{}
-		for _, b := range backends {
-			// The port use-annotation marks an action of the AWS load balancer controller.
-			if b != nil && b.Service != nil && b.Service.Port.Name != "use-annotation" && !checked[*b.Service] && len(checked) < maxBackends {
-				checked[*b.Service] = true
-				s.backend(ingresses, ing, b.Service.Name, b.Service.Port)
-			}
+		for _, b := range backendsOf(ing) {
+			s.backend(ingresses, ing, b.Name, b.Port)
 		}
 		var names []string
 		for _, t := range ing.Spec.TLS {
@@ -159,6 +150,41 @@ func (s *routeRules) ingresses() {
 		s.tlsSecrets(ingresses.of(ing), names)
 		s.routeWarnings(ingresses, ing)
 	}
+}
+
+// backendsOf returns the distinct ports of Services in its namespace that an Ingress or an HTTPRoute forwards to.
+func backendsOf(route metav1.Object) (all []networkingv1.IngressServiceBackend) {
+	add := func(b *networkingv1.IngressServiceBackend) {
+		// The port use-annotation marks an action of the AWS load balancer controller.
+		if b != nil && b.Port.Name != "use-annotation" && len(all) < maxBackends && !slices.Contains(all, *b) {
+			all = append(all, *b)
+		}
+	}
+	if ing, ok := route.(*networkingv1.Ingress); ok {
+		add(ptr.Deref(ing.Spec.DefaultBackend, networkingv1.IngressBackend{}).Service)
+		for _, rule := range ing.Spec.Rules {
+			for _, path := range ptr.Deref(rule.HTTP, networkingv1.HTTPIngressRuleValue{}).Paths {
+				add(path.Backend.Service)
+			}
+		}
+		return all
+	}
+	for _, rule := range ptr.Deref(as[gatewayv1.HTTPRoute](route), gatewayv1.HTTPRoute{}).Spec.Rules {
+		for _, b := range rule.BackendRefs {
+			add(localBackend(b.BackendRef, route.GetNamespace()))
+		}
+	}
+	return all
+}
+
+// localBackend returns nil for a backend in another namespace. That is left to the conditions, which respect ReferenceGrants.
+func localBackend(b gatewayv1.BackendRef, namespace string) *networkingv1.IngressServiceBackend {
+	isService := ptr.Deref(b.Group, "") == "" && ptr.Deref(b.Kind, "Service") == "Service"
+	isLocal := b.Namespace == nil || string(*b.Namespace) == namespace
+	if !isService || !isLocal || b.Port == nil || ptr.Deref(b.Weight, 1) <= 0 {
+		return nil
+	}
+	return &networkingv1.IngressServiceBackend{Name: string(b.Name), Port: networkingv1.ServiceBackendPort{Number: *b.Port}}
 }
 
 // routeWarnings reports the warnings of the ingress controllers that affect requests.
@@ -194,7 +220,7 @@ func (s *routeRules) failedCertificate(p *problem, secret ref) {
 	}
 	p.cause = finding.CertificateFailed
 	p.health = degraded
-	p.title = p.subject.name + " has a certificate problem" + forHosts(lookUp(s.scan, p.subject), "")
+	p.title = s.titleName(p.subject) + " has a certificate problem"
 	p.next = "Check the TLS Secret. For ACME with HTTP-01, check that the host's DNS record points to the cluster, and that port 80 is open."
 	if secret.name != "" { // Routes may share the Secret.
 		p.id = secret.id(p.cause)
@@ -213,7 +239,7 @@ func (s *routeRules) unserved(p *problem) {
 	}
 	p.cause = finding.RoutePending
 	p.id = identify(p.cause, p.explanation)
-	p.title = p.subject.name + " has no address" + forHosts(lookUp(s.scan, p.subject), "")
+	p.title = s.titleName(p.subject) + " has no address"
 	p.next = "Check the ingress proxies and their load balancer."
 	s.report(p)
 }

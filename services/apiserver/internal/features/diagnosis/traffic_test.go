@@ -93,6 +93,37 @@ func TestOnlyAChangeOfWhatServesRequestsEndsAFailure(t *testing.T) {
 	expect(t, find(source), "FAILING RouteErrors … 4 of 4 recent requests") // The change has not helped.
 }
 
+// kubectl apply and Helm write a note with the field manager that owns the spec.
+func TestAWriteIsNoRepairWhileTheSameEndpointFails(t *testing.T) {
+	written := func(object string) string {
+		return strings.Replace(object, "spec:", `meta: {generation: 2, managedFields: [{time: @2m, fieldsV1: {"f:spec": {}}}]}, spec:`, 1)
+	}
+	web, svc, ing := site()[0], site()[1], site()[2]
+	for name, c := range map[string]struct {
+		fault   string
+		objects list
+		ends    bool
+	}{
+		"the Service":            {"broken", list{web, written(svc), ing}, false},
+		"the route":              {"backend", list{web, written(svc), written(ing)}, false},
+		"the route's protocol":   {"broken", list{web, svc, written(ing)}, true},
+		"another target port":    {"backend", list{strings.ReplaceAll(web, "8080", "90"), strings.Replace(written(svc), "8080", "90", 1), ing}, true},
+		"another pod":            {"backend", list{strings.ReplaceAll(web, "10.0.0.1", "10.0.0.2"), written(svc), ing}, true},
+		"another route's target": {"backend", list{web, svc, service("new", "app: web"), written(ingress("new", 80))}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			source := parse(t, c.objects...)
+			source.measured = monitor(c.fault, "xxx ")
+			for i := range source.measured.Routes[0].Intervals {
+				source.measured.Routes[0].Intervals[i].Endpoints = map[string]int{"10.0.0.1:8080": 1}
+			}
+			if got := render(find(source)); (len(got) == 0) != c.ends {
+				t.Errorf("got %q", got)
+			}
+		})
+	}
+}
+
 func TestAPodThatDidNotListenYetIsNoOutage(t *testing.T) {
 	started := `phase: Running, conditions: [{type: Ready, status: "True", lastTransitionTime: @1m}]`
 	source := parse(t, append(site()[1:], pod("web-1", "", onNode, started))...)
@@ -126,6 +157,10 @@ func TestTitlesNameHostnames(t *testing.T) {
 		"networking.k8s.io/v1 Ingress shop/site spec: {rules: ["+rule("api.test", "api")+rule("shop.test", "web")+"]}")
 	source.measured = traffic("backend", samples(4, 1000)...)
 	expect(t, find(source), "FAILING RouteErrors … | Requests to shop.test fail |", "FAILING MissingService … | Service api is missing (api.test) |")
+
+	source = parse(t, site()[0], site()[1], "networking.k8s.io/v1 Ingress shop/site spec: {rules: ["+rule("shop.test", "web")+"]}",
+		event("Ingress", "site", "CertificateFailed", "no DNS record"))
+	expect(t, find(source), "DEGRADED CertificateFailed … | The route for shop.test has a certificate problem |")
 
 	source = parse(t, site()[0], site()[1], "gateway.networking.k8s.io/v1 GRPCRoute shop/site spec: {hostnames: [a.test, b.test, c.test]}")
 	source.measured = traffic("backend", samples(4, 1000)...)
