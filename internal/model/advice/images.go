@@ -78,7 +78,7 @@ func explainPull(node, image string, why finding.Args) (explanation, next string
 			"Build the image for that architecture, or select other nodes with the label kubernetes.io/arch."
 	case finding.AccessDenied:
 		return fmt.Sprintf("The registry denied access to image %s. The image is private or does not exist.", image),
-			"Check the image's name, and add a login for the registry (imagePullSecrets)."
+			"Check the image's name, and add or correct the login for the registry (imagePullSecrets)."
 	case finding.ImageNotFound:
 		return fmt.Sprintf("Image %s does not exist in its registry.", image), correctImage
 	}
