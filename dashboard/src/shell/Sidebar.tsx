@@ -3,7 +3,7 @@ import { Button as AriaButton, Separator } from 'react-aria-components'
 import { Link, useLocation } from 'wouter'
 import { account } from '../api/account'
 import { query, rpc } from '../api/http'
-import { useAllowed } from '../api/permissions'
+import { useDeniedEverywhere } from '../api/scopes'
 import { session } from '../api/session'
 import { useProblems } from '../api/views'
 import { useStore } from '../lib/store'
@@ -75,8 +75,7 @@ export function Sidebar({ onSearch }: { onSearch(): void }) {
   const ns = useSelectedNamespace()
   const problems = useProblems(ns).data
   const pages = usePages(ns)
-  const mayDeploy =
-    useAllowed(ns ? { verb: 'create', resource: 'deployments.apps', namespace: ns } : undefined) !== false
+  const mayDeploy = !useDeniedEverywhere({ verb: 'create', resource: 'deployments.apps', namespace: ns })
   const links = (namespaced: boolean) =>
     pages
       .filter((page) => page.namespaced === namespaced)

@@ -16,6 +16,7 @@ import {
 } from 'lucide-react'
 import { account } from '../api/account'
 import { useAllowed } from '../api/permissions'
+import { useDeniedEverywhere } from '../api/scopes'
 import { useStore } from '../lib/store'
 
 /** The pages of the sidebar. Those that are namespaced follow the selected namespace. */
@@ -40,7 +41,7 @@ export const pages = [
 export function usePages(namespace: string) {
   const denied: Record<string, boolean> = {
     '/backups': useAllowed({ verb: 'get', resource: 'controlplane.muster.io' }) === false,
-    '/registries': useAllowed(namespace ? { verb: 'list', resource: 'secrets', namespace } : undefined) === false,
+    '/registries': useDeniedEverywhere({ verb: 'list', resource: 'secrets', namespace }),
     '/users': !useStore(account)?.managesUsers,
   }
   return pages.filter(({ href }) => !denied[href])
