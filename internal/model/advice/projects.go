@@ -24,7 +24,7 @@ func RollBackOf(id application.ID, record *application.Record) (Action, bool) {
 
 // OfGit returns the cause of a Git source's failure.
 func OfGit(source Target, f *gitstatus.Failure) Cause {
-	c := Cause{Code: finding.GitDeployFailed, Explanation: f.Message}
+	c := Cause{Code: finding.GitDeployFailed, Explanation: cmp.Or(f.Parts.Explanation, f.Message)}
 	if f.Cause.IsFetch() {
 		c.Code = finding.GitUnreachable
 	}
@@ -55,6 +55,13 @@ func OfGit(source Target, f *gitstatus.Failure) Cause {
 		c.Next = "Push a commit that fixes the error, or create what the commit depends on. Then sync the source."
 		c.Actions = []Action{sync}
 	}
+	switch {
+	case f.Parts.Next == "":
+	case f.Parts.Service == "":
+		c.Next = f.Parts.Next
+	case f.Cause == gitstatus.CauseDeploy:
+		c.Next = f.Parts.Next + " Then push a commit, or sync the source."
+	}
 	return c
 }
 
@@ -62,9 +69,9 @@ func OfGit(source Target, f *gitstatus.Failure) Cause {
 func OfGitTarget(source Target, t gitstatus.Target) Cause {
 	c := OfGit(source, t.Failure)
 	namespace := cmp.Or(t.Namespace, source.Namespace)
-	if t.Failure.Registry != "" && gitstatus.Reaches(source.Namespace, namespace) {
+	if t.Failure.Parts.Registry != "" && gitstatus.Reaches(source.Namespace, namespace) {
 		c.Next = "Check the image's name, and add a login for the registry (imagePullSecrets). Then sync the source."
-		c.Actions = append([]Action{registryLogin(namespace, t.Failure.Registry)}, c.Actions...)
+		c.Actions = append([]Action{registryLogin(namespace, t.Failure.Parts.Registry)}, c.Actions...)
 	}
 	return c
 }

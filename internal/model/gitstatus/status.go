@@ -64,8 +64,32 @@ type Failure struct {
 	Since time.Time `json:"since,omitzero"`
 	// HostKeys has the known_hosts lines of the keys that the server offers, with CauseHostKey. They are not verified.
 	HostKeys []string `json:"hostKeys,omitempty"`
-	// Registry has denied a target's image, and may accept a login. It is set from feature level 6.
+	// Parts is stored from feature level 6.
+	Parts Parts `json:"parts,omitzero"`
+}
+
+// Parts separate what a failure's Message says in one text. Each part can be empty.
+type Parts struct {
+	// Explanation is the cause without advice or log.
+	Explanation string `json:"explanation,omitempty"`
+	// Next is the next step. It names no flag of the CLI.
+	Next string `json:"next,omitempty"`
+	// Service is the Compose service that has failed, and Log the end of its log.
+	Service string `json:"service,omitempty"`
+	Log     string `json:"log,omitempty"`
+	// Registry has denied a target's image, and may accept a login.
 	Registry string `json:"registry,omitempty"`
+}
+
+// Summary returns the cause without advice or log, if the runner has separated them.
+func (f *Failure) Summary() string {
+	switch {
+	case f.Parts.Explanation == "":
+		return f.Message
+	case f.Parts.Service == "":
+		return f.Parts.Explanation
+	}
+	return "service " + f.Parts.Service + ": " + f.Parts.Explanation
 }
 
 // Cause classifies a failure. Readers must accept unknown causes.

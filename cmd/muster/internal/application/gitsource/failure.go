@@ -2,6 +2,7 @@ package gitsource
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/gitstatus"
@@ -25,16 +26,24 @@ func (c *Client) errSuspended(s *Source) error {
 	}})
 }
 
+func failureOf(t gitstatus.Target) *gitstatus.Failure {
+	return cmp.Or(t.Failure, &gitstatus.Failure{Message: "The state of the target is " + string(t.State) + "."})
+}
+
 // failureOfTargets returns the failure of the first target, with the others as details.
 func (s *Source) failureOfTargets(paths []string) advice.Failure {
 	first := s.Status.Targets[paths[0]]
-	first.Failure = cmp.Or(first.Failure, &gitstatus.Failure{Message: "The state of the target is " + string(first.State) + "."})
-	f := advice.Failure{Cause: advice.OfGitTarget(s.target(), first)}
+	first.Failure = failureOf(first)
+	parts := first.Failure.Parts
+	f := advice.Failure{Cause: advice.OfGitTarget(s.target(), first), Service: parts.Service}
+	if parts.Log != "" {
+		f.Logs = strings.Split(parts.Log, "\n")
+	}
 	if len(s.Status.Targets) > 1 {
 		f.Explanation = "In " + title(paths[0]) + ": " + f.Explanation
 	}
 	for _, path := range paths[1:] {
-		f.Details = append(f.Details, describeTargetFailure(path, s.Status.Targets[path]))
+		f.Details = append(f.Details, "In "+title(path)+": "+failureOf(s.Status.Targets[path]).Summary())
 	}
 	return f
 }

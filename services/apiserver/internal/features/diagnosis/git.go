@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,8 +19,14 @@ import (
 // each cause, however many targets it has.
 type gitRules struct {
 	*scan
-	// rollouts has the problems of failed rollouts. It is nil until a target needs it.
-	rollouts map[gitstatus.Owner][]*problem
+	// owned has the problems of the workloads that targets can deploy. It is nil until a target needs it.
+	owned map[gitstatus.Owner][]ownedProblem
+}
+
+type ownedProblem struct {
+	*problem
+	// service names the workload in a Compose project.
+	service string
 }
 
 // gitSource is a source whose Deployment and status the caller may list.
@@ -126,7 +133,7 @@ func (s *gitRules) failedSource(g gitSource) {
 		p = g.problem(finding.GitUnreachable, "cannot fetch its repository")
 	}
 	p.since = g.Failure.Since
-	p.explanation = "New commits are not deployed: " + quote(g.Failure.Message)
+	p.explanation = "New commits are not deployed: " + quote(g.Failure.Summary())
 	p.follow(advice.OfGit(g.target(), g.Failure))
 	s.report(p)
 }
@@ -137,7 +144,7 @@ func (s *gitRules) failedTargets(g gitSource) {
 		if t.State == gitstatus.Vanished || !s.lasts(t.Failure) {
 			continue
 		}
-		explained := s.addToRollouts(g, t)
+		explained := s.addToWorkloads(g, t)
 		superseded := t.Failure.Cause == gitstatus.CauseRolledBack && t.State.Busy()
 		if !explained && !superseded {
 			failed = append(failed, t)
@@ -152,7 +159,7 @@ func (s *gitRules) failedTargets(g gitSource) {
 		what = count(len(failed), "target")
 	}
 	p := g.problem(finding.GitDeployFailed, "cannot deploy "+what)
-	p.explanation = fmt.Sprintf("In %s, at %s: %s", first.name(), first.commit(), quote(first.Failure.Message))
+	p.explanation = fmt.Sprintf("In %s, at %s: %s", first.name(), first.commit(), quote(first.Failure.Summary()))
 	p.follow(advice.OfGitTarget(g.target(), first.Target))
 	var names []string
 	for _, t := range failed {
@@ -165,13 +172,17 @@ func (s *gitRules) failedTargets(g gitSource) {
 	s.report(p)
 }
 
-// addToRollouts names a rolled-back target in the problems of its rollouts, and reports whether there are any.
-func (s *gitRules) addToRollouts(g gitSource, t gitTarget) (found bool) {
-	if t.Failure.Cause != gitstatus.CauseRolledBack || t.State.Busy() {
+// addToWorkloads names a failed target in the problems of its failed rollouts or service, and reports whether there are any.
+func (s *gitRules) addToWorkloads(g gitSource, t gitTarget) (found bool) {
+	rolledBack := t.Failure.Cause == gitstatus.CauseRolledBack && !t.State.Busy()
+	service := t.Failure.Parts.Service
+	if !rolledBack && service == "" {
 		return false
 	}
-	for _, p := range s.failedRollouts()[t.Owner(g.runner.Namespace)] {
-		if !gitstatus.Reaches(g.runner.Namespace, p.subject.namespace) {
+	for _, p := range s.ownedProblems()[t.Owner(g.runner.Namespace)] {
+		isRollout := rolledBack && (p.cause == finding.RolloutRolledBack || p.cause == finding.RolloutHalted)
+		isService := t.Failure.Cause == gitstatus.CauseDeploy && p.service == service && !p.risk
+		if (!isRollout && !isService) || !gitstatus.Reaches(g.runner.Namespace, p.subject.namespace) {
 			continue
 		}
 		found = true
@@ -183,22 +194,22 @@ func (s *gitRules) addToRollouts(g gitSource, t gitTarget) (found bool) {
 	return found
 }
 
-func (s *gitRules) failedRollouts() map[gitstatus.Owner][]*problem {
-	if s.rollouts != nil {
-		return s.rollouts
+func (s *gitRules) ownedProblems() map[gitstatus.Owner][]ownedProblem {
+	if s.owned != nil {
+		return s.owned
 	}
-	s.rollouts = map[gitstatus.Owner][]*problem{}
+	s.owned = map[gitstatus.Owner][]ownedProblem{}
 	for _, p := range s.found {
-		if p.cause != finding.RolloutRolledBack && p.cause != finding.RolloutHalted {
+		if !slices.Contains([]kind{deployments, statefulSets, daemonSets, jobs}, p.subject.kind) {
 			continue
 		}
 		if workload := lookUp(s.scan, p.subject); workload != nil {
 			owner := gitstatus.OwnerOf(workload)
-			s.rollouts[owner] = append(s.rollouts[owner], p)
+			s.owned[owner] = append(s.owned[owner], ownedProblem{p, workload.GetLabels()["app.kubernetes.io/name"]})
 		}
 	}
-	delete(s.rollouts, gitstatus.Owner{})
-	return s.rollouts
+	delete(s.owned, gitstatus.Owner{})
+	return s.owned
 }
 
 func (s *gitRules) heldObjects(g gitSource) {

@@ -96,6 +96,17 @@ func TestRolledBackCommitIsOneProblem(t *testing.T) {
 	}.run(t)
 }
 
+func TestGitProblemOmitsAdviceAndLog(t *testing.T) {
+	denied := gitFailure(gitstatus.CauseAccessDenied, time.Hour)
+	denied.Parts = gitstatus.Parts{Explanation: "HTTP 401", Next: "Check the token."}
+	crashed := failedTarget(gitstatus.CauseDeploy, time.Hour)
+	crashed.Failure.Parts = gitstatus.Parts{Service: "web", Explanation: "It exited.", Log: "no database"}
+	rules{
+		"source": {gitSource(t, "shop", 1, gitstatus.Status{Failure: denied}), list{"DEGRADED GitUnreachable …not deployed: HTTP 401. |"}},
+		"target": {gitSource(t, "shop", 1, gitstatus.Status{Targets: gitTargets{"web": crashed}}), list{"DEGRADED GitDeployFailed …service web: It exited. |"}},
+	}.run(t)
+}
+
 func TestGitProblemsAreBoundedAndPrivate(t *testing.T) {
 	long := strings.Repeat("long\n", 5000)
 	target := failedTarget(gitstatus.CauseRender, time.Hour)

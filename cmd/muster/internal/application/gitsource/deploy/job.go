@@ -17,7 +17,6 @@ import (
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/model/gitstatus"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -60,24 +59,31 @@ func (s *snapshot) Run(ctx context.Context, planned plan.Job, progress func(stri
 		j.cause = gitstatus.CauseConflict
 	}
 	j.result.Failure = newFailure(j.filter, j.cause, err)
-	j.result.Failure.Registry = j.deniedRegistry(ctx, err)
+	j.result.Failure.Parts = j.partsOf(err)
 	if j.advice != "" {
 		j.result.Failure.Message += "\n" + j.advice
 	}
 	return j.result
 }
 
-// deniedRegistry returns the registry whose login may end an error, or "".
-func (j *job) deniedRegistry(ctx context.Context, err error) string {
-	actions := advice.FailureOf(err).Actions
-	at := slices.IndexFunc(actions, func(a advice.Action) bool { return a.Kind == advice.AddRegistryLogin })
-	if at < 0 {
-		return ""
+// partsOf returns no parts unless a service has failed.
+func (j *job) partsOf(err error) gitstatus.Parts {
+	f := advice.FailureOf(err)
+	if f.Service == "" {
+		return gitstatus.Parts{}
 	}
-	if current, _ := j.snapshot.Client.FeatureLevel(ctx); current < level.Operations {
-		return ""
+	parts := gitstatus.Parts{
+		Explanation: j.filter.Text(f.Explanation),
+		Next:        j.filter.Text(f.Next),
+		Service:     j.filter.Text(f.Service),
+		Log:         j.filter.Text(strings.Join(f.Logs, "\n")),
 	}
-	return j.filter.Text(actions[at].Part)
+	for _, a := range f.Actions {
+		if a.Kind == advice.AddRegistryLogin {
+			parts.Registry = j.filter.Text(a.Part)
+		}
+	}
+	return parts
 }
 
 func (j *job) run(ctx context.Context) (err error) {

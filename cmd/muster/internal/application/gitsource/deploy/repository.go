@@ -105,7 +105,12 @@ func fetchFailure(err error) *gitstatus.Failure {
 	case fetch.TooLarge, fetch.Unsupported:
 		cause = gitstatus.CauseLimit
 	}
-	return newFailure(redact.Filter{}, cause, err)
+	var filter redact.Filter
+	failure := newFailure(filter, cause, err)
+	if known, ok := errors.AsType[*fetch.Error](err); ok {
+		failure.Parts = gitstatus.Parts{Explanation: filter.Text(known.Message), Next: filter.Text(known.Next())}
+	}
+	return failure
 }
 
 // workerFailure describes a call that returned no response.

@@ -96,6 +96,7 @@ func (s *snapshot) checkComposeFlags() *gitstatus.Failure {
 		Cause: gitstatus.CauseNoTargets,
 		Message: "no target has a Compose file, so --compose-file, --domain, --node, --profile and --skip have no effect: " +
 			"repeat `muster git add` with a corrected or empty value",
+		Parts: gitstatus.Parts{Explanation: "no target has a Compose file, so the source's domains and other Compose settings have no effect"},
 	}
 }
 
@@ -105,7 +106,11 @@ func (s *snapshot) clone(ctx context.Context, process *worker.Process) *gitstatu
 	}
 	variables, err := unattended.ParseVariables(s.spec.Secret[settings.EnvFile])
 	if err != nil { // The error could quote a value.
-		return &gitstatus.Failure{Cause: gitstatus.CauseSettings, Message: "the source's env file is invalid: replace it with `muster git add --env-file`"}
+		return &gitstatus.Failure{
+			Cause:   gitstatus.CauseSettings,
+			Message: "the source's env file is invalid: replace it with `muster git add --env-file`",
+			Parts:   gitstatus.Parts{Explanation: "the source's env file is invalid", Next: "Correct the source's variables."},
+		}
 	}
 	s.filter = s.filter.With(slices.AppendSeq(credentials(s.spec), maps.Values(variables))...)
 	var result cloned
@@ -134,9 +139,13 @@ func (s *snapshot) clone(ctx context.Context, process *worker.Process) *gitstatu
 	}
 	s.revision.Commit = gitstatus.Commit{ID: result.Commit.ID, Subject: s.filter.Text(result.Commit.Subject)}
 	if len(result.Unmatched) > 0 {
-		err := fmt.Errorf("no directory matches --path %s: commit it, or give a directory (not a file) to `muster git add %s --path`",
-			strings.Join(result.Unmatched, ", "), s.Name)
+		paths := strings.Join(result.Unmatched, ", ")
+		err := fmt.Errorf("no directory matches --path %s: commit it, or give a directory (not a file) to `muster git add %s --path`", paths, s.Name)
 		s.revision.Failure = newFailure(redact.Filter{}, gitstatus.CauseNoTargets, err)
+		s.revision.Failure.Parts = gitstatus.Parts{
+			Explanation: redact.Filter{}.Text("no directory matches the path " + paths),
+			Next:        "Commit the directory, or correct the source's paths. A path names a directory, not a file.",
+		}
 	}
 	return nil
 }
@@ -197,5 +206,6 @@ func (s *snapshot) defaultNamespace(forClusterAdmin string) string {
 }
 
 func (s *snapshot) redacted(failure *gitstatus.Failure) *gitstatus.Failure {
-	return &gitstatus.Failure{Cause: failure.Cause, Message: s.filter.Text(failure.Message)}
+	parts := gitstatus.Parts{Explanation: s.filter.Text(failure.Parts.Explanation), Next: s.filter.Text(failure.Parts.Next)}
+	return &gitstatus.Failure{Cause: failure.Cause, Message: s.filter.Text(failure.Message), Parts: parts}
 }

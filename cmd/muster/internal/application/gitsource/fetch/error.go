@@ -57,6 +57,15 @@ func (e *Error) Error() string {
 	return e.Message + "; " + e.Advice
 }
 
+// Next returns the advice as a sentence without the CLI's flags, or "".
+func (e *Error) Next() string {
+	if e.Advice == "" {
+		return ""
+	}
+	text := strings.NewReplacer(" with --ca-file", "", " with --token-file", "", " with --ref", "", " with --path", "", "--ref", "the ref").Replace(e.Advice)
+	return strings.ToUpper(text[:1]) + text[1:] + "."
+}
+
 // ReasonOf returns the reason of the *Error in err's chain, or "".
 func ReasonOf(err error) Reason {
 	var known *Error

@@ -70,6 +70,7 @@ func (s *Source) update(path string, rendered Rendered, now time.Time) {
 			Cause:   gitstatus.CauseRolledBack,
 			Message: "the same content was rolled back before: push a fix, or try again with `muster git sync --force`",
 			Since:   stamp(now),
+			Parts:   gitstatus.Parts{Explanation: "the same content was rolled back before"},
 		}
 	}
 }

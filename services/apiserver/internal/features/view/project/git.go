@@ -146,7 +146,7 @@ func (s *Source) Describe(page Key) *viewv1.GitSource {
 		Health:  s.Condition().Health,
 	}
 	if s.Status.Failure != nil {
-		described.Failure = message(s.Status.Failure.Message)
+		described.Failure = message(s.Status.Failure.Summary())
 	}
 	for _, path := range s.paths() {
 		t := s.Status.Targets[path]
@@ -175,7 +175,7 @@ func (s *Source) describeTarget(path string, t gitstatus.Target) *viewv1.GitTarg
 		described.Health = inactive
 	}
 	if t.Failure != nil {
-		described.Messages = append(described.Messages, t.Failure.Message)
+		described.Messages = append(described.Messages, t.Failure.Summary())
 	}
 	if t.State.Busy() && t.Progress != "" {
 		described.Messages = append(described.Messages, t.Progress)
