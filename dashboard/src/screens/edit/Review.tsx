@@ -3,9 +3,11 @@ import { Fragment, type ReactNode, useState } from 'react'
 import { Link } from 'wouter'
 import type { KubeObject } from '../../api/objects'
 import type { Remote } from '../../api/remote'
+import { useProblems } from '../../api/views'
 import { count } from '../../lib/format'
 import { objectLink } from '../../lib/links'
 import { Diff } from '../../objects/Diff'
+import { concerns, ProblemCard } from '../../objects/Problems'
 import { isSecret, withoutSecretValues } from '../../objects/secrets'
 import { declaredPart } from '../../objects/yaml'
 import { Button, Command } from '../../ui/Button'
@@ -105,28 +107,33 @@ export function Applied({ outcome: { changes }, onUndone }: { outcome: Outcome; 
   const changed = changes.filter(differs)
   const [first] = changed
   const [namespace = '', ...others] = new Set(changed.map(({ ref }) => ref.namespace))
+  const reported = useProblems(others.length > 0 ? '' : namespace).data?.problems
+  const problems = reported?.filter((problem) => changed.some(({ ref }) => concerns(problem, ref)))
   return (
-    <div className="applied row" role="status">
-      <CircleCheck />
-      <p className="grow">
-        <strong>Applied.</strong>{' '}
-        {changed.slice(0, 6).map(({ ref, after }, i) => (
-          <Fragment key={objectLink(ref)}>
-            {i > 0 && ', '}
-            <Link href={objectLink(ref)}>{titleOf(after)}</Link>
-          </Fragment>
-        ))}
-        {changed.length > 6 && ` and ${changed.length - 6} more`}
-      </p>
-      {first && (
-        <UndoButton
-          namespace={others.length > 0 ? '' : namespace}
-          object={first.ref}
-          version={first.after.metadata?.resourceVersion ?? ''}
-          onDone={onUndone}
-        />
-      )}
-    </div>
+    <>
+      <div className="applied row" role="status">
+        <CircleCheck />
+        <p className="grow">
+          <strong>Applied.</strong>{' '}
+          {changed.slice(0, 6).map(({ ref, after }, i) => (
+            <Fragment key={objectLink(ref)}>
+              {i > 0 && ', '}
+              <Link href={objectLink(ref)}>{titleOf(after)}</Link>
+            </Fragment>
+          ))}
+          {changed.length > 6 && ` and ${changed.length - 6} more`}
+        </p>
+        {first && (
+          <UndoButton
+            namespace={others.length > 0 ? '' : namespace}
+            object={first.ref}
+            version={first.after.metadata?.resourceVersion ?? ''}
+            onDone={onUndone}
+          />
+        )}
+      </div>
+      <ProblemCard problems={problems} />
+    </>
   )
 }
 

@@ -23,7 +23,7 @@ import { type Project, type ProjectKind, projectTitles, scopeOf } from './projec
 import { Release } from './Release'
 import { Revisions } from './Revisions'
 import { Services } from './Services'
-import { Commit, Source } from './Source'
+import { Commit, Source, SourceFailure } from './Source'
 import { stateAbove } from './state'
 import { TargetPicker } from './TargetPicker'
 import './project.css'
@@ -84,6 +84,7 @@ function Overview({ project, problems }: { project: Project; problems: view.Prob
   return (
     <>
       <ProblemCard problems={problems} current={{ resource: kind, namespace, name }} />
+      {git && <SourceFailure git={git} problems={problems} />}
       {exists ? (
         <Services namespace={namespace} services={services} total={servicesTotal} problems={problems}>
           {git?.state === 'Deployed' && ' To create deleted workloads again, choose Force sync.'}
@@ -99,7 +100,7 @@ function Overview({ project, problems }: { project: Project; problems: view.Prob
           </div>
         </Card>
       )}
-      {git && <Source git={git} nested={kind !== 'git'} />}
+      {git && <Source git={git} nested={kind !== 'git'} hasProblems={!!problems?.length} />}
       {helm && <Release helm={helm} />}
     </>
   )

@@ -19,17 +19,32 @@ export const directory = ({ path }: view.GitTarget) => (path === '.' ? 'Reposito
 
 const state = ({ health, state }: view.GitTarget | view.GitSource) => <Status health={health}>{state}</Status>
 
-function Targets({ git: { targets, source }, nested }: { git: view.GitSource; nested: boolean }) {
+interface Props {
+  git: view.GitSource
+  /** Set on the page of one of the source's Compose projects. */
+  nested: boolean
+  /** Set if the page lists problems, which explain a failed target. */
+  hasProblems: boolean
+}
+
+function Targets({ git: { targets, source }, nested, hasProblems }: Props) {
   const prune = `muster git prune ${source?.name} -n ${source?.namespace}`
-  const notes = ({ messages, held }: view.GitTarget) => {
+  const notes = ({ messages, held, health }: view.GitTarget) => {
     const texts = new Set(messages)
     if (held > 0) texts.add(`${count(held, 'object')} left the repository. To review the deletion, run \`${prune}\`.`)
     if (texts.size === 0) return <span className="muted project-none">–</span>
-    return [...texts].map((text) => (
+    const paragraphs = [...texts].map((text) => (
       <p key={text} className="muted project-note">
         <Prose>{text}</Prose>
       </p>
     ))
+    if (!hasProblems || health !== 'HEALTH_DEGRADED') return paragraphs
+    return (
+      <details>
+        <summary className="muted">Details</summary>
+        {paragraphs}
+      </details>
+    )
   }
   return (
     <div className="project-table project-targets">
@@ -49,8 +64,16 @@ function Targets({ git: { targets, source }, nested }: { git: view.GitSource; ne
   )
 }
 
-/** A Git source. It is nested on the page of one of its Compose projects. */
-export function Source({ git, nested }: { git: view.GitSource; nested: boolean }) {
+/** Says why a source cannot read its repository, until the failure has lasted long enough to be a problem. */
+export const SourceFailure = ({ git, problems = [] }: { git: view.GitSource; problems?: view.Problem[] }) =>
+  git.failure &&
+  !problems.some(({ cause }) => cause === 'GitUnreachable' || cause === 'GitDeployFailed') && (
+    <Notice tone="warn">
+      New commits are not deployed: <Prose>{git.failure}</Prose>
+    </Notice>
+  )
+
+export function Source({ git, nested, hasProblems }: Props) {
   const commit = git.commit && (
     <>
       <Commit id={git.commit} /> {git.subject}
@@ -59,11 +82,6 @@ export function Source({ git, nested }: { git: view.GitSource; nested: boolean }
   return (
     <Card title="Repository" flush>
       <div className="card-body">
-        {git.failure && (
-          <Notice tone="warn">
-            New commits are not deployed: <Prose>{git.failure}</Prose>
-          </Notice>
-        )}
         <Facts
           facts={[
             ['Deployed by', nested && git.source && link(git.source)],
@@ -75,7 +93,7 @@ export function Source({ git, nested }: { git: view.GitSource; nested: boolean }
           ]}
         />
       </div>
-      {git.targets.length > 0 && <Targets git={git} nested={nested} />}
+      {git.targets.length > 0 && <Targets git={git} nested={nested} hasProblems={hasProblems} />}
     </Card>
   )
 }

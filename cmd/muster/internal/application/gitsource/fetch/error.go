@@ -97,6 +97,7 @@ func (r Remote) classify(err error) Error {
 		file        *fs.PathError
 		certificate *tls.CertificateVerificationError
 		rejection   *pktline.ErrorLine
+		lookup      *net.DNSError
 		network     net.Error
 	)
 	if errors.As(err, &request) {
@@ -116,6 +117,8 @@ func (r Remote) classify(err error) Error {
 		return Error{NotFound, host + " rejected the request: " + rejection.Text, advicePath}
 	case errors.Is(err, pktline.ErrInvalidPktLen):
 		return Error{Corrupt, "the response of " + host + " is not Git's protocol", "check the URL, and that the account's shell prints nothing at login"}
+	case errors.As(err, &lookup) && !lookup.IsTimeout:
+		return Error{Unreachable, "cannot read from " + host + ": the DNS lookup of " + lookup.Name + " failed: " + lookup.Err, adviceNetwork}
 	case errors.As(err, &network) && network.Timeout():
 		return Error{Timeout, host + " did not respond in time: " + err.Error(), adviceNetwork}
 	default:
