@@ -138,7 +138,7 @@ func (d *deployment) checkPorts(ctx context.Context) error {
 						workload.ServiceLabel(m.Typed), port, ingressconfig.Holder(s)))
 			default:
 				errs = append(errs,
-					fmt.Errorf("service %s: port %s of the nodes belongs to %s: publish another port, or route a hostname with --domain",
+					fmt.Errorf("service %s: port %s of the nodes belongs to %s: publish another port, or give the service a domain instead",
 						workload.ServiceLabel(m.Typed), port, ingressconfig.Holder(s)))
 			}
 		}
