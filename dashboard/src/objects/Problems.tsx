@@ -178,7 +178,7 @@ export function RowStatus({ problems, row, variant }: RowStatusProps) {
   if (!problem && !status) return variant ? null : <span className="muted">–</span>
   return (
     <Status health={problem?.health ?? health} variant={variant}>
-      {!problem ? status : !own && 'Service failing'}
+      {!problem ? status : own ? own.cause === 'Drift' && 'Drifted' : 'Service failing'}
     </Status>
   )
 }
