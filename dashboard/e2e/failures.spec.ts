@@ -101,11 +101,21 @@ test('the Image form shows the cause in its step', { tag }, async ({ page, names
   await inspect(page, 'failure-image-form')
 })
 
+test('applied YAML shows the problem of its workload', { tag }, async ({ page, namespace }) => {
+  const create = ['create', 'deployment', 'web', '--image=shop.example/missing:1', '--dry-run=client', '-oyaml']
+  await page.goto(`/create?ns=${namespace}`)
+  await paste(page, 'YAML', kubectl(create))
+  await button(page, 'Review changes').click()
+  await confirm(page, 'Apply')
+  await expect(page.locator('.problems')).toContainText('shop.example/missing:1', { timeout: 100_000 })
+})
+
 test('a Git source with a wrong URL leads to its settings', { tag }, async ({ page, namespace }) => {
   await page.goto(`/deploy?mode=git&ns=${namespace}`)
   await field(page, 'Repository URL').fill('https://git.invalid/shop.git')
   await reviewAndDeploy(page)
-  await expect(failure(page)).toContainText('Check the source', { timeout: 150_000 })
+  await expect(failure(page)).toContainText('Check the URL', { timeout: 150_000 })
+  expect((await failure(page).innerText()).match(/check the/gi)).toHaveLength(1)
   await expect(page.getByRole('main')).not.toContainText('muster git')
   await inspect(page, 'failure-git')
 })
