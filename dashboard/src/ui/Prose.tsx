@@ -1,4 +1,4 @@
-import type { ReactNode } from 'react'
+import { Children, type ReactNode } from 'react'
 import './prose.css'
 
 /** Shows a server's text, with what is in backticks, and labels, as code. Nothing else in the text is markup. */
@@ -14,5 +14,6 @@ export const Prose = ({ children }: { children: string }) =>
     ),
   )
 
-/** Sets a string as Prose, and leaves other content as it is. */
-export const prose = (content: ReactNode) => (typeof content === 'string' ? <Prose>{content}</Prose> : content)
+/** Sets each string as Prose, and leaves other content as it is. */
+export const prose = (content: ReactNode) =>
+  Children.map(content, (child) => (typeof child === 'string' ? <Prose>{child}</Prose> : child))

@@ -13,6 +13,7 @@ import { declaredPart } from '../../objects/yaml'
 import { Button, Command } from '../../ui/Button'
 import { Dialog, openDialog } from '../../ui/Dialog'
 import { Checkbox } from '../../ui/Field'
+import { Prose } from '../../ui/Prose'
 import { Loading, Notice } from '../../ui/States'
 import type { Change, Outcome } from './apply'
 import { titleOf } from './manifests'
@@ -62,7 +63,10 @@ export function Review({ preview: { data, error }, deleted = [], command, blocke
       {!data && !error && <Loading />}
       {error && (
         <Notice tone="bad">
-          <strong>Nothing was changed.</strong> <span className="lines">{error.message}</span>
+          <strong>Nothing was changed.</strong>{' '}
+          <span className="lines">
+            <Prose>{error.message}</Prose>
+          </span>
         </Notice>
       )}
       {data && (
