@@ -16,6 +16,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/musterhq/muster/internal/model/numbering"
+	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/routecheck"
 )
 
@@ -64,7 +65,8 @@ func (s *routeRules) backendOf(key routeBackend, route metav1.Object) (b backend
 			b.ready = earliest(b.ready, condition(pod, corev1.PodReady).LastTransitionTime.Time)
 		}
 	}
-	b.changed = s.lastRepair(key, route, b)
+	f := summarize(s.traffic[key])
+	b.changed = s.lastRepair(key, route, b, f)
 	// If an application has responded with errors, the stopped container is only its neighbour in the pod.
 	responds := b.working != nil && slices.ContainsFunc(s.traffic[key], func(i Interval) bool { return i.Faults[FaultBackend] > 0 })
 	b.stopped = (!responds && s.stoppedByUser(b.service)) || (b.working == nil && s.scaledToZero(b.service))
@@ -81,19 +83,25 @@ func (s *routeRules) backendOf(key routeBackend, route metav1.Object) (b backend
 			excused = b.ready
 		}
 		b.redeployed = latest(replaced, excused)
+		if f.fault == FaultBackend && slices.ContainsFunc(b.pods, wasRebooted) { // A reboot neither causes nor repairs such errors.
+			b.redeployed = replaced
+		}
 		b.flapping = downtime.Flapping
 	}
 	return b
 }
 
+func wasRebooted(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return podstate.Rebooted(&c) })
+}
+
 // lastRepair returns backendPods.changed. A write cannot be told from a note, so it counts only if it could have helped. That
 // excludes the Service while the route still forwards to the endpoint that has failed, and also the route if the application
 // itself has failed.
-func (s *routeRules) lastRepair(key routeBackend, route metav1.Object, b backendPods) (at time.Time) {
+func (s *routeRules) lastRepair(key routeBackend, route metav1.Object, b backendPods, f *failures) (at time.Time) {
 	for _, policy := range s.policies.policiesIn(key.route.namespace) {
 		at = latest(at, modified(policy))
 	}
-	f := summarize(s.traffic[key])
 	pod, endpoint := b.culprit(f)
 	forwardsToEndpoint := func(backend networkingv1.IngressServiceBackend) bool {
 		port, found := routecheck.ServicePort(b.service, backend.Port, key.route.kind == ingresses)

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
+	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/uptime"
 )
 
 // monitor has a request every five minutes, which fails for the letter x and is skipped for a space. The last has just ended.
@@ -121,6 +122,16 @@ func TestAWriteIsNoRepairWhileTheSameEndpointFails(t *testing.T) {
 				t.Errorf("got %q", got)
 			}
 		})
+	}
+}
+
+func TestARebootIsNoRepair(t *testing.T) {
+	const status = readyAgain + ", containerStatuses: [{name: app, ready: true, state: {running: {startedAt: @3s}}, lastState: {terminated: {%s}}}]"
+	for exit, want := range map[string]list{"exitCode: 255, reason: Unknown": {"FAILING RouteErrors"}, "exitCode: 0": nil} {
+		source := parse(t, append(site()[1:], webDeployment, pod("web-1", "", onNode, fmt.Sprintf(status, exit)))...)
+		source.measured = monitor("backend", "xxx ")
+		source.uptime.Downtime = map[uptime.Key]uptime.Downtime{{Kind: "Deployment", Namespace: "shop", Name: "web"}: {Excused: now}}
+		expect(t, find(source), want...)
 	}
 }
 
