@@ -92,6 +92,17 @@ test('starts a service that has stopped from Overview', { tag }, async ({ page, 
   await expectDone(page, 'Started app')
 })
 
+test('a restart fails if its service crashes', { tag }, async ({ page, namespace }) => {
+  const once = `command: [sh, -c, "test -e /data/ran && echo locked && exit 4; touch /data/ran; sleep 9999"]`
+  await deploy(page, namespace, `${file(`volumes: [data:/data], ${once}`)}volumes: {data: {}}\n`)
+  await expectProjectPage(page, 'notes')
+  await button(page, 'Restart').first().click()
+  await confirm(page, 'Restart')
+  await expect(dialog(page)).toContainText('Restarting notes failed')
+  await expect(dialog(page).getByRole('figure')).toContainText('locked')
+  await expect(dialog(page).getByRole('link', { name: 'View logs' })).toBeVisible()
+})
+
 test('the Image form shows the cause in its step', { tag }, async ({ page, namespace }) => {
   await page.goto(`/deploy?ns=${namespace}`)
   await field(page, 'Image').fill('shop.example/missing:1')

@@ -39,7 +39,16 @@ type reporter struct {
 func (r reporter) Progress(subject, text string) { r.task.progress(r.prefix+subject, text) }
 
 // Warn implements report.Reporter.
-func (r reporter) Warn(w report.Warning) { r.task.warn(w.Message) }
+func (r reporter) Warn(w report.Warning) {
+	t := r.task
+	if w.Failure == nil || !t.isAction {
+		t.warn(w.Message)
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.failedServices = append(t.failedServices, w.Failure)
+}
 
 // Log implements report.Reporter.
 func (r reporter) Log() io.Writer { return r.task }

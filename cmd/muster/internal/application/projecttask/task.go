@@ -39,9 +39,12 @@ type task struct {
 	Config
 	api    *sdk.Client
 	result *projectv1.Result
+	// isAction is set for a request such as a restart, which fails if a service fails. The CLI only warns, as Docker does.
+	isAction bool
 
-	mu     sync.Mutex
-	warned map[string]bool
+	mu             sync.Mutex
+	warned         map[string]bool
+	failedServices []error
 }
 
 // Run sends the outputs of a valid request. The last output has the result, also after an error.
@@ -53,7 +56,7 @@ func Run(ctx context.Context, config Config, request *projectv1.Task) error {
 		return err
 	}
 	defer api.Close()
-	t := &task{Config: config, api: api, result: &projectv1.Result{}, warned: map[string]bool{}}
+	t := &task{Config: config, api: api, result: &projectv1.Result{}, isAction: request.Act != nil, warned: map[string]bool{}}
 	switch {
 	case request.GetInput != nil:
 		return t.getInput(ctx, request.GetInput)
@@ -74,6 +77,9 @@ func Run(ctx context.Context, config Config, request *projectv1.Task) error {
 	}
 	if errors.Is(err, errUnconfirmed) || errors.Is(err, restore.ErrChoose) || errors.Is(err, gitsource.ErrHostKeysOffered) {
 		err = nil
+	}
+	if err == nil {
+		err = errors.Join(t.failedServices...)
 	}
 	if err != nil {
 		t.result.Failure = t.failureOf(err, request)

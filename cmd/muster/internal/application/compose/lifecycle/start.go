@@ -236,7 +236,8 @@ func (c *Controller) warnOfFailure(ctx context.Context, s watched.Snapshot, u *u
 	}
 	for _, svc := range u.Services {
 		if f := verdict.Of(s, u.Workload, svc, verdict.Working).Fault; f != nil && f.Pod != "" {
-			c.Report.Warnf("%v", c.failure(ctx, svc, f))
+			err := c.failure(ctx, svc, f)
+			c.Report.Warn(report.Warning{Message: err.Error(), Failure: err})
 		}
 	}
 }

@@ -24,6 +24,8 @@ type Warning struct {
 	// Kind is empty for most warnings.
 	Kind    Kind
 	Message string
+	// Failure is set if a service has started and then failed.
+	Failure error
 }
 
 // Kind classifies a Warning.
