@@ -107,6 +107,22 @@ func TestGitProblemOmitsAdviceAndLog(t *testing.T) {
 	}.run(t)
 }
 
+func TestFailedServiceOfCommitIsOneProblem(t *testing.T) {
+	const web = `apps/v1 Deployment shop/web meta: {generation: 2, annotations: {muster.io/rollout: rolling}, labels: {app.kubernetes.io/name: web,
+		app.kubernetes.io/managed-by: muster-compose, app.kubernetes.io/part-of: p}}, status: {observedGeneration: 2, readyReplicas: 1, conditions: [
+		{type: Progressing, status: "False"}, {type: Stalled, status: "True", reason: RolledBack, message: "A check failed.", lastTransitionTime: @1m}]}`
+	failing := func(service string) list {
+		target := failedTarget(gitstatus.CauseDeploy, time.Hour)
+		target.Kind, target.Namespace, target.Project = gitstatus.Compose, "shop", "p"
+		target.Failure.Parts.Service = service
+		return append(gitSource(t, "shop", 1, gitstatus.Status{Targets: gitTargets{"web": target}}), web)
+	}
+	rules{
+		"same service":    {failing("web"), list{"DEGRADED RolloutRolledBack …Git source site deployed it from commit 0123456."}},
+		"another service": {failing("db"), list{"DEGRADED RolloutRolledBack …A check failed. |", "DEGRADED GitDeployFailed"}},
+	}.run(t)
+}
+
 func TestGitProblemsAreBoundedAndPrivate(t *testing.T) {
 	long := strings.Repeat("long\n", 5000)
 	target := failedTarget(gitstatus.CauseRender, time.Hour)
