@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -59,6 +60,10 @@ func ServeWorker(ctx context.Context) error {
 		result, err := c.render(ctx, r)
 		if err != nil {
 			result.Failure = &gitstatus.Failure{Cause: gitstatus.CauseRender, Message: err.Error()}
+		}
+		if root, ok := errors.AsType[*render.RootError](err); ok {
+			const next = "Push a commit that fixes the error. To deploy one directory instead of the whole repository, set the source's path."
+			result.Failure.Parts = gitstatus.Parts{Explanation: root.Err.Error(), Next: next}
 		}
 		return result
 	})

@@ -52,10 +52,22 @@ type Target struct {
 func (r Repository) Render(ctx context.Context, target string) (Target, error) {
 	t, err := r.render(ctx, target)
 	if err != nil && len(r.Settings.Paths) == 0 && !errors.Is(err, errEmpty) {
-		return t, fmt.Errorf("%w\nthe target is the whole repository: to deploy one directory, run `muster git add %s --path DIRECTORY`", err, r.Source)
+		return t, &RootError{Err: err, source: r.Source}
 	}
 	return t, err
 }
+
+// RootError is the error of a source without paths, whose user may have meant to deploy only one directory.
+type RootError struct {
+	Err    error
+	source string
+}
+
+func (e *RootError) Error() string {
+	return fmt.Sprintf("%v\nthe target is the whole repository: to deploy one directory, run `muster git add %s --path DIRECTORY`", e.Err, e.source)
+}
+
+func (e *RootError) Unwrap() error { return e.Err }
 
 func (r Repository) render(ctx context.Context, target string) (t Target, err error) {
 	dir := r.absolute(target)
