@@ -56,6 +56,17 @@ func unsettled(routes []diagnosis.RouteTraffic, everFailed map[routeKey]bool) []
 	return keys
 }
 
+// addPastFailures adds the backends whose past on a node ends with failures. A proxy that restarts loses its counters.
+func (r *Reader) addPastFailures(everFailed map[routeKey]bool, node string) {
+	r.collector.mu.Lock()
+	defer r.collector.mu.Unlock()
+	for key, p := range r.collector.node(node).past {
+		if n := len(p.intervals); n > 0 && len(p.intervals[n-1].Faults) > 0 {
+			everFailed[key] = true
+		}
+	}
+}
+
 // withPast replaces the measurements of some backends with their past. That takes all measured nodes, because any of them
 // may have seen the success that ended a failure.
 func (r *Reader) withPast(routes []diagnosis.RouteTraffic, keys []routeKey, measured []string) []diagnosis.RouteTraffic {

@@ -57,6 +57,16 @@ func TestAPastCountsOnlyWithThoseOfAllNodes(t *testing.T) {
 	}
 }
 
+func TestFailuresOutlastTheCountersOfTheirProxy(t *testing.T) {
+	var collector Collector
+	failures := &past{intervals: []diagnosis.Interval{failedAt(end.Add(-time.Hour))}, until: end, used: end}
+	collector.node("n1").store(responses{measured: &measurements{at: end}, past: map[routeKey]*past{site: failures}}, end, interval)
+	all, _ := collector.Reader(map[string]NodeState{"n1": Up}, end).Measurements()
+	if len(all.Routes) != 1 {
+		t.Error("the failures are missing")
+	}
+}
+
 func TestALongOutageTakesLittleMemory(t *testing.T) {
 	const samples = 2000
 	var p past

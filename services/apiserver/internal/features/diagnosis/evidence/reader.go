@@ -122,6 +122,7 @@ func (r *Reader) Measurements() (all diagnosis.Measurements, silent []string) {
 		if !m.at.IsZero() {
 			measured = append(measured, name)
 			maps.Copy(everFailed, m.everFailed)
+			r.addPastFailures(everFailed, name)
 		}
 	}
 	if len(everFailed) > 0 {
