@@ -117,7 +117,7 @@ func tokenRevocationPlan(request *credentialv1.RevokeTokensRequest, valid []*cre
 		}
 	}
 	for _, user := range request.GetUsers() {
-		plan += fmt.Sprintf("\n  all tokens and dashboard sessions of the user %q, and the invitations for and by that user", user)
+		plan += fmt.Sprintf("\n  all tokens, dashboard sessions and sent or received invitations of the user %q", user)
 	}
 	return plan
 }

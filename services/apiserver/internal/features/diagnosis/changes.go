@@ -6,6 +6,8 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/musterhq/muster/internal/bounded"
 )
 
 // modified returns when an object last changed in a way that can affect its behaviour. A field manager has one time for all
@@ -24,7 +26,7 @@ func modified(obj metav1.Object) time.Time {
 // the spec has never changed.
 func configures(m metav1.ManagedFieldsEntry, generation int64) bool {
 	var fields map[string]json.RawMessage
-	if json.Unmarshal(m.FieldsV1.GetRawBytes(), &fields) != nil {
+	if bounded.UnmarshalJSON(m.FieldsV1.GetRawBytes(), &fields) != nil {
 		return true
 	}
 	metadata := fields["f:metadata"]
@@ -35,7 +37,7 @@ func configures(m metav1.ManagedFieldsEntry, generation int64) bool {
 	var owned struct {
 		Annotations map[string]struct{} `json:"f:annotations"`
 	}
-	_ = json.Unmarshal(metadata, &owned) // A manager may own no metadata.
+	_ = bounded.UnmarshalJSON(metadata, &owned) // A manager may own no metadata.
 	for key := range owned.Annotations {
 		domain, _, _ := strings.Cut(strings.TrimPrefix(key, "f:"), "/")
 		if strings.HasSuffix(domain, "muster.io") || strings.HasSuffix(domain, "ingress.kubernetes.io") || key == "f:kubernetes.io/ingress.class" {
