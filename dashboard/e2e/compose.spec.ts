@@ -107,7 +107,7 @@ test('reports mistakes and failures, and keeps the input', { tag }, async ({ pag
     project(service('app').replace('sleep, "9999"', 'sh, -c, "echo no license; exit 3"').replace('always', '"no"')),
   )
   await reviewAndDeploy(page)
-  await expect(page.locator('.notice.bad')).toContainText('no license', { timeout: 90_000 })
+  await expect(page.locator('.failure')).toContainText('no license', { timeout: 90_000 })
   await inspect(page, 'compose-failed')
   await button(page, 'Back to the form').click()
   await expect(field(page, 'Compose file')).toContainText('exit 3')

@@ -78,7 +78,7 @@ const pod = (state: object): Pod => ({
 
 test.each([
   [{ status: { conditions: [{ type: '', status: '', reason: 'Unschedulable', message: 'no CPU' }] } }, 0, 'no CPU'],
-  [pod({ waiting: { reason: 'ImagePullBackOff', message: 'not found' } }), 1, 'not found'],
+  [pod({ waiting: { reason: 'ImagePullBackOff', message: 'not found' } }), 1, 'cannot pull nginx'],
   [pod({ terminated: { exitCode: 3 } }), 2, 'code 3'],
   [pod({ running: { startedAt: new Date(0).toISOString() } }), 2, 'port 80'],
 ])('names the cause of failure %#', (failing, index, cause) => {
