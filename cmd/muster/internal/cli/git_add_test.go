@@ -1,9 +1,11 @@
 package cli_test
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -85,6 +87,20 @@ func TestGitAddChangesOnlyWhatIsGiven(t *testing.T) {
 	succeeds(new(sdk.Transaction).Delete(after).Commit(t.Context(), f.api))
 	prints(t, 1, "git add shop", "Secret of source shop was deleted")
 	prints(t, 0, "git add shop --env-file=")
+}
+
+func TestGitAddOfSeveralSourcesCreatesTheirNamespaceOnce(t *testing.T) {
+	newGitFixture(t)
+	var additions sync.WaitGroup
+	for i := range 8 {
+		additions.Go(func() {
+			code, out := gitWithStdin("", fmt.Sprintf("git add source%d %s --wait=false --cluster-admin", i, gitURL))
+			if code != 0 {
+				t.Errorf("source%d: code %d: %s", i, code, out)
+			}
+		})
+	}
+	additions.Wait()
 }
 
 func TestGitAddPinsHostKeysAndKeepsTheDeployKey(t *testing.T) {

@@ -21,13 +21,22 @@ import (
 // write stores the spec, a new request and all missing objects in one transaction. Existing objects keep the user's
 // changes, such as the runner's resources.
 func (a *addition) write(ctx context.Context) error {
+	err := a.commit(ctx)
+	if apierrors.IsAlreadyExists(err) {
+		// Sources share a namespace, which the addition of another source may have just created.
+		err = a.commit(ctx)
+	}
+	return explainRejection(a.spec.ID, err)
+}
+
+func (a *addition) commit(ctx context.Context) error {
 	tx, first, err := a.transaction(ctx)
 	if err != nil {
 		return err
 	}
 	done, err := tx.Commit(ctx, a.API)
 	if err != nil {
-		return explainRejection(a.spec.ID, err)
+		return err
 	}
 	for _, warning := range done.Warnings {
 		a.warn("%s", warning)
@@ -51,7 +60,7 @@ func (a *addition) transaction(ctx context.Context) (*sdk.Transaction, int, erro
 	}
 	missing, err := a.missingObjects(ctx)
 	if err != nil {
-		return nil, 0, explainRejection(a.spec.ID, err)
+		return nil, 0, err
 	}
 	if a.secret == nil {
 		a.secret = &corev1.Secret{ObjectMeta: a.spec.meta()}
