@@ -33,7 +33,7 @@ func TestDataInARelativeMountSurvivesCommits(t *testing.T) {
 	expectData("2")
 
 	s.repository.ForcePush("overwrite", files{"config/app.ini": "committed,", "storage/file": "committed,"})
-	expectText(t, s.sync(), "config", ":ro")
+	expectText(t, s.sync(), "are not copied: ./config/app.ini", "are not copied: ./storage/file")
 	expectData("2")
 
 	s.repository.Remove("config", "storage")
