@@ -12,13 +12,17 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
+	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
 // digest hashes a plan without images of directories. Such a plan has each mounted file in a Secret or in a volume's
 // upload, so digest also checks all files that a deployment reads later.
 func digest(p *project.Project, plan *translate.Plan) (string, error) {
+	removeImplied(plan)
 	parts := []any{plan.Project, plan.Objects, plan.Services, plan.Mounts.Standbys, p.Unset}
 	for _, s := range plan.Services { // These settings take effect only during a deployment.
 		config := p.Services[s.Name]
@@ -42,6 +46,26 @@ func digest(p *project.Project, plan *translate.Plan) (string, error) {
 		}
 	}
 	return fmt.Sprintf("%x", sum.Sum(nil)), nil
+}
+
+// removeImplied removes the annotations that follow from the rest of a plan, and that v0.5.0 lacks. For most projects, a runner of
+// that version then computes the same digest, and deploys nothing after a rollback.
+func removeImplied(plan *translate.Plan) {
+	for _, object := range plan.Objects {
+		removeAnnotation(object, dockercompat.SourceAddress)
+	}
+	for _, s := range plan.Services {
+		removeAnnotation(s.Workload, dockercompat.ReplicaName)
+	}
+}
+
+func removeAnnotation(object *unstructured.Unstructured, key string) {
+	annotations := object.GetAnnotations()
+	delete(annotations, key)
+	if len(annotations) == 0 {
+		annotations = nil
+	}
+	object.SetAnnotations(annotations)
 }
 
 func hashTree(sum io.Writer, p *project.Project, root string) error {

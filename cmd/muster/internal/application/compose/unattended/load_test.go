@@ -155,3 +155,22 @@ func TestVariablesStandForDotEnv(t *testing.T) {
 		}
 	}
 }
+
+// If the digest differed, a rollback to v0.5.0 would deploy the project, and run its task again.
+func TestDigestEqualsThatOfVersion5(t *testing.T) {
+	const compose = `name: stack
+volumes: {data: {}}
+services:
+  web: {image: web, restart: always, ports: ["8080:80"], environment: {PASSWORD: "${PASSWORD}"}}
+  db: {image: db, restart: always, volumes: ["data:/data"]}
+  migrate: {image: db, restart: "no", volumes: ["data:/data"]}
+`
+	p, err := load(t, files{"compose.yaml": compose}, map[string]string{"PASSWORD": "x"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "13d2b42291ec8882e349f4dd7007870170b994ac30bc262c0f37c51e608df527"
+	if p.Digest != want {
+		t.Errorf("got the digest %s, want %s", p.Digest, want)
+	}
+}

@@ -113,6 +113,7 @@ func (s *Source) Read(revision *Revision, failure *gitstatus.Failure, now time.T
 	s.stopReading()
 	if failure == nil {
 		r.last.commit = revision.Commit.ID
+		s.inheritDigests(revision, r.last)
 		s.adopt(revision, now)
 	}
 	switch {

@@ -17,6 +17,8 @@ type Source struct {
 	input   Input
 	targets map[string]*target
 	remote  remote
+	// inherited is empty unless the version of Muster has changed since the last read.
+	inherited inheritance
 	// revision is nil until a commit has been read.
 	revision *Revision
 	// successes counts deployments. Each may have provided what another target lacked, or adopted its objects.
@@ -83,6 +85,7 @@ func (s *Source) Configure(input Input, now time.Time) {
 	before := s.input
 	s.input = input
 	if before.Key == "" {
+		s.inheritInput()
 		s.afterCrash(now)
 	}
 	if input.Key != before.Key || input.Requests.ID != before.Requests.ID || input.Requests.Suspended != before.Requests.Suspended {

@@ -98,6 +98,9 @@ func (r *runner) serve(ctx context.Context) error {
 		}
 		crashed := first && status.Runner == r.Pod
 		source := plan.New(status, crashed, time.Now())
+		if status.Version != r.Version {
+			source.Inherit(status)
+		}
 		err = newSession(r, source).run(ctx)
 		if !errors.Is(err, errOverwritten) {
 			return err

@@ -274,3 +274,44 @@ func TestUpgradeReplacesPod(t *testing.T) {
 		}
 	})
 }
+
+// upgrade replaces the runner with another version, and calls meanwhile while no runner runs.
+func (w *world) upgrade(meanwhile func()) {
+	w.process.stop()
+	w.deletePod(w.process.pod)
+	set(w, &w.version, "new")
+	set(w, &w.serverVersion, "new")
+	meanwhile()
+	w.newPod("upgraded")
+	time.Sleep(time.Minute)
+}
+
+func TestUpgradeDeploysNothing(t *testing.T) {
+	simulate(t, files{"a": "1", "b": "bad"}, func(t *testing.T, w *world) {
+		w.upgrade(func() {})
+		equal(t, "version", w.status().Version, "new")
+		w.crash()
+		w.sync()
+		w.expect("a", gitstatus.Deployed, "1", 1)
+		w.expect("b", gitstatus.RolledBack, "bad", 1)
+
+		w.push(files{"a": "2", "b": "2"})
+		w.sync()
+		w.push(files{"a": "2", "b": "bad"})
+		w.sync()
+		w.expect("a", gitstatus.Deployed, "2", 2)
+		w.expect("b", gitstatus.RolledBack, "2", 2)
+	})
+}
+
+func TestUpgradeHidesNoChange(t *testing.T) {
+	simulate(t, files{"a": "1"}, func(_ *testing.T, w *world) {
+		w.upgrade(func() { w.push(files{"a": "2"}) })
+		w.expect("a", gitstatus.Deployed, "2", 2)
+	})
+	// A request can come with new variables, which only the digest shows.
+	simulate(t, files{"a": "1"}, func(_ *testing.T, w *world) {
+		w.upgrade(func() { w.request() })
+		w.expect("a", gitstatus.Deployed, "1", 2)
+	})
+}

@@ -47,6 +47,8 @@ type world struct {
 	readTime           time.Duration
 	readFailure        *gitstatus.Failure
 	serverVersion      string
+	// version is that of the runners that start next. Each version computes other digests.
+	version string
 }
 
 // simulate runs a test in virtual time, with a running source.
@@ -116,6 +118,7 @@ func (w *world) deletePod(name string) {
 func (w *world) start(pod string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cfg := runner.Config{Client: w.cluster.Client(w.t), Namespace: source, Name: source, Pod: pod, Repository: w, Logger: slog.New(slog.DiscardHandler)}
+	cfg.Version = get(w, &w.version)
 	cfg.ServerVersion = func(context.Context) (string, error) { return get(w, &w.serverVersion), nil }
 	var running sync.WaitGroup
 	running.Go(func() { _ = runner.Run(ctx, cfg) }) // A killed runner returns its client's error.
@@ -224,7 +227,7 @@ type snapshot struct {
 func (s *snapshot) Revision() *plan.Revision {
 	revision := &plan.Revision{Commit: gitstatus.Commit{ID: s.id}, Targets: map[string]plan.Rendered{}}
 	for path, content := range s.files {
-		rendered := plan.Rendered{Digest: content, Location: plan.Location{Inventory: path}}
+		rendered := plan.Rendered{Digest: content + get(s.world, &s.version), Location: plan.Location{Inventory: path}}
 		word, argument, _ := strings.Cut(content, " ")
 		switch word {
 		case "broken":
