@@ -61,7 +61,11 @@ func TestStatusPrefersAServerWithQuorum(t *testing.T) {
 	first.Wait(t, statusLine+"muster", "No pod can start")
 	first.Wait(t, "muster status || true", "Server server1 is unreachable")
 	for range 6 {
-		first.Must(t, "muster status || true", "Server server1 is unreachable")
+		// After an election, the new leader grants server1 another grace period. Only server1 would report anything else.
+		out := first.Must(t, "muster status || true")
+		if !strings.Contains(out, "Server server1 is unreachable") && !strings.Contains(out, "No problems found") {
+			t.Errorf("the status is not that of a server with a quorum:\n%s", out)
+		}
 	}
 }
 

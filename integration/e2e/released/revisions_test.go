@@ -98,9 +98,10 @@ func updateWithOlderClient(c *applicationCluster, old string, a application, dep
 
 func removeWithOlderClient(c *applicationCluster, old string, a *applications) {
 	down := " compose -f " + a.project.file() + " down"
-	for _, flags := range []string{"", " --volumes --yes"} {
+	for i, flags := range []string{"", " --volumes --yes"} {
 		a.up(harness.Muster(), "6")
-		c.expectHistory(a.project, 3, "")
+		// After down, the services no longer keep the pod templates of v0.5.0, so they are a new revision.
+		c.expectHistory(a.project, 3+i, "")
 		c.rememberPods()
 		c.run(old + down + flags)
 		c.expectRestarts(a.project.services()...)
