@@ -61,10 +61,10 @@ func TestStatusPrefersAServerWithQuorum(t *testing.T) {
 	first.Wait(t, statusLine+"muster", "No pod can start")
 	first.Wait(t, "muster status || true", "Server server1 is unreachable")
 	for range 6 {
-		// After an election, the new leader grants server1 another grace period. Only server1 would report anything else.
+		// After an election, the new leader cannot tell yet whether server1 is only restarting.
 		out := first.Must(t, "muster status || true")
-		if !strings.Contains(out, "Server server1 is unreachable") && !strings.Contains(out, "No problems found") {
-			t.Errorf("the status is not that of a server with a quorum:\n%s", out)
+		if !strings.Contains(out, "Server server1 is unreachable") && !strings.Contains(out, "Server server1 has no contact with the leader") {
+			t.Errorf("the status does not report server1:\n%s", out)
 		}
 	}
 }

@@ -105,6 +105,37 @@ func TestControlPlane(t *testing.T) {
 	}
 }
 
+func TestServerInItsGracePeriodIsNotReportedAsHealthy(t *testing.T) {
+	const (
+		leader   = `{"id": "a", "voter": true, "leader": true, "state": "MEMBER_STATE_HEALTHY"}`
+		follower = `{"id": "a", "voter": true, "state": "MEMBER_STATE_HEALTHY"}`
+		second   = `{"id": "b", "voter": true, "state": "MEMBER_STATE_HEALTHY"}`
+		healthy  = `{"id": "c", "voter": true, "state": "MEMBER_STATE_HEALTHY"}`
+		silent   = `{"id": "c", "voter": true, "state": "MEMBER_STATE_UNREACHABLE", "lastContact": "3s"}`
+		gap      = "Server c has no contact with the leader, and may be restarting."
+	)
+	for name, c := range map[string]struct{ first, third, want string }{
+		"healthy":            {leader, healthy, ""},
+		"during an election": {follower, silent, gap},
+		"after an election":  {leader, silent, gap},
+	} {
+		t.Run(name, func(t *testing.T) {
+			state := &viewv1.GetControlPlaneResponse{}
+			members := c.first + "," + second + "," + c.third
+			if err := protojson.Unmarshal([]byte(`{"raft": {"members": [`+members+`]}}`), state); err != nil {
+				t.Fatal(err)
+			}
+			report := new(diagnosis.Finder).Report(parse(t), state, now)
+			if got := strings.Join(report.Incomplete, " "); got != c.want {
+				t.Errorf("the gaps are %q, want %q", got, c.want)
+			}
+			if got, want := report.Unsure("ServerUnreachable"), c.want != ""; got != want {
+				t.Errorf("an alert would stay open: %t, want %t", got, want)
+			}
+		})
+	}
+}
+
 func TestNodeWithoutPodCIDR(t *testing.T) {
 	source := parse(t, node("n1", `{type: Ready, status: "False", reason: NetworkNotReady, lastTransitionTime: @5m}`))
 	if next := new(diagnosis.Finder).Find(source, nil, now).GetProblems()[0].GetNextStep(); !strings.Contains(next, "no pod CIDR") {

@@ -85,10 +85,18 @@ func (s *serverRules) servers(self string, members []*clusterv1.Member) {
 	})
 	for _, m := range members {
 		// Only a leader knows for how long a member has been unreachable.
-		if !electing || m.GetState() != clusterv1.MemberState_MEMBER_STATE_UNREACHABLE {
-			s.member(m, up, voters)
+		if electing && m.GetState() == clusterv1.MemberState_MEMBER_STATE_UNREACHABLE {
+			s.undecided(m)
+			continue
 		}
+		s.member(m, up, voters)
 	}
+}
+
+// undecided records that a member's failure may be too short to be a problem. Each election restarts the grace period,
+// so the member may also have failed long ago.
+func (s *serverRules) undecided(m *clusterv1.Member) {
+	s.gaps.Miss("Server "+m.GetId()+" has no contact with the leader, and may be restarting.", finding.ServerUnreachable)
 }
 
 // lastContact returns when a member last had contact with the leader, or zero if that is unknown.
@@ -123,7 +131,11 @@ func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
 		}
 	case clusterv1.MemberState_MEMBER_STATE_UNREACHABLE, clusterv1.MemberState_MEMBER_STATE_LEADERLESS:
 		starting := voters == 1 && m.GetVoter() && m.GetState() == clusterv1.MemberState_MEMBER_STATE_LEADERLESS && p.since.IsZero()
-		if starting || !s.past(p.since, restartGrace) { // The only server elects itself after each start.
+		if starting { // The only server elects itself after each start.
+			return
+		}
+		if !s.past(p.since, restartGrace) {
+			s.undecided(m)
 			return
 		}
 		p.cause = finding.ServerUnreachable
