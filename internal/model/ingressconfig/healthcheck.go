@@ -74,12 +74,29 @@ func readTime(to *time.Duration, text string, lo, hi time.Duration) bool {
 // CheckOf returns the health check that a Service configures for a port, or nil. After an error the caller
 // should serve the port without a check, because a health check does not restrict access.
 func CheckOf(service *corev1.Service, port corev1.ServicePort) (*Check, error) {
+	return ReadChecks(service).Of(port)
+}
+
+// Checks are the health checks of a Service's ports.
+type Checks struct {
+	config *checkConfig
+	err    error
+}
+
+// ReadChecks parses a Service's annotations once, for a caller that needs the checks of many backends.
+func ReadChecks(service *corev1.Service) Checks {
 	c, err := readCheck(service)
 	if err != nil {
-		return nil, fmt.Errorf("health checks are disabled for Service %s/%s: %w", service.Namespace, service.Name, err)
+		return Checks{err: fmt.Errorf("health checks are disabled for Service %s/%s: %w", service.Namespace, service.Name, err)}
 	}
+	return Checks{config: c}
+}
+
+// Of is CheckOf for one of the Service's ports. The caller must not modify the result.
+func (all Checks) Of(port corev1.ServicePort) (*Check, error) {
+	c := all.config
 	if c == nil || c.ports != nil && !slices.ContainsFunc(c.ports, func(name string) bool { return isPort(port, name) }) {
-		return nil, nil
+		return nil, all.err
 	}
 	return &c.Check, nil
 }

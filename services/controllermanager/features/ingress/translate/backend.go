@@ -11,12 +11,31 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 )
+
+// serviceSettings is what a Service's annotations configure.
+type serviceSettings struct {
+	// guard is the annotation by which another controller would protect the Service, or "".
+	guard  string
+	checks ingressconfig.Checks
+}
+
+// settingsOf parses each Service once, because thousands of paths can share a Service with thousands of annotations.
+func (h *host) settingsOf(service *corev1.Service) serviceSettings {
+	key := types.NamespacedName{Namespace: service.Namespace, Name: service.Name}
+	settings, parsed := h.services[key]
+	if !parsed {
+		settings = serviceSettings{guard: annotations.ServiceGuard(service), checks: ingressconfig.ReadChecks(service)}
+		h.services[key] = settings
+	}
+	return settings
+}
 
 // backend returns the backend of an entry, configured by s. An unresolved backend returns 503.
 func (h *host) backend(e *entry, s *annotations.Settings, secure bool) ingressconfig.Backend {
@@ -26,7 +45,7 @@ func (h *host) backend(e *entry, s *annotations.Settings, secure bool) ingressco
 		return ingressconfig.Backend{Weight: 1, Status: http.StatusServiceUnavailable, Problem: b.Problem}
 	}
 	var err error
-	if b.Check, err = ingressconfig.CheckOf(service, port); err != nil {
+	if b.Check, err = h.settingsOf(service).checks.Of(port); err != nil {
 		h.warn(e.member, "InvalidHealthCheck", "%v", err)
 	}
 	if b.Check != nil && b.Address != "" && externalName(service) == "" {
@@ -87,7 +106,7 @@ func (h *host) locate(b *ingressconfig.Backend, e *entry, clusterIP bool) (*core
 	if service == nil {
 		return fail(h.warnMissing, "the Service %q does not exist", named.Name)
 	}
-	if why := ForeignGuard(ingressclass.Of(e.Ingress), service); why != "" {
+	if why := foreignGuard(ingressclass.Of(e.Ingress), service.Name, h.settingsOf(service).guard); why != "" {
 		return fail(h.warn, "%s", why)
 	}
 	port, found := routecheck.ServicePort(service, named.Port, e.Route.Nginx)
@@ -107,8 +126,12 @@ func (h *host) locate(b *ingressconfig.Backend, e *entry, clusterIP bool) (*core
 // ForeignGuard says why an Ingress must not serve a Service that another controller would protect,
 // or returns "". An Ingress that names one of Muster's classes never relied on that controller.
 func ForeignGuard(class string, service *corev1.Service) string {
-	if key := annotations.ServiceGuard(service); key != "" && class != ingressclass.Muster && class != ingressclass.Nginx {
-		return fmt.Sprintf("the Service %q is protected by %s, which Muster does not support: remove the annotation, or set ingressClassName to %s", service.Name, key, ingressclass.Muster)
+	return foreignGuard(class, service.Name, annotations.ServiceGuard(service))
+}
+
+func foreignGuard(class, service, key string) string {
+	if key != "" && class != ingressclass.Muster && class != ingressclass.Nginx {
+		return fmt.Sprintf("the Service %q is protected by %s, which Muster does not support: remove the annotation, or set ingressClassName to %s", service, key, ingressclass.Muster)
 	}
 	return ""
 }

@@ -13,6 +13,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
@@ -58,6 +59,7 @@ type host struct {
 	regex    map[string]bool // the namespaces that have regular expressions among its paths
 	findings []Finding
 	reported map[Finding]bool
+	services map[types.NamespacedName]serviceSettings
 	// overflowing close the routes of the other Ingresses of their namespaces.
 	overflowing []*networkingv1.Ingress
 }
@@ -65,7 +67,13 @@ type host struct {
 // Host returns the shard of a hostname, or nil if the name has no Ingress. The empty name stands for rules
 // without a host. owner is the owner in the current shard, if there is one.
 func Host(name, owner string, cluster Cluster) (*ingressconfig.Shard, []Finding) {
-	h := &host{name: name, cluster: cluster, regex: map[string]bool{}, reported: map[Finding]bool{}}
+	h := &host{
+		name:     name,
+		cluster:  cluster,
+		regex:    map[string]bool{},
+		reported: map[Finding]bool{},
+		services: map[types.NamespacedName]serviceSettings{},
+	}
 	all := members(name, cluster)
 	if len(all) == 0 {
 		return nil, nil

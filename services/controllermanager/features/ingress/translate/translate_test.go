@@ -63,6 +63,45 @@ func TestWhatRoutesShareIsNotWrittenOutForEach(t *testing.T) {
 	}
 }
 
+func TestServiceAnnotationsAreParsedOnceForAllPaths(t *testing.T) {
+	const annotationCount, pathCount = 2000, 500
+	annotations := []string{`"` + ingressconfig.CheckPrefix + `path": "/healthz"`}
+	for i := range annotationCount {
+		annotations = append(annotations, fmt.Sprintf(`"example.com/%d": ""`, i))
+	}
+	paths := make([]string, pathCount)
+	for i := range paths {
+		paths[i] = fmt.Sprintf(`{"path": "/%d", "backend": {"service": {"name": "web", "port": {"number": 80}}}}`, i)
+	}
+	c := offline.New()
+	for _, manifest := range []string{
+		`{"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "annotations": {` + strings.Join(annotations, ",") + `}},
+			"spec": {"ports": [{"port": 80}]}}`,
+		`{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": "a"},
+			"spec": {"rules": [{"host": "a.test", "http": {"paths": [` + strings.Join(paths, ",") + `]}}]}}`,
+	} {
+		if _, err := c.Add([]byte(manifest), "default"); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	shard, _ := translate.Host("a.test", "", c)
+	runtime.ReadMemStats(&after)
+
+	// Sorting the annotations' keys for each path would allocate at least this much.
+	const quadratic = annotationCount * pathCount * 16
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated >= quadratic {
+		t.Errorf("the translation allocated %d bytes, want less than %d", allocated, quadratic)
+	}
+	for _, route := range shard.VirtualHosts[0].Routes[:pathCount] {
+		if check := route.Backends[0].Check; check == nil || check.Path != "/healthz" {
+			t.Fatalf("a route has the health check %+v, want one of /healthz", check)
+		}
+	}
+}
+
 func TestWhatOneIngressCostsIsBounded(t *testing.T) {
 	for _, test := range []struct {
 		hosts, bytes, shards int
