@@ -75,6 +75,7 @@ forEachUser(() => {
     expectedErrors.push(/status of 404.*\/secrets\/registry-logins/)
     kubectl(['create', 'deployment', 'web', '-n', namespace, `--image=${image}`, '--', 'sleep', '9999'])
     await expect.poll(podStates(namespace)).toMatch(/ErrImagePull|ImagePullBackOff/)
+    await page.reload() // The editor logged in before it had a role in any namespace.
     await link(page, 'Registry logins').click()
     await button(page, 'Add a login').click()
     await save(page, { Registry: registry, ...login, 'Password or token': 'wrong' })
