@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process'
 import { expect, kubectl, test } from './fixtures'
 
 const sites = [
-  { name: 'all', failEvery: 1, status: /^\d+% errors$/, tone: /bad/ },
-  { name: 'half', failEvery: 2, status: /^[45]\d% errors$/, tone: /warn|bad/ },
+  { name: 'all', failEvery: 1, status: /^\d+% errors$/, tone: /\bbad\b/ },
+  { name: 'half', failEvery: 2, status: /^[45]\d% errors$/, tone: /\b(warn|bad)\b/ },
   { name: 'few', failEvery: 12, status: /^\d% errors$/, tone: /warn/ },
   { name: 'none', failEvery: 0, status: /^Ready$/, tone: /good/ },
 ]
@@ -40,8 +40,8 @@ test('pages, lists and muster status agree about ready pods whose requests fail'
   const badge = page.locator('.page-header .status')
   for (const { name, status, tone } of sites) {
     await page.goto(`/applications/deployments.apps/${namespace}/${name}`)
+    await expect(badge).toHaveText(status, { timeout: 120_000 })
     await expect(badge).toHaveClass(tone, { timeout: 120_000 })
-    await expect(badge).toHaveText(status)
     const errors = page.locator('.chart-legend', { hasText: '5xx' }).locator('strong')
     await expect(errors).toHaveText(name === 'none' ? '0/s' : /[1-9]/)
   }
