@@ -39,8 +39,6 @@ type checkConfig struct {
 var (
 	checkPath = regexp.MustCompile(`^/([\w.~!$&'()*+,;=:@/?-]|%[\da-fA-F]{2})*$`)
 	checkHost = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*(:\d{1,5})?$`)
-	// checkKeyPattern matches the annotations that are evidently meant for a health check, including typos.
-	checkKeyPattern = regexp.MustCompile(`(?i)^muster\.io/.*(health|check)`)
 )
 
 // checkSettings holds the parser and the expected format of each annotation, by its name after CheckPrefix.
@@ -105,11 +103,24 @@ func isPort(p corev1.ServicePort, name string) bool {
 	return name == p.Name || name == strconv.Itoa(int(p.Port))
 }
 
-func readCheck(service *corev1.Service) (c *checkConfig, err error) {
-	for _, key := range slices.Sorted(maps.Keys(service.Annotations)) {
-		if !checkKeyPattern.MatchString(key) {
+// checkKeys returns the sorted annotations that are evidently meant for a health check, including typos. Each host of an
+// Ingress reads the annotations of its Services, so the other keys must cost little.
+func checkKeys(annotations map[string]string) (keys []string) {
+	const domain = "muster.io/"
+	for key := range annotations {
+		if len(key) < len(domain) || !strings.EqualFold(key[:len(domain)], domain) {
 			continue
 		}
+		if name := strings.ToLower(key); strings.Contains(name, "health") || strings.Contains(name, "check") {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+func readCheck(service *corev1.Service) (c *checkConfig, err error) {
+	for _, key := range checkKeys(service.Annotations) {
 		c = cmp.Or(c, &checkConfig{Check: Check{Interval: 5 * time.Second}})
 		setting, known := checkSettings[strings.TrimPrefix(key, CheckPrefix)]
 		if !known {

@@ -2,7 +2,6 @@ package annotations
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -86,17 +85,37 @@ func (s *Settings) foreign(key string) {
 	s.unknown(key, "is for another ingress controller: "+advice)
 }
 
-// serviceGuards matches the annotations with which other controllers restrict access to a Service.
+// serviceGuards returns the sorted annotations with which other controllers restrict access to a Service.
 // GKE's BackendConfig holds the settings of Identity-Aware Proxy and Cloud Armor.
-var serviceGuards = anyOf(`^(%s)$`, `konghq\.com/plugins (beta\.)?cloud\.google\.com/backend-config alb\.ingress\.kubernetes\.io/auth-type
-	(haproxy\.(org|com)|ingress\.kubernetes\.io)/(auth-type|(white|black|allow-|deny-)list|backend-config-snippet|route-acl)
-	(haproxy-ingress\.github\.io|ingress\.kubernetes\.io)/(auth-(secret|url)|oauth|waf|(white|allow|deny)list-source-range|config-backend)
-	traefik\.ingress\.kubernetes\.io/service\.middlewares`)
+var serviceGuards = sync.OnceValue(func() (keys []string) {
+	const (
+		haproxy        = "auth-type whitelist blacklist allow-list deny-list backend-config-snippet route-acl"
+		haproxyIngress = "auth-secret auth-url oauth waf whitelist-source-range allowlist-source-range denylist-source-range config-backend"
+	)
+	for domain, names := range map[string]string{
+		"alb.ingress.kubernetes.io":     "auth-type",
+		"beta.cloud.google.com":         "backend-config",
+		"cloud.google.com":              "backend-config",
+		"haproxy-ingress.github.io":     haproxyIngress,
+		"haproxy.com":                   haproxy,
+		"haproxy.org":                   haproxy,
+		"ingress.kubernetes.io":         haproxy + " " + haproxyIngress,
+		"konghq.com":                    "plugins",
+		"traefik.ingress.kubernetes.io": "service.middlewares",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			keys = append(keys, domain+"/"+name)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+})
 
-// ServiceGuard returns an annotation with which another controller would protect a Service, or "".
+// ServiceGuard returns an annotation with which another controller would protect a Service, or "". Each host of an
+// Ingress calls it, so its cost must not depend on the number of annotations.
 func ServiceGuard(service *corev1.Service) string {
-	for _, key := range slices.Sorted(maps.Keys(service.Annotations)) {
-		if serviceGuards().MatchString(key) && !unrestricted().MatchString(key+"="+service.Annotations[key]) {
+	for _, key := range serviceGuards() {
+		if value, set := service.Annotations[key]; set && !unrestricted().MatchString(key+"="+value) {
 			return key
 		}
 	}

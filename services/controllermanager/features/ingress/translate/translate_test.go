@@ -63,8 +63,8 @@ func TestWhatRoutesShareIsNotWrittenOutForEach(t *testing.T) {
 	}
 }
 
-func TestServiceAnnotationsAreParsedOnceForAllPaths(t *testing.T) {
-	const annotationCount, pathCount = 2000, 500
+func TestAnnotationsOfAServiceAreNotSortedForEachRoute(t *testing.T) {
+	const annotationCount, hostCount, pathCount = 10_000, 100, 2
 	annotations := []string{`"` + ingressconfig.CheckPrefix + `path": "/healthz"`}
 	for i := range annotationCount {
 		annotations = append(annotations, fmt.Sprintf(`"example.com/%d": ""`, i))
@@ -73,12 +73,16 @@ func TestServiceAnnotationsAreParsedOnceForAllPaths(t *testing.T) {
 	for i := range paths {
 		paths[i] = fmt.Sprintf(`{"path": "/%d", "backend": {"service": {"name": "web", "port": {"number": 80}}}}`, i)
 	}
+	rules := make([]string, hostCount)
+	for i := range rules {
+		rules[i] = fmt.Sprintf(`{"host": "h%d.test", "http": {"paths": [%s]}}`, i, strings.Join(paths, ","))
+	}
 	c := offline.New()
 	for _, manifest := range []string{
 		`{"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "annotations": {` + strings.Join(annotations, ",") + `}},
 			"spec": {"ports": [{"port": 80}]}}`,
 		`{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": "a"},
-			"spec": {"rules": [{"host": "a.test", "http": {"paths": [` + strings.Join(paths, ",") + `]}}]}}`,
+			"spec": {"rules": [` + strings.Join(rules, ",") + `]}}`,
 	} {
 		if _, err := c.Add([]byte(manifest), "default"); err != nil {
 			t.Fatal(err)
@@ -87,15 +91,15 @@ func TestServiceAnnotationsAreParsedOnceForAllPaths(t *testing.T) {
 
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	shard, _ := translate.Host("a.test", "", c)
+	shards, _ := c.Translate()
 	runtime.ReadMemStats(&after)
 
-	// Sorting the annotations' keys for each path would allocate at least this much.
-	const quadratic = annotationCount * pathCount * 16
+	// Sorting the annotations' keys once for each host would allocate at least this much.
+	const quadratic = annotationCount * hostCount * 16
 	if allocated := after.TotalAlloc - before.TotalAlloc; allocated >= quadratic {
 		t.Errorf("the translation allocated %d bytes, want less than %d", allocated, quadratic)
 	}
-	for _, route := range shard.VirtualHosts[0].Routes[:pathCount] {
+	for _, route := range shards["h0.test"].VirtualHosts[0].Routes[:pathCount] {
 		if check := route.Backends[0].Check; check == nil || check.Path != "/healthz" {
 			t.Fatalf("a route has the health check %+v, want one of /healthz", check)
 		}
