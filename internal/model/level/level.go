@@ -5,7 +5,7 @@ package level
 // The range of levels. A member that reports no level has the first.
 const (
 	First = 1
-	Max   = 6
+	Max   = 7
 )
 
 // The features of level 2.
@@ -78,6 +78,17 @@ const (
 	Operations = 6
 )
 
+// The features of level 7.
+const (
+	// NetworkSettings are the overlay and the trusted networks, which an older server would reject and an older agent would ignore.
+	NetworkSettings = 7
+	// NamespaceBoundary keeps a namespace's users from nodes, and from other namespaces' backends and images. The cluster
+	// records what is in use before it reaches this level.
+	NamespaceBoundary = 7
+	// Revocations are recorded at the backup destination, which an older server would not keep current.
+	Revocations = 7
+)
+
 // Feature is an entry of the manual's table.
 type Feature struct {
 	Level uint32
@@ -87,7 +98,7 @@ type Feature struct {
 
 // Releases returns the first release that supports each level.
 func Releases() map[uint32]string {
-	return map[uint32]string{1: "v0.1.0", 2: "v0.2.0", 3: "v0.3.0", 4: "v0.4.0", 5: "v0.5.0", 6: "v0.6.0"}
+	return map[uint32]string{1: "v0.1.0", 2: "v0.2.0", 3: "v0.3.0", 4: "v0.4.0", 5: "v0.5.0", 6: "v0.6.0", 7: "v0.7.0"}
 }
 
 // Features returns what users notice of each level. Each kind's own API fields are in registry.Kind.ValidateLevel.
@@ -131,5 +142,8 @@ func Features() []Feature {
 		{Operations, "the collection of [unused images](images.md)"},
 		{Operations, "[invitations](access-control.md#invitations-and-passwords)"},
 		{Operations, "[incidents](alerts.md#incidents) in `muster status`"},
+		{NetworkSettings, "The settings `overlay` and `trusted-networks`, and [WireGuard as the default](../how-to/encrypt-pod-network.md)"},
+		{NamespaceBoundary, "the [limits of a namespace's users](access-control.md)"},
+		{Revocations, "[revocations that outlast a restore](backups.md)"},
 	}
 }
