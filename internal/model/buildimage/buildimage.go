@@ -1,5 +1,5 @@
 // Package buildimage names the images that `muster compose` builds. Each build has a generated tag, which only saves a
-// repeated upload: pods name the image's digest.
+// repeated upload: pods name the image's digest. Such an image belongs to the namespace in its name.
 package buildimage
 
 import "strings"
@@ -14,4 +14,21 @@ const idLength = 64
 func IsTag(repository, tag string) bool {
 	isID := len(tag) == idLength && strings.Trim(tag, "0123456789abcdef") == ""
 	return isID && strings.HasPrefix(repository, Registry+"/")
+}
+
+// Owner returns the namespace that an image or a repository belongs to. The images under muster.internal/NAMESPACE/ are
+// private: they have a project's code and mounted directories. Every other image is shared by the cluster.
+//
+// Each spelling of the host counts, in any case and with a port or a trailing dot. The rest of the reference is not validated.
+func Owner(reference string) (namespace string, private bool) {
+	host, path, _ := strings.Cut(reference, "/")
+	host, _, _ = strings.Cut(host, ":")
+	if !strings.EqualFold(strings.TrimRight(host, "."), Registry) {
+		return "", false
+	}
+	namespace, _, private = strings.Cut(path, "/")
+	if !private {
+		return "", false
+	}
+	return namespace, true
 }
