@@ -1,12 +1,14 @@
 package apiserver
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"path/filepath"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/settings"
+	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/version"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
@@ -19,6 +21,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/conversion"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/defaults"
 	"github.com/musterhq/muster/services/apiserver/internal/fieldmanager"
+	"github.com/musterhq/muster/services/apiserver/internal/migrate"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -39,12 +42,19 @@ func (s *Server) openReplica() (err error) {
 		ServerTLS: peers, ClientTLS: peers, Bootstrap: s.config.Bootstrap, InMemory: s.config.InMemory,
 		NonVoter: s.config.NonVoter, Epoch: s.config.Epoch, KeyFiles: s.config.KeyFiles,
 		Store: state.NewWithLimits(limits), Version: version.Version, Announced: cluster.AnnouncedLevel, Logger: s.config.Logger,
+		BeforeRaise: s.migrate,
 		Timing: replica.Timing{
 			SnapshotInterval:  s.config.SnapshotInterval,
 			SnapshotThreshold: s.config.SnapshotEntries, TrailingLogs: s.config.SnapshotEntries,
 		},
 	})
 	return err
+}
+
+// migrate prepares the state for a higher feature level.
+func (s *Server) migrate(ctx context.Context, from, to uint32) error {
+	target := migrate.Cluster{Objects: s.objects, View: s.replica.Store().View(), Logger: s.logger}
+	return migrate.Run(access.AsServer(ctx, s.config.Name, ""), target, from, to)
 }
 
 // wire creates the Kubernetes API on top of the replica, then the features, and then the servers for both.

@@ -4,13 +4,12 @@ package admission
 // NamespaceLifecycle and ResourceQuota are in package objects, because they affect the transaction.
 func plugins(o Options) Plugins {
 	accounts := serviceAccounts{tokenVolume: o.TokenVolume}
-	security := newPodSecurity()
 	return Plugins{
 		{name: "DRAAdminAccess", check: checkAdminAccess},
 		{name: "LimitRanger", admit: defaultLimits, check: checkLimits},
 		{name: "ServiceAccount", admit: accounts.admit, check: accounts.check},
 		{name: "TaintNodesByCondition", admit: taintNewNode},
-		{name: "PodSecurity", templates: true, check: security.check},
+		{name: "PodSecurity", templates: true, check: checkPodSecurity},
 		{name: "Priority", admit: admitPriority},
 		{name: "DefaultTolerationSeconds", admit: o.admitTolerations},
 		{name: "DefaultStorageClass", admit: defaultStorageClass},

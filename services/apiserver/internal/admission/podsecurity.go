@@ -17,17 +17,10 @@ import (
 // maxPodsChecked is how many pods are checked when a namespace's level is raised, as in Kubernetes.
 const maxPodsChecked = 3000
 
-// podSecurity checks pods against the Pod Security Standard in their namespace's labels, with
-// Kubernetes' own checks. These are created when the first namespace needs them.
-type podSecurity struct {
-	evaluator func() (psapolicy.Evaluator, error)
-}
-
-func newPodSecurity() podSecurity {
-	return podSecurity{evaluator: sync.OnceValues(func() (psapolicy.Evaluator, error) {
-		return psapolicy.NewEvaluator(psapolicy.DefaultChecks(), nil)
-	})}
-}
+// securityEvaluator has Kubernetes' own checks of the Pod Security Standards. It is created on first use.
+var securityEvaluator = sync.OnceValues(func() (psapolicy.Evaluator, error) {
+	return psapolicy.NewEvaluator(psapolicy.DefaultChecks(), nil)
+})
 
 // privileged is the policy of a namespace without labels.
 var privileged = psaapi.Policy{
@@ -36,8 +29,8 @@ var privileged = psaapi.Policy{
 	Warn:    psaapi.LevelVersion{Level: psaapi.LevelPrivileged, Version: psaapi.LatestVersion()},
 }
 
-func (s podSecurity) evaluate(level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *corev1.PodSpec) (psapolicy.AggregateCheckResult, error) {
-	evaluator, err := s.evaluator()
+func evaluateSecurity(level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *corev1.PodSpec) (psapolicy.AggregateCheckResult, error) {
+	evaluator, err := securityEvaluator()
 	if err != nil {
 		return psapolicy.AggregateCheckResult{}, fmt.Errorf("create PodSecurity evaluator: %w", err)
 	}
@@ -62,17 +55,18 @@ func policyOf(r *Request) (psaapi.Policy, error) {
 	return policy, nil
 }
 
-func (s podSecurity) check(r *Request) error {
+// checkPodSecurity checks pods against the Pod Security Standard in their namespace's labels.
+func checkPodSecurity(r *Request) error {
 	switch obj := r.Object.(type) {
 	case *corev1.Namespace:
-		return s.checkNamespace(r, obj)
+		return checkSecurityLabels(r, obj)
 	case *corev1.Pod:
-		return s.checkPod(r, obj)
+		return checkSecurityOfPod(r, obj)
 	}
-	return s.checkTemplate(r, r.Kind.Template(r.Object))
+	return checkSecurityOfTemplate(r, r.Kind.Template(r.Object))
 }
 
-func (s podSecurity) checkPod(r *Request, pod *corev1.Pod) error {
+func checkSecurityOfPod(r *Request, pod *corev1.Pod) error {
 	if old, ok := r.Old.(*corev1.Pod); ok && r.Operation == Update && !securityChanges(&pod.Spec, &old.Spec) {
 		return nil
 	}
@@ -81,10 +75,10 @@ func (s podSecurity) checkPod(r *Request, pod *corev1.Pod) error {
 		return err
 	}
 	r.Annotate(psaapi.AuditAnnotationPrefix+psaapi.EnforcedPolicyAnnotationKey, policy.Enforce.String())
-	if err := s.audit(r, policy.Audit, &pod.ObjectMeta, &pod.Spec); err != nil {
+	if err := auditSecurity(r, policy.Audit, &pod.ObjectMeta, &pod.Spec); err != nil {
 		return err
 	}
-	result, err := s.evaluate(policy.Enforce, &pod.ObjectMeta, &pod.Spec)
+	result, err := evaluateSecurity(policy.Enforce, &pod.ObjectMeta, &pod.Spec)
 	if err != nil {
 		return err
 	}
@@ -92,12 +86,12 @@ func (s podSecurity) checkPod(r *Request, pod *corev1.Pod) error {
 		err := fmt.Errorf("violates PodSecurity %q: %s", policy.Enforce.String(), result.ForbiddenDetail())
 		return r.Forbidden(finding.RejectedBy(finding.PodSecurity, finding.Subject{}, err).Wrap(err))
 	}
-	return s.warn(r, policy.Warn, &pod.ObjectMeta, &pod.Spec)
+	return warnOfSecurity(r, policy.Warn, &pod.ObjectMeta, &pod.Spec)
 }
 
-// checkTemplate warns about the pods that a workload will create. They are checked again
+// checkSecurityOfTemplate warns about the pods that a workload will create. They are checked again
 // when they are created.
-func (s podSecurity) checkTemplate(r *Request, template *corev1.PodTemplateSpec) error {
+func checkSecurityOfTemplate(r *Request, template *corev1.PodTemplateSpec) error {
 	if template == nil {
 		return nil
 	}
@@ -105,27 +99,27 @@ func (s podSecurity) checkTemplate(r *Request, template *corev1.PodTemplateSpec)
 	if err != nil || policy.FullyPrivileged() {
 		return err
 	}
-	if err := s.audit(r, policy.Audit, &template.ObjectMeta, &template.Spec); err != nil {
+	if err := auditSecurity(r, policy.Audit, &template.ObjectMeta, &template.Spec); err != nil {
 		return err
 	}
-	return s.warn(r, policy.Warn, &template.ObjectMeta, &template.Spec)
+	return warnOfSecurity(r, policy.Warn, &template.ObjectMeta, &template.Spec)
 }
 
-func (s podSecurity) warn(r *Request, level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *corev1.PodSpec) error {
-	return s.report(r.Warn, level, meta, spec)
+func warnOfSecurity(r *Request, level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *corev1.PodSpec) error {
+	return reportSecurity(r.Warn, level, meta, spec)
 }
 
-func (s podSecurity) audit(r *Request, level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *corev1.PodSpec) error {
+func auditSecurity(r *Request, level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *corev1.PodSpec) error {
 	annotate := func(text string) { r.Annotate(psaapi.AuditAnnotationPrefix+psaapi.AuditViolationsAnnotationKey, text) }
-	return s.report(annotate, level, meta, spec)
+	return reportSecurity(annotate, level, meta, spec)
 }
 
-// report describes the violations of a level that is not enforced.
-func (s podSecurity) report(to func(string), level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *corev1.PodSpec) error {
+// reportSecurity describes the violations of a level that is not enforced.
+func reportSecurity(to func(string), level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *corev1.PodSpec) error {
 	if level.Level == psaapi.LevelPrivileged {
 		return nil
 	}
-	result, err := s.evaluate(level, meta, spec)
+	result, err := evaluateSecurity(level, meta, spec)
 	if err == nil && !result.Allowed {
 		to(fmt.Sprintf("would violate PodSecurity %q: %s", level.String(), result.ForbiddenDetail()))
 	}
@@ -152,9 +146,9 @@ func securityChanges(spec, old *corev1.PodSpec) bool {
 	})
 }
 
-// checkNamespace rejects invalid labels. If a stricter level is set, it warns about existing pods that
+// checkSecurityLabels rejects invalid labels. If a stricter level is set, it warns about existing pods that
 // violate it.
-func (s podSecurity) checkNamespace(r *Request, namespace *corev1.Namespace) error {
+func checkSecurityLabels(r *Request, namespace *corev1.Namespace) error {
 	policy, errs := psaapi.PolicyToEvaluate(namespace.Labels, privileged)
 	before := privileged
 	if old, ok := r.Old.(*corev1.Namespace); ok {
@@ -171,7 +165,7 @@ func (s podSecurity) checkNamespace(r *Request, namespace *corev1.Namespace) err
 	if r.Operation != Update || !raised {
 		return nil
 	}
-	return s.warnOfPods(r, namespace.Name, policy.Enforce)
+	return warnOfPods(r, namespace.Name, policy.Enforce)
 }
 
 // violation is a warning about one or more pods of a namespace.
@@ -180,7 +174,7 @@ type violation struct {
 	pods  int
 }
 
-func (s podSecurity) warnOfPods(r *Request, namespace string, level psaapi.LevelVersion) error {
+func warnOfPods(r *Request, namespace string, level psaapi.LevelVersion) error {
 	pods, err := podsOf(r, namespace)
 	if err != nil {
 		return err
@@ -188,7 +182,7 @@ func (s podSecurity) warnOfPods(r *Request, namespace string, level psaapi.Level
 	checked := pods[:min(len(pods), maxPodsChecked)]
 	found := map[string]violation{}
 	for _, pod := range checked {
-		result, err := s.evaluate(level, &pod.ObjectMeta, &pod.Spec)
+		result, err := evaluateSecurity(level, &pod.ObjectMeta, &pod.Spec)
 		if err != nil {
 			return err
 		}

@@ -57,6 +57,12 @@ func (r *Replica) raiseLevel(ctx context.Context, level uint32) (uint32, error) 
 	case level > supported:
 		return 0, fmt.Errorf("%w: server %s supports feature levels up to %d: upgrade it first, or remove it if it is lost (`muster member remove %s`)", errRejected, by, supported, by)
 	}
+	if err := r.config.BeforeRaise(ctx, present, level); err != nil {
+		if ctx.Err() != nil || !r.IsLeader() {
+			return 0, err // The next attempt continues the work.
+		}
+		return 0, fmt.Errorf("%w: %w", errRejected, err)
+	}
 	if err := r.pending.raise(&storev1.Raise{Level: level, Version: r.config.Version}); err != nil {
 		return 0, err
 	}

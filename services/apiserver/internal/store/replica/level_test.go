@@ -3,9 +3,11 @@ package replica_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -351,4 +353,43 @@ func TestNewClusterHasTheHighestLevelDespiteEarlyWrites(t *testing.T) {
 			t.Fatalf("the new cluster has feature level %d, want %d", level, state.LevelMax)
 		}
 	}
+}
+
+func TestBeforeRaiseRunsOnlyForARaiseThatCanSucceed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls [][2]uint32
+		failure := errors.New("a webhook denied the label")
+		s := &secured{cluster: &cluster{t: t, network: newNetwork()}, authority: newAuthority(t), dirs: map[string]string{}}
+		defer func() { s.stop() }()
+		s.members = append(s.members, s.start("m1", supporting(1), bootstrap))
+		s.members[0].write(t, put("x", "old"))
+		if err := s.members[0].halt(); err != nil {
+			t.Fatal(err)
+		}
+		s.members[0] = s.start("m1", supporting(2), func(c *replica.Config) {
+			c.BeforeRaise = func(ctx context.Context, from, to uint32) error {
+				calls = append(calls, [2]uint32{from, to})
+				s.members[0].write(t, put("x", "migrated"))
+				return failure
+			}
+		})
+		m := s.members[0]
+		if _, err := m.RaiseLevel(t.Context(), 3); err == nil || len(calls) > 0 {
+			t.Errorf("an unsupported level: calls %v, error %v", calls, err)
+		}
+		if _, err := m.RaiseLevel(t.Context(), 0); !errors.Is(err, failure) {
+			t.Errorf("a failed step: %v", err)
+		}
+		s.levels(1, m)
+		failure = nil
+		for range 2 {
+			if _, err := m.RaiseLevel(t.Context(), 0); err != nil {
+				t.Error(err)
+			}
+		}
+		s.levels(2, m)
+		if want := [][2]uint32{{1, 2}, {1, 2}}; !slices.Equal(calls, want) {
+			t.Errorf("calls %v, want %v", calls, want)
+		}
+	})
 }
