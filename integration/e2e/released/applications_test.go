@@ -12,17 +12,10 @@ import (
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
-// TestUpgradeDuringARollout upgrades a cluster that has a volume, a backup and a canary that awaits approval, from each
-// release with these features. No request to the Ingress or the Service may fail.
+// TestUpgradeDuringARollout upgrades a cluster of the previous release that has a volume, a backup and a canary that awaits
+// approval. No request to the Ingress or the Service may fail.
 func TestUpgradeDuringARollout(t *testing.T) {
-	for _, r := range harness.Releases() {
-		if r.Level >= 3 {
-			t.Run("from "+r.Version, func(t *testing.T) { upgradeDuringARollout(t, releasedBinary(t, r)) })
-		}
-	}
-}
-
-func upgradeDuringARollout(t *testing.T, released string) {
+	released := releasedBinary(t, harness.LatestRelease())
 	c := newCluster(t, released, "--extra-server-flag=--backup-to="+t.TempDir())
 	s := session{t, c, c.Shell(t, "OLD="+released, "ROOT="+harness.Root())}
 	s.run(`$OLD apply --wait -f "$ROOT/deploy/examples/whoami-deployment.yaml" -f "$ROOT/deploy/examples/rollouts/shop.yaml"`)

@@ -81,10 +81,6 @@ func (a application) file() string { return a.namespace + ".yaml" }
 
 func (a application) arguments() string { return "application/" + a.name + " -n " + a.namespace }
 
-func (a application) services() []string {
-	return []string{a.namespace + "/" + a.frontend, a.namespace + "/" + a.backend}
-}
-
 // exec returns the command that runs a script in a service.
 func (a application) exec(service, script string) string {
 	return fmt.Sprintf("kubectl exec -n %s deployment/%s -- sh -c '%s'", a.namespace, service, script)

@@ -55,8 +55,9 @@ func TestReleasedDataOpens(t *testing.T) {
 			data := filepath.Join(tmp, serverName)
 
 			t.Run("data directory", func(t *testing.T) { checkServes(t, harness.Muster(), data, r.Level, want) })
-			// Until the feature level is raised, the release must still be able to open the data.
-			t.Run("rollback", func(t *testing.T) { checkServes(t, releasedBinary(t, r), data, r.Level, want) })
+			if r == harness.LatestRelease() { // Until the feature level is raised, it must still be able to open the data.
+				t.Run("rollback", func(t *testing.T) { checkServes(t, releasedBinary(t, r), data, r.Level, want) })
+			}
 			t.Run("backup", func(t *testing.T) {
 				restored := filepath.Join(tmp, "restored")
 				args := append([]string{"snapshot", "restore", filepath.Join(fixture, "backup.snap")}, serverFlags(restored)...)

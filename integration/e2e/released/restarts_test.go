@@ -103,26 +103,15 @@ func (c *applicationCluster) expectOutput(command, want string) {
 	}
 }
 
-func (c *applicationCluster) expectNoRecords() {
-	c.Helper()
-	const list = "kubectl get configmaps,secrets -A -o yaml"
-	stored := c.run(list)
-	for _, text := range []string{record.RecordPrefix, " " + record.RecordedKey + ":"} {
-		if strings.Contains(stored, text) {
-			c.Errorf("%s prints %q before the confirmation", list, text)
-		}
-	}
-}
-
-// expectHistory checks the newest revision, and the notice below the table.
-func (c *applicationCluster) expectHistory(a application, newest int, notice string) {
+// expectHistory checks the newest revision, and that no notice follows the table.
+func (c *applicationCluster) expectHistory(a application, newest int) {
 	c.Helper()
 	out := c.run("muster history " + a.arguments())
-	table, below, _ := strings.Cut(out, "\n\n")
+	table, notice, _ := strings.Cut(out, "\n\n")
 	row := strings.Split(table, "\n")[1]
 	isNewest := strings.HasPrefix(row, fmt.Sprint(newest, " ")) && strings.Contains(row, string(record.Succeeded))
-	if !isNewest || !strings.HasPrefix(below, notice) || (notice == "" && below != "") {
-		c.Errorf("want revision %d of %s to have succeeded, and the notice %q:\n%s", newest, a.name, notice, out)
+	if !isNewest || notice != "" {
+		c.Errorf("want revision %d of %s to have succeeded, without a notice:\n%s", newest, a.name, out)
 	}
 }
 

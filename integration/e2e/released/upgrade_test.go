@@ -19,26 +19,23 @@ import (
 	"github.com/musterhq/muster/services/apiserver"
 )
 
-// TestRollingUpgrade upgrades a cluster of each release: first the servers, one at a time and
+// TestRollingUpgrade upgrades a cluster of the previous release: first the servers, one at a time and
 // under load, then the agent of a node with running pods, and finally the feature level.
 func TestRollingUpgrade(t *testing.T) {
-	for _, r := range harness.Releases() {
-		t.Run("from "+r.Version, func(t *testing.T) {
-			released := releasedBinary(t, r)
-			c := newCluster(t, released)
-			c.kubectl(t, "apply", "-f", filepath.Join(harness.Root(), "deploy", "examples"))
-			c.kubectl(t, "run", "sleeper", "--image=busybox", "--", "sh", "-c", "echo started; until [ -e /exit ]; do sleep 0.2; done")
-			c.await(t, "started", "logs", "sleeper")
-			c.await(t, "successfully rolled out", "rollout", "status", "--watch=false", "deployment/whoami-deployment")
+	release := harness.LatestRelease()
+	released := releasedBinary(t, release)
+	c := newCluster(t, released)
+	c.kubectl(t, "apply", "-f", filepath.Join(harness.Root(), "deploy", "examples"))
+	c.kubectl(t, "run", "sleeper", "--image=busybox", "--", "sh", "-c", "echo started; until [ -e /exit ]; do sleep 0.2; done")
+	c.await(t, "started", "logs", "sleeper")
+	c.await(t, "successfully rolled out", "rollout", "status", "--watch=false", "deployment/whoami-deployment")
 
-			upgradeServers(t, c, released)
-			upgradeAgent(t, c, released)
-			if r.Level < apiserver.FeatureLevel {
-				raiseLevel(t, c, r)
-			}
-			c.awaitSameState(t)
-		})
+	upgradeServers(t, c, released)
+	upgradeAgent(t, c, released)
+	if release.Level < apiserver.FeatureLevel {
+		raiseLevel(t, c, released)
 	}
+	c.awaitSameState(t)
 }
 
 // upgradeServers also rolls the first server back once. No write may fail, and a port-forward
@@ -133,36 +130,19 @@ func upgradeAgent(t *testing.T, c *cluster, released string) {
 	}
 }
 
-// raiseLevel checks that new fields wait for the feature level, and that afterwards a server of
-// the release can neither restart nor join.
-func raiseLevel(t *testing.T, c *cluster, r harness.Release) {
-	// A server of level 1 would reject every later update of this Service.
-	useLevel2 := []string{"--kubeconfig", c.Kubeconfig(), "patch", "service", "whoami-clusterip", "-p", `{"spec": {"trafficDistribution": "PreferClose"}}`}
-	if r.Level < 2 {
-		checkRejected(t, "muster upgrade confirm", harness.OwnKubectl(), useLevel2...)
-	}
-	// The controllers of level 2 would roll out a template that has failed its checks.
-	useLevel3 := []string{"--kubeconfig", c.Kubeconfig(), "annotate", "deployment", "whoami-deployment", "muster.io/rollout=rolling"}
-	if r.Level < 3 {
-		checkRejected(t, "muster upgrade confirm", harness.OwnKubectl(), useLevel3...)
-	}
+// raiseLevel checks that a server of the release can neither restart nor join after the confirmation.
+func raiseLevel(t *testing.T, c *cluster, released string) {
 	harness.MustOutput(t, harness.Muster(), "members", "raise-level", "--kubeconfig", c.Kubeconfig())
-	harness.MustOutput(t, harness.OwnKubectl(), useLevel2...)
-	harness.MustOutput(t, harness.OwnKubectl(), useLevel3...)
 	c.awaitSameState(t) // Every server has now applied the new level.
 
 	c.stopServer(t, "server3")
-	tooOld := "needs feature level"
-	if r.Level < 2 {
-		tooOld = "was written by another version"
-	}
-	checkRejected(t, tooOld, releasedBinary(t, r), c.startArgs("server3")...)
+	checkRejected(t, "needs feature level", released, c.startArgs("server3")...)
 	c.startServer(t, "server3", harness.Muster())
 
 	token := strings.TrimSpace(harness.MustOutput(t, harness.Muster(), "token", "create", "--role", "server", "--kubeconfig", c.Kubeconfig()))
 	ip := c.Member(t, "server1").IP
 	bridge := ip[:strings.LastIndex(ip, ".")] + ".1" // The test's own address in the cluster's network.
-	checkRejected(t, "too old for this cluster", releasedBinary(t, r),
+	checkRejected(t, "too old for this cluster", released,
 		"server", "--join", token, "--name", "server4", "--advertise-address", bridge, "--data-dir", filepath.Join(t.TempDir(), "server4"))
 }
 

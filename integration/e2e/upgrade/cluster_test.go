@@ -15,7 +15,7 @@ import (
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
-var released = harness.ReleaseCommit("v0.1.0")
+var released = harness.LatestRelease().Commit
 
 // cluster is of three servers and two nodes. Its commands are the new program's.
 type cluster struct {
@@ -25,8 +25,7 @@ type cluster struct {
 	crashed atomic.Bool
 }
 
-// newCluster starts the first release as its users did: copied to /usr/bin, with custom units,
-// because it neither reads a configuration file nor notifies systemd.
+// newCluster starts the previous release without its package: copied to /usr/bin, with custom units and no upgrader.
 func newCluster(t *testing.T) *cluster {
 	old := machines.ReleasedBinary(t, released)
 	site, c := machines.New(t), &cluster{t: t}

@@ -45,12 +45,17 @@ const Level5 = "MusterLevel5"
 // level6 is declared by an agent that takes part in the features of feature level 6.
 const level6 = "MusterLevel6"
 
+// level7 is declared by an agent that takes part in the features of feature level 7.
+const level7 = "MusterLevel7"
+
 // Level returns the highest feature level whose features a node's agent supports, or 0 for a kubelet. The agents of
 // levels 1 and 2 declare nothing, and both count as level 2.
 func Level(node *corev1.Node) uint32 {
 	switch declared := node.Status.DeclaredFeatures; {
 	case !version.IsMuster(node.Status.NodeInfo.KubeletVersion):
 		return 0
+	case slices.Contains(declared, level7):
+		return 7
 	case slices.Contains(declared, level6):
 		return 6
 	case slices.Contains(declared, Level5):
@@ -65,7 +70,7 @@ func Level(node *corev1.Node) uint32 {
 
 // Declared returns the features of this version's agent, sorted.
 func Declared() []string {
-	return []string{restartRules, claims, envFiles, PodResize, initResize, DockerCompat, level4, Level5, level6, VolumeData, restartAll, sharedPID}
+	return []string{restartRules, claims, envFiles, PodResize, initResize, DockerCompat, level4, Level5, level6, level7, VolumeData, restartAll, sharedPID}
 }
 
 // Required returns the features that a pod needs in order to start. It returns nil for most pods.

@@ -108,8 +108,11 @@ func (s *versionRules) outdatedNodes(current uint32) {
 		effects = append(effects, "Below feature level 5, a node may start a pod while its predecessor still writes to the same volume.",
 			"Its ingress proxy returns 503 for hostnames with regex redirects, and its pods do not resolve other Compose projects' names.")
 	}
-	if current >= level.Applications {
+	if current >= level.Applications && len(s.nodesBelow(level.Applications)) > 0 {
 		effects = append(effects, "Below feature level 6, a Git runner on the node records no revisions.")
+	}
+	if current >= level.NetworkSettings {
+		effects = append(effects, "Below feature level 7, a node ignores the settings overlay and trusted-networks, and accepts pod traffic from any host.")
 	}
 	if s.namespace != "" && len(dependents) == 0 {
 		return

@@ -41,6 +41,8 @@ func TestOutdatedMembers(t *testing.T) {
 			list{"DEGRADED NodeOutdated nodes/n4 [] | Node n4 runs an older version … Below feature level 5"}},
 		"node of v0.5.0": {6, 6, list{level5},
 			list{"DEGRADED NodeOutdated nodes/n5 [] | Node n5 runs an older version of Muster | Below feature level 6"}},
+		"node of v0.6.0": {7, 7, list{agentNode("n6", "v1.37.0+muster.v6", "", "MusterLevel6")},
+			list{"DEGRADED NodeOutdated nodes/n6 [] | Node n6 runs an older version of Muster | Below feature level 7"}},
 		"v0.5.0, not yet confirmed": {5, 6, list{level5}, nil},
 		"canary and sleep": {3, 4, list{level2, level3, canary, sleepy},
 			list{"DEGRADED NodeOutdated nodes/n2 [Deployment/web StatefulSet/db] … previews and canary weights"}},

@@ -28,6 +28,7 @@ import (
 //	   and the fields that registry.Kind.Level4 removes; the Git commits of transactions' authors
 //	6  data that release v0.5.0 does not support: the records of applications, and the values that
 //	   registry.Kind.ValidateLevel lists for level 5
+//	7  data that release v0.6.0 does not support: see the features of package level
 const LevelMax = level.Max
 
 // Level is the state's feature level. Only a log entry raises it, and it never decreases.
