@@ -190,7 +190,7 @@ lint: setup-go lint-clients ## Lint and type-check every Go, TypeScript and Pyth
 lint-clients: setup-lint grpc-examples
 	@scripts/lint-clients
 
-check-compatibility: setup-go ## Fail if the SDK, protos, commands or flags break programs written for the release
+check-compatibility: setup-go ## Fail if the SDK, protos, commands or flags break a program that follows the release's manual
 	@scripts/check-compatibility
 
 check-size: muster ## Fail if bin/muster exceeds its budget in scripts/budgets.txt

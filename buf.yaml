@@ -5,5 +5,6 @@ modules:
     excludes: [proto/muster/custom]
 lint:
   use: [STANDARD]
+# integration/cmd/compatibility has stricter rules for the services and messages that the manual shows.
 breaking:
-  use: [FILE]
+  use: [WIRE]

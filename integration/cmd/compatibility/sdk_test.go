@@ -4,8 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 )
 
 func writeModule(t *testing.T, packages map[string]string) string {
@@ -27,30 +25,29 @@ func writeModule(t *testing.T, packages map[string]string) string {
 	return dir
 }
 
-func TestCompare(t *testing.T) {
+func TestSDKChanges(t *testing.T) {
 	t.Setenv("GOWORK", "off")
 	const interfaces = "type AnyObject interface{ Name() }; type Object interface{ AnyObject; Marshal() }\n"
 	before := writeModule(t, map[string]string{
 		"sdk":          interfaces + "func Op(Object) {}; func Get[T AnyObject]() {}; func Same[T Object](a T) {}",
+		"sdk/events":   "type Recorder struct{}; func (*Recorder) Event() {}",
 		"sdk/gone":     "",
+		"sdk/unnamed":  "func Unknown() {}",
 		"sdk/internal": "func Private() {}",
-		"proto/v1":     "type PodServiceClient interface{ Get(); List() }",
 	})
 	after := writeModule(t, map[string]string{
-		"sdk":      interfaces + "func Op(AnyObject) {}; func Get[T Object]() {}; func Same[U Object](b U) {}; func New() {}",
-		"proto/v1": "type PodServiceClient interface{ Get(); Watch() }",
+		"sdk":        interfaces + "func Op(AnyObject) {}; func Get[T Object]() {}; func Same[U Object](b U) {}; func New() {}",
+		"sdk/events": "type Recorder struct{}",
 	})
-	got, err := compare(before, after, []string{"./..."})
+	got, err := sdkChanges(before, after, "Call sdk.Get or events.New, or import sdk/gone or sdk/internal.")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{
-		"./proto/v1.PodServiceClient.List: removed",
-		"./sdk.Get: changed from func[T AnyObject]() to func[T Object]()",
-		"./sdk.Op: changed from func(Object) to func(AnyObject)",
-		"package " + modulePath + "/sdk/gone: removed",
-	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("changes (-want +got):\n%s", diff)
-	}
+	expect(t, got,
+		"events.Recorder.Event: removed",
+		"sdk.Get: changed from func[T AnyObject]() to func[T Object]()",
+		"sdk.Op: changed from func(Object) to func(AnyObject)",
+		"sdk/gone: removed",
+	)
+	expect(t, withoutSteps(got, "Replace `Recorder.Event`, `sdk.Get[T]()` and `sdk/gone`.", nil), "sdk.Op: changed from func(Object) to func(AnyObject)")
 }
