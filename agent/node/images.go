@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/musterhq/muster/agent/runtime"
-	"github.com/musterhq/muster/internal/model/filesimage"
+	"github.com/musterhq/muster/internal/model/buildimage"
 )
 
 const (
@@ -48,13 +48,16 @@ func (r *Registrar) reportImages(ctx context.Context) error {
 	return nil
 }
 
-// largestImages lists the images by decreasing size, except those whose digests give access to private files.
+// largestImages lists the images by decreasing size, except the namespaces' private images.
 func (r *Registrar) largestImages(ctx context.Context) ([]corev1.ContainerImage, error) {
 	present, err := r.cfg.Images.Images(ctx)
 	if err != nil {
 		return nil, err
 	}
-	present = slices.DeleteFunc(present, func(image runtime.Image) bool { return filesimage.Is(image.RepoDigest) })
+	present = slices.DeleteFunc(present, func(image runtime.Image) bool {
+		_, private := buildimage.Owner(image.RepoDigest)
+		return private
+	})
 	slices.SortFunc(present, func(a, b runtime.Image) int { return cmp.Compare(a.Ref, b.Ref) })
 	var out []corev1.ContainerImage
 	index := map[string]int{}

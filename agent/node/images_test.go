@@ -33,7 +33,7 @@ func TestImagesAreReported(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		r.images.set(runtime.Image{Ref: "a:1", RepoDigest: "a@1", Size: 1}, runtime.Image{Ref: "b:latest", RepoDigest: "b@1", Size: 2},
 			runtime.Image{Ref: "b:1", RepoDigest: "b@1", Size: 2},
-			runtime.Image{RepoDigest: "muster.internal/shop/files/private@1", Size: 3})
+			runtime.Image{RepoDigest: "muster.internal/shop/files/private@1", Size: 3}, runtime.Image{RepoDigest: "muster.internal/shop/web@1", Size: 4})
 		r.register()
 		r.run()
 		time.Sleep(90 * time.Second)

@@ -6,10 +6,8 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
-	"strings"
 	"time"
 
-	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/timeseries"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
@@ -22,7 +20,6 @@ import (
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
 	"github.com/musterhq/muster/services/apiserver/internal/features/clustersettings"
@@ -163,10 +160,7 @@ func (s *Server) wireImageRegistry() (err error) {
 		Dir: filepath.Join(s.config.DataDir, "images"), Replica: s.replica, Peers: s.cluster.RESTAddresses,
 		Client: &http.Client{Transport: direct}, Logger: s.config.Logger,
 		Name: s.config.Name, Journal: s.features.journal, Floor: s.imagesFloor(),
-		Allowed: func(user access.User, r *http.Request) bool {
-			allowed, _ := s.authorizer.Decide(auth.Request{User: user, Verb: strings.ToLower(r.Method), Path: r.URL.Path})
-			return allowed
-		},
+		Authorizer: s.authorizer,
 	})
 	s.features.backups.UseRegistry(s.features.images)
 	s.features.restores.UseRegistry(s.features.images)

@@ -209,8 +209,10 @@ func (s *imageStore) pull(ctx context.Context, ref string, auth *runtime.Registr
 	ctx = s.context(ctx)
 	var img client.Image
 	err = s.leaser.leased(ctx, func(ctx context.Context) (err error) {
+		resolver := registry.NewResolver(ctx, from, auth)
 		img, err = s.client.Pull(ctx, name,
-			client.WithResolver(registry.NewResolver(ctx, from, auth)),
+			client.WithResolver(resolver),
+			client.WithImageHandler(registry.GuardPrivate(s.client.ContentStore(), resolver, name)),
 			client.WithPullUnpack,
 			client.WithUnpackOpts([]client.UnpackOpt{client.WithUnpackDuplicationSuppressor(&s.layers)}),
 			client.WithPullSnapshotter(s.cfg.Snapshotter),

@@ -19,16 +19,21 @@ func IsTag(repository, tag string) bool {
 // Owner returns the namespace that an image or a repository belongs to. The images under muster.internal/NAMESPACE/ are
 // private: they have a project's code and mounted directories. Every other image is shared by the cluster.
 //
-// Each spelling of the host counts, in any case and with a port or a trailing dot. The rest of the reference is not validated.
+// Each spelling of the host counts, in any case and with a port or a trailing dot. So does HOST/muster.internal/NAMESPACE/,
+// because a server's own address and a mirror serve the same image under that name. The reference is not validated.
 func Owner(reference string) (namespace string, private bool) {
 	host, path, _ := strings.Cut(reference, "/")
-	host, _, _ = strings.Cut(host, ":")
-	if !strings.EqualFold(strings.TrimRight(host, "."), Registry) {
-		return "", false
+	if !isRegistry(host) {
+		host, path, _ = strings.Cut(path, "/")
 	}
-	namespace, _, private = strings.Cut(path, "/")
-	if !private {
+	namespace, _, hasName := strings.Cut(path, "/")
+	if !isRegistry(host) || !hasName {
 		return "", false
 	}
 	return namespace, true
+}
+
+func isRegistry(host string) bool {
+	host, _, _ = strings.Cut(host, ":")
+	return strings.EqualFold(strings.TrimRight(host, "."), Registry)
 }

@@ -17,7 +17,9 @@ func TestOwner(t *testing.T) {
 		"muster.internal/tool:1":                    "",
 		"muster.internal:1":                         "",
 		"muster.internal.example/shop/web":          "",
-		"example.com/muster.internal/shop/web":      "",
+		"10.0.0.1:6443/muster.internal/shop/web":    "shop",
+		"muster.internal/blog/muster.internal/a/b":  "blog",
+		"example.com/a/muster.internal/shop/web":    "",
 		"shop/web":                                  "",
 		"":                                          "",
 	} {

@@ -1,5 +1,5 @@
-// Package filesimage names the images that carry a user's files to the nodes. The files can be secret, and any pod can
-// mount an image whose digest it knows. Such an image therefore has no tag, and no Node lists it.
+// Package filesimage names the images that carry a user's files to the nodes. Such an image has no tag, and is
+// private to its namespace: see buildimage.Owner.
 package filesimage
 
 import "path"

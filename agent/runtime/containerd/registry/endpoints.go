@@ -12,6 +12,8 @@ import (
 
 	"github.com/containerd/containerd/v2/core/remotes/docker"
 	"github.com/containerd/containerd/v2/core/remotes/docker/config"
+
+	"github.com/musterhq/muster/internal/model/buildimage"
 )
 
 const pullCapabilities = docker.HostCapabilityPull | docker.HostCapabilityResolve
@@ -23,7 +25,7 @@ func (p *pull) endpoints(ctx context.Context, registry string) ([]*endpoint, err
 		return nil, err
 	}
 	out := withRole(clusterServer, servers...)
-	if self {
+	if self || registry == buildimage.Registry { // A mirror would learn private names, or return an unrelated image.
 		return out, nil
 	}
 	for _, m := range p.Mirrors {

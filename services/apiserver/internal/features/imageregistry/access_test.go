@@ -2,15 +2,66 @@ package imageregistry_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/internal/security/access"
 )
 
-// tenant may use only the paths below tenantImages.
-var tenant = access.User{Name: "system:serviceaccount:shop:muster-git-shop", Groups: []string{"system:authenticated"}}
+var (
+	// tenant may create pods in namespace shop, and neighbour in namespace blog.
+	tenant    = access.User{Name: "shop"}
+	neighbour = access.User{Name: "blog"}
+	// publisher has a ClusterRole for the catalog and for the repositories of Docker Hub.
+	publisher = access.User{Name: "publisher"}
+)
 
 const tenantImages = "/v2/muster.internal/shop/"
+
+// grants has the permissions of the users above. The node has pods of both namespaces.
+type grants struct{}
+
+func (grants) AllowsPath(user access.User, _, path string) bool {
+	return user.Name == publisher.Name && (path == "/v2/_catalog" || strings.HasPrefix(path, "/v2/docker.io/"))
+}
+
+func (grants) UsesImagesOf(user access.User, namespace string) bool {
+	return user.Name == namespace || (user.Name == node.Name && namespace != "elsewhere")
+}
+
+func TestAccessToRepositories(t *testing.T) {
+	inCluster(t, 1, func(c *cluster) {
+		const unused = "muster.internal/elsewhere/web"
+		image := newImage()
+		for _, name := range []string{app, builds, unused} {
+			c.push(name, "1", image)
+		}
+		for _, test := range []struct {
+			user        access.User
+			name        string
+			read, write int
+		}{
+			{tenant, builds, http.StatusOK, http.StatusCreated},
+			{tenant, app, http.StatusForbidden, http.StatusForbidden},
+			{neighbour, builds, http.StatusForbidden, http.StatusForbidden},
+			{publisher, app, http.StatusOK, http.StatusCreated},
+			{publisher, builds, http.StatusForbidden, http.StatusForbidden},
+			{node, builds, http.StatusOK, http.StatusForbidden},
+			{node, unused, http.StatusForbidden, http.StatusForbidden},
+		} {
+			c.wantAs(test.user, test.read, 0, http.MethodGet, test.name+"/manifests/1", nil)
+			c.wantAs(test.user, test.read, 0, http.MethodGet, test.name+"/tags/list", nil)
+			c.wantAs(test.user, test.write, 0, http.MethodPut, test.name+"/manifests/1", image.manifest)
+		}
+		for want, user := range map[string]access.User{builds: tenant, app: publisher, app + `","` + builds: node} {
+			got := c.wantAs(user, http.StatusOK, 0, http.MethodGet, "_catalog", nil)
+			if got != `{"repositories":["`+want+`"]}` {
+				c.Errorf("the catalog of %s is %s, want %s", user.Name, got, want)
+			}
+		}
+		c.wantAs(tenant, http.StatusForbidden, 0, http.MethodDelete, "_unused", nil)
+	})
+}
 
 func TestATenantCannotDeleteAnotherRepositorysImage(t *testing.T) {
 	s := start(t, t.TempDir())

@@ -62,16 +62,17 @@ func (r *Registry) Lacking(ctx context.Context, saved Catalog, objects []map[str
 		digests.Scan(text)
 		findTags(object, tags)
 	}
-	stored := map[digest.Digest]bool{}
-	for _, image := range imagesIn(view) {
-		stored[image.Digest] = true
+	stored := map[digest.Digest][]string{}
+	for name, d := range listed(view) {
+		stored[d] = append(stored[d], name)
 	}
 	for _, image := range saved {
 		image.Tags = slices.DeleteFunc(slices.Clone(image.Tags), func(tag string) bool {
 			_, exists := view.Get(state.Key{Resource: tagsTable, Name: image.Name + ":" + tag})
 			return exists || !tags[image.Name+":"+tag]
 		})
-		isGone := digests.Has(image.Digest.String()) && !stored[image.Digest]
+		isAvailable := slices.ContainsFunc(stored[image.Digest], func(holder string) bool { return sharesWith(holder, image.Name) })
+		isGone := digests.Has(image.Digest.String()) && !isAvailable
 		if isGone || len(image.Tags) > 0 {
 			lacking = append(lacking, image)
 		}

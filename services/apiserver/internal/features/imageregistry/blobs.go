@@ -14,8 +14,7 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// blobs are image layers and configurations. They are stored by digest only, so a blob pushed to one
-// repository is readable from all.
+// blobs are image layers and configurations. They are stored by digest only.
 type blobs struct {
 	store    store
 	peers    *peers
@@ -37,13 +36,21 @@ func (b *blobs) ensure(ctx context.Context, name string, d digest.Digest) error 
 	return err
 }
 
+// findBlob makes a repository's blob available on this server, or returns errNotFound.
+func (r *Registry) findBlob(req *http.Request, name string, d digest.Digest) error {
+	if err := r.blobs.ensure(req.Context(), name, d); err != nil {
+		return err
+	}
+	return r.checkHas(req, name, blobsDir, d)
+}
+
 func (r *Registry) serveBlob(w http.ResponseWriter, req *http.Request, to target) error {
 	d, err := parseDigest(to.reference)
 	if err != nil {
 		return err
 	}
 	defer r.leases.pin(d)()
-	if err := r.blobs.ensure(req.Context(), to.name, d); err != nil {
+	if err := r.findBlob(req, to.name, d); err != nil {
 		return err
 	}
 	if req.Method == http.MethodHead && mayPush(req) { // The client will skip the upload.
@@ -119,6 +126,9 @@ func (r *Registry) serveBlobDelete(w http.ResponseWriter, req *http.Request, to 
 	if err != nil {
 		return err
 	}
+	if !isTrusted(req) {
+		return r.releaseBlob(w, req, to.name, d)
+	}
 	user, err := r.manifests.using(d)
 	if err != nil {
 		return err
@@ -137,6 +147,21 @@ func (r *Registry) serveBlobDelete(w http.ResponseWriter, req *http.Request, to 
 	if here != nil && elsewhere != nil {
 		return elsewhere
 	}
+	w.WriteHeader(http.StatusAccepted)
+	return nil
+}
+
+// releaseBlob leaves the deletion to the sweep, because another repository's push or an upgrade may need the blob.
+func (r *Registry) releaseBlob(w http.ResponseWriter, req *http.Request, name string, d digest.Digest) error {
+	view, err := r.names.read(req.Context())
+	switch {
+	case err != nil:
+		return err
+	case r.standings(req.Context(), view, name, d)[d] == available:
+		return newError(http.StatusConflict, "DENIED", "an image refers to this blob: delete the image first")
+	}
+	r.leases.release(name, d)
+	r.collectSoon()
 	w.WriteHeader(http.StatusAccepted)
 	return nil
 }

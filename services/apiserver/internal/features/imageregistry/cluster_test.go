@@ -98,7 +98,7 @@ func (c *cluster) start(i int) {
 	}
 	registry, err := imageregistry.New(imageregistry.Config{
 		Name: fmt.Sprint(i), Dir: c.dirs[i], Replica: c.replica, Client: &http.Client{Transport: c}, Logger: discard,
-		Peers: func() []string { return peers }, Journal: c,
+		Peers: func() []string { return peers }, Journal: c, Authorizer: grants{},
 		Floor: func(int64) int64 {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -164,9 +164,14 @@ func (c *cluster) do(user access.User, server int, method, path string, body []b
 
 func (c *cluster) want(status, server int, method, path string, body []byte, headers ...string) string {
 	c.Helper()
-	code, text := c.do(admin, server, method, path, body, headers...)
+	return c.wantAs(admin, status, server, method, path, body, headers...)
+}
+
+func (c *cluster) wantAs(user access.User, status, server int, method, path string, body []byte, headers ...string) string {
+	c.Helper()
+	code, text := c.do(user, server, method, path, body, headers...)
 	if code != status {
-		c.Errorf("%s %s on server %d: %d %s, want %d", method, path, server, code, text, status)
+		c.Errorf("%s %s by %s on server %d: %d %s, want %d", method, path, user.Name, server, code, text, status)
 	}
 	return text
 }
@@ -281,7 +286,7 @@ func (c *cluster) has(images ...content) {
 			}
 			for _, path := range paths {
 				if c.server(server) != nil {
-					c.want(http.StatusOK, server, http.MethodGet, app+path, nil, "Muster-Local")
+					c.wantAs(peer, http.StatusOK, server, http.MethodGet, app+path, nil, "Muster-Local")
 				}
 			}
 		}

@@ -2,6 +2,7 @@ package imageregistry
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -90,6 +91,23 @@ func (l *leases) end(repository string, content ...digest.Digest) {
 		delete(l.granted[d], repository)
 		delete(l.granted[d], anyRepository)
 	}
+}
+
+// release ends one repository's lease on a blob.
+func (l *leases) release(repository string, d digest.Digest) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.granted[d], repository)
+}
+
+// holds reports whether a repository has a lease on a blob. A lease whose repository is unknown counts for all.
+func (l *leases) holds(repository string, d digest.Digest) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc([]string{repository, anyRepository, noRepository}, func(holder string) bool {
+		_, ok := l.granted[d][holder]
+		return ok
+	})
 }
 
 // expire forgets the leases that have expired.

@@ -33,6 +33,9 @@ func (r *Registry) serveTags(w http.ResponseWriter, req *http.Request, to target
 
 func (r *Registry) serveCatalog(w http.ResponseWriter, req *http.Request, _ target) error {
 	all, err := r.names.repositories(req.Context())
+	if err == nil {
+		all, err = r.visible(req, all)
+	}
 	if err != nil {
 		return err
 	}

@@ -53,6 +53,9 @@ func (m *manifests) get(ctx context.Context, to target) (manifest, error) {
 
 func (r *Registry) serveManifest(w http.ResponseWriter, req *http.Request, to target) error {
 	found, err := r.manifests.get(req.Context(), to)
+	if err == nil && to.byDigest() {
+		err = r.checkHas(req, to.name, manifestsDir, found.digest)
+	}
 	if err == nil && mayPush(req) {
 		err = r.names.renew(req, to, found.digest)
 	}
@@ -89,6 +92,9 @@ func (r *Registry) serveManifestPut(w http.ResponseWriter, req *http.Request, to
 	}
 	put, err := newManifest(content, mediaType, want)
 	if err != nil {
+		return err
+	}
+	if err := r.checkReferences(req, to.name, put); err != nil {
 		return err
 	}
 	if err := r.push(req.Context(), to.name, tag, put); err != nil {
@@ -156,7 +162,7 @@ func (r *Registry) serveManifestDelete(w http.ResponseWriter, req *http.Request,
 	if err != nil {
 		return err
 	}
-	if last {
+	if last && (known || isTrusted(req)) {
 		here := r.store.remove(manifestsDir, d)
 		elsewhere := r.blobs.peers.remove(req.Context(), "/v2/"+to.name+"/manifests/"+d.String())
 		if here != nil && !errors.Is(here, errNotFound) {

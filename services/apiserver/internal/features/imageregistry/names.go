@@ -45,6 +45,20 @@ func (n names) read(ctx context.Context) (state.View, error) {
 	return view, nil
 }
 
+// require returns errNotFound unless a condition holds. It asks the leader only if this server's state is not enough, so
+// that a digest can be pulled without a leader.
+func (n names) require(ctx context.Context, holds func(state.View) bool) error {
+	local := n.replica.Store().View()
+	if holds(local) {
+		return nil
+	}
+	view, err := n.read(ctx)
+	if err == nil && (view.Revision() == local.Revision() || !holds(view)) {
+		return errNotFound
+	}
+	return err
+}
+
 func (n names) apply(ctx context.Context, operations ...*storev1.Operation) error {
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()

@@ -122,6 +122,19 @@ func (p *peers) has(ctx context.Context, path string) bool {
 	return false
 }
 
+// leased reports whether a server says that a repository has a lease on a blob.
+func (p *peers) leased(ctx context.Context, name string, d digest.Digest) bool {
+	return p.each(func(address string) error {
+		ctx, cancel := context.WithTimeout(ctx, shortTimeout)
+		defer cancel()
+		response, err := p.request(ctx, http.MethodHead, address, "/v2/"+name+"/blobs/"+d.String(), localHeader, leaseHeader)
+		if err != nil {
+			return err
+		}
+		return response.Body.Close()
+	}) == nil
+}
+
 // uploading returns the address of the server that holds an upload, or "".
 func (p *peers) uploading(ctx context.Context, to target) string {
 	for _, address := range p.list() {
@@ -159,16 +172,16 @@ func (p *peers) remove(ctx context.Context, path string) error {
 
 // do sends a request that is restricted to the other server's disk.
 func (p *peers) do(ctx context.Context, method, address, path string) (*http.Response, error) {
-	return p.request(ctx, method, address, path, true)
+	return p.request(ctx, method, address, path, localHeader)
 }
 
-func (p *peers) request(ctx context.Context, method, address, path string, local bool) (*http.Response, error) {
+func (p *peers) request(ctx context.Context, method, address, path string, headers ...string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "https://"+address+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	if local {
-		req.Header.Set(localHeader, "1")
+	for _, name := range headers {
+		req.Header.Set(name, "1")
 	}
 	response, err := p.client.Do(req)
 	if err != nil {

@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 
 	"github.com/musterhq/muster/internal/process/retention"
-	"github.com/musterhq/muster/internal/security/access"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry/references"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -44,9 +43,8 @@ type Config struct {
 	Peers func() []string
 	// Client calls them with this server's certificate.
 	Client *http.Client
-	// Allowed reports whether RBAC permits a user's non-resource request. nil permits only nodes, servers and
-	// administrators.
-	Allowed func(user access.User, req *http.Request) bool
+	// Authorizer may be nil. Ordinary users then have no access, and nodes only to shared images.
+	Authorizer Authorizer
 	// Journal has the objects that an undo can bring back. It may be nil.
 	Journal references.Journal
 	// Floor returns the free space that layers leave on a disk with a capacity, in bytes. nil leaves only the Raft log's reserve.
@@ -67,7 +65,6 @@ type Registry struct {
 	manifests *manifests
 	names     names
 	pushed    chan pushed
-	allowed   func(access.User, *http.Request) bool
 	logger    *slog.Logger
 
 	leases  *leases
@@ -97,11 +94,11 @@ func New(config Config) (*Registry, error) {
 		config: config, store: store, names: names,
 		manifests: &manifests{store: store, names: names, peers: peers},
 		pushed:    make(chan pushed, maxPushed),
-		allowed:   config.Allowed, logger: config.Logger.With("component", "images"),
-		leases:  newLeases(),
-		history: references.History{Journal: config.Journal},
-		clock:   retention.New(nil),
-		due:     make(chan struct{}, 1),
+		logger:    config.Logger.With("component", "images"),
+		leases:    newLeases(),
+		history:   references.History{Journal: config.Journal},
+		clock:     retention.New(nil),
+		due:       make(chan struct{}, 1),
 	}
 	store.budget = r.admit
 	r.blobs = &blobs{store: store, peers: peers}
@@ -139,16 +136,13 @@ func (r *Registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 }
 
 func (r *Registry) serve(w http.ResponseWriter, req *http.Request) error {
-	if err := r.authorize(w, req); err != nil {
+	serve, to, routeErr := route(req)
+	if err := cmp.Or(r.authorize(w, req, to.name), routeErr); err != nil {
 		return err
 	}
 	// A request from another server must not be passed on to a third.
 	if req.Header.Get(localHeader) != "" {
 		req = req.WithContext(withoutPeers(req.Context()))
-	}
-	serve, to, err := route(req)
-	if err != nil {
-		return err
 	}
 	return serve(r, w, req, to)
 }

@@ -59,9 +59,7 @@ func startOn(t *testing.T, r *replicated, dir string, peers ...*server) *server 
 	t.Cleanup(s.Close)
 	registry, err := imageregistry.New(imageregistry.Config{
 		Dir: dir, Replica: r, Client: &http.Client{Transport: as{peer, s.Client().Transport}}, Logger: slog.New(slog.DiscardHandler),
-		Allowed: func(user access.User, r *http.Request) bool {
-			return user.Name == tenant.Name && strings.HasPrefix(r.URL.Path, tenantImages)
-		},
+		Authorizer: grants{},
 		Peers: func() []string {
 			var out []string
 			for _, p := range s.peers {
@@ -279,7 +277,9 @@ func TestRefusals(t *testing.T) {
 		want               int
 	}{
 		{"nobody", http.MethodGet, "/v2/", access.User{Name: access.Anonymous}, "", 401},
-		{"some user", http.MethodGet, "/v2/", access.User{Name: "eve"}, "", 403},
+		{"some user", http.MethodGet, "/v2/", access.User{Name: "eve"}, "", 200},
+		{"some user's catalog", http.MethodGet, "/v2/_catalog", access.User{Name: "eve"}, "", 403},
+		{"some user's image", http.MethodGet, "/v2/x/manifests/latest", access.User{Name: "eve"}, "", 403},
 		{"a node that writes", http.MethodPut, "/v2/x/manifests/latest", node, "{}", 403},
 		{"a node that reads", http.MethodGet, "/v2/", node, "", 200},
 		{"an unknown image", http.MethodGet, "/v2/x/manifests/latest", node, "", 404},

@@ -53,7 +53,7 @@ func (r *Registry) replicate(ctx context.Context, image pushed) {
 	for _, address := range r.blobs.peers.list() {
 		for _, path := range paths {
 			group.Go(func() error {
-				response, err := r.blobs.peers.request(ctx, http.MethodHead, address, "/v2/"+image.name+path, false)
+				response, err := r.blobs.peers.request(ctx, http.MethodHead, address, "/v2/"+image.name+path)
 				if err == nil {
 					return response.Body.Close()
 				}

@@ -162,8 +162,8 @@ func (r *Registry) serveBegin(w http.ResponseWriter, req *http.Request, to targe
 	query := req.URL.Query()
 	// If the mount fails for any reason, the client uploads the blob.
 	if d, err := digest.Parse(query.Get("mount")); err == nil {
-		// Blobs are shared by all repositories, so the source does not matter.
-		if err := r.leases.obtain(to.name, d, func() error { return r.blobs.ensure(req.Context(), to.name, d) }); err == nil {
+		// A blob is mounted if the repository may have it, so the source does not matter.
+		if err := r.leases.obtain(to.name, d, func() error { return r.findBlob(req, to.name, d) }); err == nil {
 			return created(w, to.name, blobsDir, d)
 		} else if !errors.Is(err, errNotFound) {
 			return err

@@ -130,8 +130,7 @@ func (p *Provider) upload(ctx context.Context, tool builder.Tool, config types.S
 	}
 	switch {
 	case errors.Is(err, image.ErrDenied):
-		return "", fmt.Errorf("%w: an administrator must bind you to a ClusterRole with nonResourceURLs [/v2/%s/%s/*] and "+
-			"verbs [get, head, post, put]", err, BuildRegistry, p.Namespace)
+		return "", fmt.Errorf("%w: an administrator must allow you to create pods in namespace %s", err, p.Namespace)
 	case err != nil || digest == "":
 		return "", fmt.Errorf("the upload failed: %w", cmp.Or(err, errors.New("the registry does not have the image")))
 	}

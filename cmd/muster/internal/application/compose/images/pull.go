@@ -54,8 +54,7 @@ func (p *Provider) ResolveOnNode(ctx context.Context, config types.ServiceConfig
 		if p.Local == nil {
 			return "", cause
 		}
-		return "", fmt.Errorf("cannot check for a new image %s (%w): change the image's tag, or have an administrator "+
-			"bind you to a ClusterRole with nonResourceURLs [/v2/*] and verbs [get]", config.Image, cause)
+		return "", fmt.Errorf("cannot check for a new image %s (%w): change the image's tag, or name its digest", config.Image, cause)
 	}
 	return digest, nil
 }
