@@ -35,6 +35,9 @@ type Source struct {
 	Encrypted bool
 	// Rehearsal makes Restore omit the backup destination and the receivers of alerts, which belong to the original.
 	Rehearsal bool
+	// AccessFiles are the access records that Restore applies, and AccessError is why some could not be read.
+	AccessFiles []AccessFile
+	AccessError error
 }
 
 // File returns a source for a local file.

@@ -55,6 +55,8 @@ type Restored struct {
 	Revision uint64
 	// Identity is the kept identity with its new epoch, or nil.
 	Identity *Identity
+	// Revocations describes the access in the backup that was not restored.
+	Revocations Revocations
 }
 
 // Restore creates the data directory of a new cluster's first server, without the records of the old servers.
@@ -93,12 +95,17 @@ func (s Source) restore(file io.Reader, f Founder) (*Restored, error) {
 		return nil, fmt.Errorf("the restored cluster needs a new ID, but %s is the ID in the backup", f.ClusterID)
 	}
 	before := store.View()
+	// This comes first, because a node proves its name with the former CA only if its enrollment predates the restore.
+	restored.Revocations, err = s.keepRevocations(store, saved, c.identity, f.KeepIdentity)
+	if err != nil {
+		return nil, err
+	}
 	tx := dropServerState(before, saved.Cluster, f.KeepIdentity)
 	tx.Operations = append(tx.Operations, laterRotations(before, s.Histories)...)
 	if s.Rehearsal {
 		tx.Operations = append(tx.Operations, detach(before)...)
 	}
-	store.Apply(before.Index()+1, &storev1.Command{Transactions: []*storev1.Transaction{tx}})
+	store.Apply(store.View().Index()+1, &storev1.Command{Transactions: []*storev1.Transaction{tx}})
 	if f.Prepare != nil {
 		if err := f.Prepare(before, store, saved); err != nil {
 			return nil, err

@@ -48,7 +48,7 @@ func (t *Tokens) ListUnsuspended(view state.View) (map[state.Key]*credentialv1.T
 
 func (t *Tokens) list(view state.View, omit func(grant) bool) (map[state.Key]*credentialv1.Token, error) {
 	out := map[state.Key]*credentialv1.Token{}
-	for entry := range view.List(tokenTable, "") {
+	for entry := range view.List(TokenTable, "") {
 		id := entry.Key.Name[:idLength]
 		var g grant
 		if err := json.Unmarshal(entry.Value(), &g); err != nil {
@@ -65,7 +65,7 @@ func (t *Tokens) list(view state.View, omit func(grant) bool) (map[state.Key]*cr
 		} else if g.Session != nil {
 			token.Kind = credentialv1.TokenKind_TOKEN_KIND_DASHBOARD
 		}
-		out[state.Key{Resource: tokenTable, Name: entry.Key.Name}] = token
+		out[state.Key{Resource: TokenTable, Name: entry.Key.Name}] = token
 	}
 	return out, nil
 }
@@ -159,14 +159,14 @@ func (t *Tokens) awaitChange(ctx context.Context, id string) bool {
 			}
 		})
 	}
-	t.replica.Store().WaitChange(ctx, tokenTable, view.Revision())
+	t.replica.Store().WaitChange(ctx, TokenTable, view.Revision())
 	return true
 }
 
 // findToken returns a token's entry, or nil. It reads only one entry, because a hash sorts directly after the
 // ID that is its prefix.
 func findToken(view state.View, id string) (found *state.Entry) {
-	view.ListAfter(tokenTable, "", state.Key{Resource: tokenTable, Name: id})(func(entry *state.Entry) bool {
+	view.ListAfter(TokenTable, "", state.Key{Resource: TokenTable, Name: id})(func(entry *state.Entry) bool {
 		if strings.HasPrefix(entry.Key.Name, id) {
 			found = entry
 		}

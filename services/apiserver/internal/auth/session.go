@@ -220,7 +220,7 @@ func (t *Tokens) commit(ctx context.Context, conflict error, operations ...*stor
 }
 
 func deletion(entry *state.Entry) *storev1.Operation {
-	return &storev1.Operation{Key: &storev1.Key{Resource: tokenTable, Name: entry.Key.Name}, Action: storev1.Action_ACTION_DELETE}
+	return &storev1.Operation{Key: &storev1.Key{Resource: TokenTable, Name: entry.Key.Name}, Action: storev1.Action_ACTION_DELETE}
 }
 
 // consumption is a deletion that succeeds in only one of several concurrent transactions.

@@ -20,8 +20,8 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// tokenTable stores bearer tokens by their hash, so that reading the state does not reveal them.
-const tokenTable = "_bearers"
+// TokenTable stores bearer tokens by their hash, so that reading the state does not reveal them.
+const TokenTable = "_bearers"
 
 var errToken = errors.New("the token is unknown, was revoked or has expired")
 
@@ -72,7 +72,7 @@ func (g grant) put() (string, *storev1.Operation, error) {
 	secret := base64.RawURLEncoding.EncodeToString(random(32))
 	value, err := json.Marshal(g)
 	return secret, &storev1.Operation{
-		Key: &storev1.Key{Resource: tokenTable, Name: tokenKey(secret).Name}, Action: storev1.Action_ACTION_PUT,
+		Key: &storev1.Key{Resource: TokenTable, Name: tokenKey(secret).Name}, Action: storev1.Action_ACTION_PUT,
 		Value: value, ExpiresUnix: g.keptUntil().Unix() + 1,
 	}, err
 }
@@ -96,7 +96,7 @@ func NewTokens(replica Replica) *Tokens { return &Tokens{replica: replica} }
 
 func tokenKey(secret string) state.Key {
 	sum := sha256.Sum256([]byte(secret))
-	return state.Key{Resource: tokenTable, Name: hex.EncodeToString(sum[:])}
+	return state.Key{Resource: TokenTable, Name: hex.EncodeToString(sum[:])}
 }
 
 // Issue creates a token for a user that is valid for ttl.
@@ -125,7 +125,7 @@ func (t *Tokens) lookUp(view state.View, secret string, wanted func(grant) bool)
 // grants returns the entries of a view that are not corrupt.
 func grants(view state.View) iter.Seq2[*state.Entry, grant] {
 	return func(yield func(*state.Entry, grant) bool) {
-		for entry := range view.List(tokenTable, "") {
+		for entry := range view.List(TokenTable, "") {
 			if g, ok := grantOf(entry); ok && !yield(entry, g) {
 				return
 			}

@@ -48,7 +48,7 @@ func IdentityTables() []string { return append(rotation.Tables(), VolumeBackupsT
 
 // ServerTables returns the tables about servers and join tokens, which a restore drops.
 func ServerTables() []string {
-	return []string{serversTable, tokensTable, BackupsTable, enrollment.ServersTable}
+	return []string{serversTable, TokensTable, BackupsTable, enrollment.ServersTable}
 }
 
 // SaveSnapshot implements ClusterService. The view is immutable, so writes continue while it is streamed at

@@ -119,7 +119,7 @@ func TestANodeRejoinsARestoredCluster(t *testing.T) {
 func TestARemovedServerCannotDisplaceItsSuccessor(t *testing.T) {
 	f := withNode(t, 3)
 	removed := f.pair(t, pki.ServerIdentity("s2"))
-	successor := must(join.Join(t.Context(), join.Request{Token: f.token(t), Role: server, Name: "s2", Level: 3})).KeyPair
+	successor := must(join.Join(t.Context(), join.Request{Token: f.token(t, server), Role: server, Name: "s2", Level: 3})).KeyPair
 	must(f.as(t, successor).AddServer(t.Context(), &clusterv1.AddServerRequest{Id: "s2", RaftAddress: "127.0.0.3:6444"}))
 	_, err := f.as(t, removed).AddServer(t.Context(), &clusterv1.AddServerRequest{Id: "s2", RaftAddress: "127.0.0.2:6444"})
 	if status.Code(err) != codes.AlreadyExists {

@@ -251,7 +251,7 @@ func TestJoinAsNode(t *testing.T) {
 
 func TestJoinAsServer(t *testing.T) {
 	f := start(t)
-	granted, err := join.Join(t.Context(), join.Request{Token: f.token(t), Role: server, Name: "s2", Addresses: pki.ServerAddresses("127.0.0.2")})
+	granted, err := join.Join(t.Context(), join.Request{Token: f.token(t, server), Role: server, Name: "s2", Addresses: pki.ServerAddresses("127.0.0.2")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -277,7 +277,7 @@ func TestJoinAsServer(t *testing.T) {
 	if err != nil || len(members.GetMembers()) != 2 || members.GetMembers()[0].GetRestAddress() != "127.0.0.1:6443" {
 		t.Errorf("members %v, %v", members, err)
 	}
-	_, err = join.Join(t.Context(), join.Request{Token: f.token(t), Role: server, Name: "s2"})
+	_, err = join.Join(t.Context(), join.Request{Token: f.token(t, server), Role: server, Name: "s2"})
 	if err == nil || !strings.Contains(err.Error(), "is already a member") {
 		t.Errorf("a member's name is given away: %v", err)
 	}

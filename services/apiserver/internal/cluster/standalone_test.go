@@ -66,6 +66,7 @@ func TestTokensOfServicesAreForThemOnly(t *testing.T) {
 		{"a scheduler's for a node", f.token(t, scheduler), node, nil, "does not allow the role node"},
 		{"a controller manager's for a server", f.token(t, manager), server, nil, "does not allow the role server"},
 		{"a node's for a scheduler", f.token(t, node), scheduler, nil, "does not allow the role scheduler"},
+		{"one without a role for a server", f.token(t), server, nil, "create one with `muster token create --role server`, or join only as a node"},
 		{"one without a role for a scheduler", f.token(t), scheduler, nil, "does not allow the role scheduler"},
 		{"a scheduler that wants to be a host", f.token(t, scheduler), scheduler, []string{"kubernetes"}, "the certificate of a scheduler cannot contain addresses"},
 	} {

@@ -14,7 +14,7 @@ import (
 // ListTokens returns the join tokens in a view, by key.
 func ListTokens(view state.View) (map[state.Key]*credentialv1.Token, error) {
 	out := map[state.Key]*credentialv1.Token{}
-	for entry := range view.List(tokensTable, "") {
+	for entry := range view.List(TokensTable, "") {
 		var kept token
 		if err := json.Unmarshal(entry.Value(), &kept); err != nil {
 			return nil, fmt.Errorf("read join token %s: %w", entry.Key.Name, err)
@@ -23,7 +23,7 @@ func ListTokens(view state.View) (map[state.Key]*credentialv1.Token, error) {
 		for _, role := range kept.Roles {
 			t.Roles = append(t.Roles, roleName(role))
 		}
-		out[state.Key{Resource: tokensTable, Name: entry.Key.Name}] = t
+		out[state.Key{Resource: TokensTable, Name: entry.Key.Name}] = t
 	}
 	return out, nil
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/subtle"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -23,11 +24,13 @@ import (
 )
 
 const (
-	// tokensTable maps a token's ID to a token in JSON.
-	tokensTable = "_tokens"
+	// TokensTable maps a token's ID to a token in JSON.
+	TokensTable = "_tokens"
 
 	defaultTokenLife = 24 * time.Hour
-	maxTokenLife     = 365 * 24 * time.Hour
+	// serverTokenLife is the default for a token that reveals the CA key.
+	serverTokenLife = time.Hour
+	maxTokenLife    = 365 * 24 * time.Hour
 	// expiredTokenRetention is how long an expired token is kept, so that a late client learns that it has
 	// expired.
 	expiredTokenRetention = 24 * time.Hour
@@ -56,6 +59,9 @@ func (s *Service) CreateToken(ctx context.Context, r *clusterv1.CreateTokenReque
 	if err != nil {
 		return nil, err
 	}
+	if r.GetTtlSeconds() == 0 && slices.Contains(roles, clusterv1.CertificateRole_CERTIFICATE_ROLE_SERVER) {
+		life = serverTokenLife
+	}
 	view, err := s.config.Replica.Read(ctx)
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "create token: %v", err)
@@ -67,7 +73,7 @@ func (s *Service) CreateToken(ctx context.Context, r *clusterv1.CreateTokenReque
 		return nil, status.Errorf(codes.Internal, "create token: %v", err)
 	}
 	put := &storev1.Operation{
-		Key:          &storev1.Key{Resource: tokensTable, Name: id},
+		Key:          &storev1.Key{Resource: TokensTable, Name: id},
 		Precondition: storev1.Precondition_PRECONDITION_ABSENT,
 		Action:       storev1.Action_ACTION_PUT,
 		Value:        value,
@@ -106,10 +112,8 @@ func rolesOf(r *clusterv1.CreateTokenRequest) ([]clusterv1.CertificateRole, erro
 		return nil, status.Error(codes.InvalidArgument, "roles: a role must be specified")
 	case named && slices.ContainsFunc(roles, func(role clusterv1.CertificateRole) bool { return role != node }):
 		return nil, status.Error(codes.InvalidArgument, "a token that names nodes can have no other role")
-	case named:
+	case named, len(roles) == 0:
 		return []clusterv1.CertificateRole{node}, nil
-	case len(roles) == 0:
-		return []clusterv1.CertificateRole{node, clusterv1.CertificateRole_CERTIFICATE_ROLE_SERVER}, nil
 	}
 	return roles, nil
 }
@@ -121,7 +125,7 @@ func checkToken(view state.View, proof string, role clusterv1.CertificateRole) (
 		return token{}, status.Error(codes.PermissionDenied, "the join token is malformed: "+newTokenHint)
 	}
 	wrong := status.Error(codes.PermissionDenied, "the join token is wrong, revoked or expired: "+newTokenHint)
-	entry, ok := view.Get(state.Key{Resource: tokensTable, Name: id})
+	entry, ok := view.Get(state.Key{Resource: TokensTable, Name: id})
 	if !ok {
 		return token{}, wrong
 	}
@@ -135,10 +139,14 @@ func checkToken(view state.View, proof string, role clusterv1.CertificateRole) (
 	if !time.Now().Before(kept.Expires) {
 		return token{}, status.Errorf(codes.PermissionDenied, "the join token expired at %s: %s", kept.Expires.Format(time.RFC3339), newTokenHint)
 	}
-	if !slices.Contains(kept.Roles, role) {
-		return token{}, status.Errorf(codes.PermissionDenied, "the join token does not allow the role %s: create one with `muster token create --role %s`", roleName(role), roleName(role))
+	if slices.Contains(kept.Roles, role) {
+		return kept, nil
 	}
-	return kept, nil
+	advice := fmt.Sprintf("create one with `muster token create --role %s`", roleName(role))
+	if role == clusterv1.CertificateRole_CERTIFICATE_ROLE_SERVER && slices.Contains(kept.Roles, clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE) {
+		advice += ", or join only as a node, with `install.sh --role node` or `muster agent`"
+	}
+	return token{}, status.Errorf(codes.PermissionDenied, "the join token does not allow the role %s: %s", roleName(role), advice)
 }
 
 func hash(secret string) string {

@@ -24,7 +24,7 @@ server of the old cluster, which therefore cannot overwrite the restored data. A
 result:
 
   * kubectl needs the new kubeconfig in the data directory. Tokens from
-    ` + "`muster token user`" + ` that are in the backup stay valid.
+    ` + "`muster token user`" + ` stay valid, unless they were revoked.
   * Additional servers must join with a new token and an empty data directory.
   * Each node needs a new token: restart its agent with --join TOKEN on its existing
     data directory. Its pods keep running with their addresses and volumes, except
@@ -42,6 +42,11 @@ those volumes are excluded from backups. If the backup includes volumes, the ima
 built-in registry are restored. Host paths are not: their pods wait until the data is in
 place, for example from ` + "`muster restore /PATH`" + `.
 
+What was revoked after the backup stays revoked: tokens, nodes and roles. The command
+reads that from the servers' access records, which it looks for next to FILE, in
+--volumes-from, and in the server's old data. Without a current record, it ends all user
+tokens, passwords, sessions and invitations.
+
 The cluster keeps the recovery key of an encrypted backup. After a security breach, run
 ` + "`muster rotate recovery-key FILE`" + `.
 
@@ -53,7 +58,8 @@ With --keep-identity, the cluster keeps the CA and keys from an encrypted backup
 kubeconfigs, tokens and nodes continue to work. Stop all servers of the old cluster
 first. An old server that reaches the restored server stops permanently, but servers
 that cannot reach it would keep controlling the same nodes. Do not use --keep-identity
-for a test copy, or after a security breach.`
+for a test copy, or after a security breach. It is rejected if the CA or the signing key
+has been rotated since the backup.`
 
 func newBackupRestoreCluster() *cobra.Command {
 	var identity server.Identity
@@ -69,6 +75,7 @@ func newBackupRestoreCluster() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			return from.Read(c, args[0], identity.DataDir, identity.KeyFiles, func(source backup.Source) error {
 				source.Rehearsal = rehearsal
+				source.AccessFiles, source.AccessError = readAccessFiles(c.Context(), from, args[0], identity.DataDir)
 				data := apiserver.ClusterRestore{From: from.Volumes(args[0]), NewMachines: newMachines, Out: c.OutOrStdout()}
 				return restoreCluster(c.Context(), &identity, source, keep, data)
 			})
@@ -95,6 +102,7 @@ func restoreCluster(ctx context.Context, identity *server.Identity, source backu
 	if err != nil {
 		return err
 	}
+	printRevocations(data.Out, restored.Revocations)
 	next := afterRestore + newerVolumes
 	switch {
 	case data.NewMachines:
@@ -123,7 +131,7 @@ Then restart the agent on each node with that token. Its pods keep running.
   muster agent --join TOKEN
 (With systemd, add "join: TOKEN" to /etc/muster/muster.yaml and restart the service.)
 Do this on all nodes within an hour. ` + "`kubectl describe node`" + ` shows which still need a token.
-Additional servers must join with the token and an empty data directory.
+Additional servers need an empty data directory, and a token with --role server.
 `
 	afterNewMachines = `Make sure that no machine of the old cluster is running. Then start this server
 (with the package: systemctl start muster), and create a join token for the other machines:
@@ -141,7 +149,7 @@ Each volume is restored on the node that its pod is scheduled to. To follow the 
 
 Kubeconfigs, tokens and nodes continue to work if a server of the old cluster had this
 address. Otherwise, restart each agent with --join TOKEN to give it the new address.
-Additional servers must join with a token and an empty data directory.
+Additional servers need an empty data directory, and a token with --role server.
 `
 	newerVolumes = `
 Run ` + "`kubectl delete node NAME`" + ` for each machine that is lost, because volumes may wait for it.

@@ -89,6 +89,7 @@ permanently lost. Before you continue:
  - Acknowledged writes that %s did not receive are lost. If several servers remain,
    choose the one with the highest term, and then the highest entry. This command
    shows both without changing anything until you confirm.
+ - Lost revocations are repeated only if the servers share a backup destination.
  - Stop the other servers, and do not restart them with their current data. They are
    rejected once they contact %s, and any writes that they accept until then are lost.
  - The data is first copied to a backup in the same data directory.

@@ -108,6 +108,9 @@ func (r *Restore) upload(ctx context.Context, m Machine) (file, data string, err
 	if err := r.uploadState(ctx, m); err != nil {
 		return "", "", err
 	}
+	if err := r.uploadAccessRecords(ctx, m); err != nil {
+		return "", "", err
+	}
 	file = "./backup/" + r.name
 	if storage.IsS3(r.data.Location) {
 		return file, r.data.Location, nil
@@ -151,6 +154,20 @@ func (r *Restore) uploadState(ctx context.Context, m Machine) error {
 			return err
 		}
 	}
+}
+
+// uploadAccessRecords puts the access records next to the uploaded backup, where the restore looks for them.
+func (r *Restore) uploadAccessRecords(ctx context.Context, m Machine) error {
+	files, err := backup.ReadAccessFiles(ctx, &storage.Directory{Dir: r.place.Location})
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		if err := m.Session.Upload(ctx, "backup/"+file.Name, file.Content); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // uploadVolumes copies the encrypted repositories to a directory of the server, except for the files that are there.

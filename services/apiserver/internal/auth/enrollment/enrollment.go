@@ -85,6 +85,15 @@ func (r Record) Save(ctx context.Context, replica Replica) error {
 	return apply(ctx, replica, r.put())
 }
 
+// Raise returns the operation that repeats a revocation or a succession which the state lacks, as after a restore.
+func (r Record) Raise(generation uint64, revoked bool) *storev1.Operation {
+	raised := Record{Generation: generation, Revoked: revoked, Revision: r.Revision, key: r.key}
+	if revoked {
+		raised.expires = certificatesExpiredBy()
+	}
+	return raised.put()
+}
+
 // certificatesExpiredBy returns the Unix time by which all current certificates will have expired.
 func certificatesExpiredBy() int64 { return time.Now().Add(pki.CertificateLife + 24*time.Hour).Unix() }
 

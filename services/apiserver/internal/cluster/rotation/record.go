@@ -96,6 +96,16 @@ func Running(view state.View) bool {
 	return err != nil || r.Phase != idle
 }
 
+// Replaced returns when each key's last rotation ended, by the key's name on the command line.
+func Replaced(view state.View) map[string]time.Time {
+	r, _ := readRecord(view) // Only write stores it.
+	times := map[string]time.Time{}
+	for key, at := range r.Replaced {
+		times[names[key]] = at
+	}
+	return times
+}
+
 // RenewsTokens reports whether tokens of the old signing key are being reissued. In earlier phases, a server
 // that is one step behind could mistake the new key for the old one.
 func RenewsTokens(view state.View) bool {

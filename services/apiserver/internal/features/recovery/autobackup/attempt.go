@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/text/clip"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -126,7 +127,7 @@ func (s *Service) renew(ctx context.Context) (superseded bool) {
 func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 	p := &r.value
 	volumes := s.backsUpVolumes()
-	if !s.mounted(ctx, p) || !s.responds(ctx, p) {
+	if !s.isMounted(ctx, s.target(), p) || !s.responds(ctx, p) {
 		return
 	}
 	s.rememberCurrent(ctx)
@@ -148,12 +149,12 @@ func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 	}
 }
 
-// mounted reports whether a directory is still on its file system, and otherwise sets the error. If a share is not
+// isMounted reports whether a directory is still on its file system, and otherwise sets the error. If a share is not
 // mounted, the backups would fill the disk below the mount point. A directory that has the last backup was moved on
 // purpose.
-func (s *Service) mounted(ctx context.Context, p *destination) bool {
-	dir, ok := s.target().storage.(*storage.Directory)
-	if !ok || s.target().own.usesOwnDisk() {
+func (s *Service) isMounted(ctx context.Context, t *target, p *destination) bool {
+	dir, ok := t.storage.(*storage.Directory)
+	if !ok || t.own.usesOwnDisk() {
 		return true
 	}
 	mount, err := dir.MountPoint(ctx)
@@ -181,19 +182,19 @@ func (s *Service) mounted(ctx context.Context, p *destination) bool {
 func (s *Service) awaitVolumes(ctx context.Context, p *record[destination]) error {
 	done := make(chan error, 1)
 	go func() { done <- s.backUpVolumes(ctx) }()
-	wait := min(interimAfter, cmp.Or(s.target().own.Every, interimAfter))
+	delay := min(interimAfter, cmp.Or(s.target().own.Every, interimAfter))
 	for {
 		select {
 		case err := <-done:
 			return err
-		case <-time.After(wait):
+		case <-time.After(delay):
 		}
 		s.backUpState(ctx, &p.value, interim)
 		if ctx.Err() != nil {
 			return <-done
 		}
 		_ = s.record(ctx, *p) // The end of the attempt records the backup too.
-		wait = cmp.Or(s.target().own.Every, minVolumesTimeout)
+		delay = cmp.Or(s.target().own.Every, minVolumesTimeout)
 	}
 }
 
@@ -201,7 +202,7 @@ func (s *Service) awaitVolumes(ctx context.Context, p *record[destination]) erro
 func (s *Service) backUpState(ctx context.Context, p *destination, task task) bool {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	if !s.mounted(ctx, p) {
+	if !s.isMounted(ctx, s.target(), p) {
 		return false
 	}
 	if task != retest {
@@ -235,6 +236,7 @@ func (s *Service) put(ctx context.Context, last file) (file, error) {
 	if err != nil {
 		return file{}, err
 	}
+	wait.Notify(s.recordDue)
 	name := backup.Name{Time: origin.Time.Truncate(time.Second), Cluster: backup.ShortID(s.config.ClusterID), Server: s.config.Name}
 	if ahead := last.Taken.Sub(name.Time); ahead >= 0 && ahead < minInterval {
 		// Neither overwrite the last backup nor sort before it, if another server's clock is ahead.

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -72,6 +73,8 @@ type Service struct {
 	current atomic.Pointer[target]
 	// changed is closed once current may be outdated. Run uses it, or renew during an attempt.
 	changed <-chan struct{}
+	// recordDue requests an access record, even if access has not changed.
+	recordDue chan struct{}
 	// progress describes the running backup of volumes, or is nil.
 	progress atomic.Pointer[string]
 	counted  atomic.Pointer[volumeCounts]
@@ -94,6 +97,7 @@ type Service struct {
 // New validates the flags. Run takes the backups.
 func New(config Config) (*Service, error) {
 	s := &Service{config: config, clock: retention.New(nil), logger: config.Logger.With("component", "backup")}
+	s.recordDue = make(chan struct{}, 1)
 	s.current.Store(&target{})
 	if config.Identity == nil {
 		return s, nil
@@ -110,8 +114,8 @@ func New(config Config) (*Service, error) {
 // Destination returns this server's destination, or nil if backups are disabled.
 func (s *Service) Destination() storage.Storage { return s.target().storage }
 
-// Run takes backups as they fall due, until ctx ends. Failures are recorded and retried, and never stop the
-// server.
+// Run takes backups as they fall due, and keeps the access record current, until ctx ends. Failures are recorded and
+// retried, and never stop the server.
 func (s *Service) Run(ctx context.Context) error {
 	if s.target().storage == nil || !s.awaitSettings(ctx) {
 		return nil
@@ -119,6 +123,9 @@ func (s *Service) Run(ctx context.Context) error {
 	if err := os.RemoveAll(s.scratch()); err != nil {
 		s.logger.Warn("cleanup of an interrupted test restore failed", "path", s.scratch(), "error", err)
 	}
+	var recording sync.WaitGroup
+	defer recording.Wait()
+	recording.Go(func() { s.recordAccess(ctx) })
 	for {
 		if err := s.reconcile(ctx); err != nil && ctx.Err() == nil {
 			s.logger.Debug("backups are waiting for the cluster", "place", s.target().own.Place, "error", err)

@@ -38,6 +38,7 @@ type world struct {
 	data      Volumes // Volume backups are enabled if it is set.
 	verifyMiB int
 	keep      int
+	epoch     uint64
 	cluster   Cluster
 
 	mu      sync.Mutex
@@ -78,7 +79,7 @@ func (w *world) Apply(ctx context.Context, tx *storev1.Transaction) (result *sto
 
 func (w *world) Read(context.Context) (state.View, error) { return w.store.View(), nil }
 func (w *world) Store() *state.Store                      { return w.store }
-func (w *world) Epoch() uint64                            { return 0 }
+func (w *world) Epoch() uint64                            { return w.epoch }
 
 // pass lets time go by, and then expires what is due, as a leader would.
 func (w *world) pass(d time.Duration) {

@@ -80,6 +80,7 @@ func (s *Service) GetStatus(_ context.Context, r *backupv1.GetStatusRequest) (*b
 		})
 		p := s.describe(view, servers[first], time.Now())
 		p.Servers = sharing[name]
+		p.Problem = cmp.Or(p.GetProblem(), accessProblem(view, name, sharing[name]))
 		out.Places = append(out.Places, p)
 	}
 	return out, nil
@@ -159,13 +160,10 @@ func (s *Service) RequestBackup(ctx context.Context, _ *backupv1.RequestBackupRe
 }
 
 // Save implements BackupService.
-func (s *Service) Save(r *backupv1.SaveRequest, stream grpc.ServerStreamingServer[backupv1.SaveResponse]) error {
+func (s *Service) Save(_ *backupv1.SaveRequest, stream grpc.ServerStreamingServer[backupv1.SaveResponse]) error {
 	keys, err := s.keys(stream.Context())
 	if err != nil {
 		return err
-	}
-	if r.GetOnlyIfFetched() && keys.Fetched.IsZero() {
-		return status.Error(codes.FailedPrecondition, "the recovery key has not been fetched yet: run `muster backup key FILE`")
 	}
 	view, origin, err := s.origin(stream.Context())
 	if err != nil {

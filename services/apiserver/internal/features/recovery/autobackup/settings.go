@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/badflag"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -182,6 +183,7 @@ func (s *Service) follow() {
 	next := s.resolve()
 	if previous := s.current.Swap(next); previous.own.Place != next.own.Place {
 		s.logger.Info("backups use the destination in the cluster's settings", "place", next.own.Place)
+		wait.Notify(s.recordDue)
 	}
 }
 
