@@ -129,7 +129,7 @@ func RollBack(ctx context.Context, cfg Config, content revision.Content) (invent
 	if err != nil {
 		return nil, err
 	}
-	cfg.untouched = inventory.Set{}
+	manifests, cfg.untouched = withoutAccess(manifests, cfg.Namespace, tracked)
 	for ref := range tracked {
 		if !cfg.keepsInRevision(schema.GroupKind{Group: ref.Group, Kind: ref.Kind}, ref.Namespace, served) {
 			cfg.untouched.Insert(ref)

@@ -1,9 +1,12 @@
 package revert
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+
+	rbacv1 "k8s.io/api/rbac/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
@@ -30,6 +33,9 @@ func warnings(state revision.State, target application.Revision, to revision.Con
 	if tasks := apply.SkippedTasks(to); len(tasks) > 0 {
 		all = append(all, "a rollback starts no task, so these keep their present version, and do not run again: "+strings.Join(tasks, ", "))
 	}
+	if hasRoles(to) {
+		all = append(all, "a rollback changes no role, binding or Namespace that the application still has, and binds no user or group again")
+	}
 	if target.Outcome != application.Succeeded {
 		all = append(all, fmt.Sprintf("revision %d is not known to have worked", target.Number))
 	}
@@ -43,6 +49,13 @@ func warnings(state revision.State, target application.Revision, to revision.Con
 		all = append(all, fmt.Sprintf("the rollback lasts until %s deploys a commit that changes the application", owner))
 	}
 	return all
+}
+
+func hasRoles(content revision.Content) bool {
+	return slices.ContainsFunc(content.Objects, func(manifest json.RawMessage) bool {
+		o, err := prune.Decode(manifest)
+		return err == nil && o.Kind.Group == rbacv1.GroupName
+	})
 }
 
 // redeploys returns the Deployments and StatefulSets that a rollback removes, or whose containers it changes.

@@ -121,6 +121,9 @@ type Cluster interface {
 	Workloads(namespace string) ([]*Object, error)
 	// Autoscalers returns a namespace's HorizontalPodAutoscalers, in version v2.
 	Autoscalers(namespace string) ([]*Object, error)
+	// Bindings returns the bindings that can refer to the roles of a namespace, or to ClusterRoles for "", as far as the
+	// caller may list them.
+	Bindings(namespace string) ([]*Object, error)
 	// Later returns the matching parts of the other changes since the command to undo began, newest first.
 	Later(q Query) iter.Seq2[Change, error]
 	// MayPatchStatus reports whether the caller may patch the status of an object of a built-in kind.

@@ -24,6 +24,7 @@ var apiVersions = map[string]string{
 	"Deployment": "apps/v1", "StatefulSet": "apps/v1", "DaemonSet": "apps/v1", "ReplicaSet": "apps/v1", "Job": "batch/v1", "CronJob": "batch/v1",
 	"HorizontalPodAutoscaler": "autoscaling/v2", "CustomResourceDefinition": "apiextensions.k8s.io/v1", "Database": "example.com/v1",
 	"ControllerRevision": "apps/v1", "VolumeSnapshot": "snapshot.storage.k8s.io/v1",
+	"Role": "rbac.authorization.k8s.io/v1", "RoleBinding": "rbac.authorization.k8s.io/v1",
 }
 
 // object builds "Kind/name" in the namespace shop. Its UID is its name, unless the fields set another.
@@ -108,6 +109,8 @@ func (w world) Autoscalers(string) ([]*plan.Object, error) {
 	}
 	return slices.DeleteFunc(slices.Clone(w.live), func(o *plan.Object) bool { return o.GetKind() != "HorizontalPodAutoscaler" }), nil
 }
+
+func (w world) Bindings(string) ([]*plan.Object, error) { return w.live, nil }
 
 func (w world) MayPatchStatus(plan.Key) bool { return w.forbidden != "status" }
 

@@ -77,6 +77,7 @@ type planner struct {
 
 	podsBelow   map[*Object][]*Object          // the workloads of each top owner; computed on first use
 	autoscalers map[string][]*Object           // by namespace; read on first use
+	bindings    map[string][]*Object           // by namespace; read on first use
 	secretUsers map[string]map[string][]string // by namespace and Secret; computed on first use
 	kept        map[types.UID]*corev1.Secret   // of the deleted Secrets; read on first use
 	installed   map[types.NamespacedName]bool  // whether a Helm release exists again; read on first use
@@ -135,7 +136,7 @@ func (p *planner) revertAll() {
 func newPlanner(r Request, cluster Cluster) *planner {
 	return &planner{Request: r, cluster: cluster, restored: map[Key]*Object{},
 		deleted:     deletedSet{byUID: map[types.UID]*Object{}, byKey: map[Key]*Object{}},
-		autoscalers: map[string][]*Object{}, secretUsers: map[string]map[string][]string{},
+		autoscalers: map[string][]*Object{}, bindings: map[string][]*Object{}, secretUsers: map[string]map[string][]string{},
 		kept: map[types.UID]*corev1.Secret{}, installed: map[types.NamespacedName]bool{}}
 }
 

@@ -95,6 +95,9 @@ func (p *planner) restore(key Key, was *Object) {
 	o, ok := manifest(was), true
 	step := Step{Action: Create, After: o, Was: was, Manager: manager}
 	p.requireNamespace(key)
+	if !p.limitCreation(o) {
+		return
+	}
 	switch key.Kind {
 	case secretKind:
 		ok = p.backup != nil || p.restoreSecret(&step)

@@ -51,6 +51,7 @@ func (p *planner) revert(key Key, d Delta) {
 	if key.Kind == serviceKind {
 		p.releaseTaken(want, live)
 	}
+	p.limitUpdate(live, want)
 	p.requireData(live, want)
 	p.protectBinding(live, want)
 	patches := ownersPatch(revertOwners(d.Before, d.After, live))

@@ -104,6 +104,23 @@ func (c *cluster) Autoscalers(namespace string) ([]*plan.Object, error) {
 	return c.list(kind, namespace, 0)
 }
 
+// Bindings implements plan.Cluster.
+func (c *cluster) Bindings(namespace string) (out []*plan.Object, err error) {
+	resources := []string{"rolebindings.rbac.authorization.k8s.io"}
+	if namespace == "" {
+		resources = append(resources, "clusterrolebindings.rbac.authorization.k8s.io")
+	}
+	for _, resource := range resources {
+		kind, _ := c.objects.Kinds().ByStoreResource(resource) // as above
+		found, err := c.list(kind, namespace, 0)
+		if err != nil && !apierrors.IsForbidden(err) {
+			return nil, err
+		}
+		out = append(out, found...)
+	}
+	return out, nil
+}
+
 func (c *cluster) list(kind *registry.Kind, namespace string, limit int64) (out []*plan.Object, err error) {
 	page, err := c.objects.List(c.ctx, objects.Target{Kind: kind, Namespace: namespace}, objects.ListOptions{Limit: limit})
 	if err != nil {
