@@ -19,7 +19,8 @@ Usage:
 Options:
   --from URL|DIR     location of the release's files; defaults to the release that the
                      script belongs to
-  --join TOKEN       join a cluster with a token from `muster token create`; the variable
+  --join TOKEN       join a cluster with a token from `muster token create`, which needs
+                     `--role server` unless this machine is only a node; the variable
                      MUSTER_JOIN_TOKEN does the same and stays out of the process list
   --role ROLE        what this machine runs: both (a server and a node; the default), node
                      or server
@@ -169,6 +170,8 @@ choose_service() {
 			fail "this machine already runs $unit.service; omit --role, or run \`systemctl disable --now $unit\` first"
 		fi
 	done
+	# Muster replaces a used token with its hash.
+	if [ -n "$member" ] && read_config | grep -qF "(sha256 $(printf %s "$token" | sha256sum | cut -c 1-16))"; then token=''; fi
 	if [ -n "$member" ] && [ -n "$token" ] && ! read_config | grep -qxF "join: $token"; then
 		fail "this machine already belongs to a cluster; omit --join. To rejoin with its data, as after a restore, add 'join: TOKEN' to $config and restart $service.service; see docs/how-to/restore-cluster.md. To delete its pods and cluster data instead, run \`muster uninstall\` first"
 	fi
@@ -396,7 +399,7 @@ next_steps() {
 	[ -n "$written" ] || echo "  export KUBECONFIG=$server_dir/kubeconfig"
 	echo '  kubectl get nodes'
 	echo '  muster dashboard       # a link to the web dashboard'
-	echo '  muster token create    # a token to join more machines'
+	echo '  muster token create    # a token to add nodes; add --role server for servers'
 }
 
 main() {

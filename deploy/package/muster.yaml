@@ -5,7 +5,8 @@
 # The address that others reach this machine at, where it has several (muster-agent: node-ip).
 #advertise-address: 10.0.0.1
 
-# To join a cluster: the token that `muster token create` printed there. It is needed once.
+# To join a cluster: the token that `muster token create` printed there, with `--role server` for a
+# server. Muster removes the token after the join.
 #join: TOKEN
 
 #node-labels:

@@ -73,7 +73,7 @@ func TestBackup(t *testing.T) {
 	file := filepath.Join(dir, "a.snap")
 	name, address := followerOf(t, harness.MustRun(t, harness.Muster(), "members", "--kubeconfig", c.Kubeconfig()))
 	before := acknowledged.Load()
-	saved := harness.MustRun(t, harness.Muster(), "snapshot", "save", file, "--kubeconfig", c.Kubeconfig(), "--server", address)
+	saved := harness.MustRun(t, harness.Muster(), "snapshot", "save", file, "--encrypt=false", "--kubeconfig", c.Kubeconfig(), "--server", address)
 	after := acknowledged.Load() + 1 // one may have been on its way
 	poll.NoError(t, func() error {
 		if n := acknowledged.Load(); n < after+3 {

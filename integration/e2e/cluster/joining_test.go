@@ -33,7 +33,7 @@ func forged(t *testing.T, token, field string, value any) string {
 
 func TestWrongTokensAreRefused(t *testing.T) {
 	m := newMachine(t, cluster, 210)
-	good := cluster.Token(t)
+	good := cluster.Token(t, "--role", "server")
 	server := func(token string) []string {
 		return []string{"server", "--name", "stranger", "--advertise-address", m.ip, "--data-dir", filepath.Join(m.dir, "s"), "--join", token}
 	}
@@ -51,8 +51,8 @@ func TestWrongTokensAreRefused(t *testing.T) {
 		{"unknown", server(forged(t, good, "i", "nobody")), []string{"the join token is wrong", "muster token create"}},
 		{"wrong secret", agent("stranger", forged(t, good, "s", "guessed")), []string{"the join token is wrong", "muster token create"}},
 		{"wrong pin", server(forged(t, good, "p", "sha256:"+strings.Repeat("0", 64))), []string{"does not belong to the cluster that issued the token"}},
-		{"a node's for a server", server(cluster.Token(t, "--role", "node")), []string{"does not allow the role server"}},
-		{"a server's for a node", agent("stranger", cluster.Token(t, "--role", "server")), []string{"does not allow the role node"}},
+		{"the default for a server", server(cluster.Token(t)), []string{"does not allow the role server", "muster token create --role server"}},
+		{"a scheduler's for a node", agent("stranger", cluster.Token(t, "--role", "scheduler")), []string{"does not allow the role node"}},
 		{"a server's name is taken", []string{"server", "--name", "server1", "--advertise-address", m.ip, "--data-dir", filepath.Join(m.dir, "s"), "--join", good}, []string{`server "server1" is already a member`, "--name"}},
 		{"a node's name is taken", agent("node1", good), []string{`node "node1" is in the cluster and alive`, "--name"}},
 		{"a bad name", agent("Bad_Name", good), []string{`name "Bad_Name": a lowercase RFC 1123 subdomain`}},

@@ -78,14 +78,14 @@ func TestStart(t *testing.T) {
 	kubectl("", "expose", "pod", "on-one", "--name=web", "--port=8000", "--type=LoadBalancer")
 	kubectl("", "wait", "--for=jsonpath={.status.loadBalancer.ingress[0].ip}="+m.ip, "service/web")
 
-	_, second, _ := run("two", 223, "", "--join", c.Token(t))
+	_, second, _ := run("two", 223, "", "--join", c.Token(t, "--role", "server"))
 	runsPod("two")
 	// It was told the addresses when it joined. The first node answers for the load balancer
 	// and for the pod's host port as well.
 	kubectl(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"asker"},"spec":{"nodeName":"two","restartPolicy":"Never",`+
 		`"containers":[{"name":"c","image":"busybox","command":["sh","-ec","for at in web.default.svc.k8s.example.:8000 `+m.ip+`:8000 `+m.ip+`:8001; do until wget -qO- http://$at; do sleep 0.1; done; done"]}]}}`, "apply", "-f", "-")
 	kubectl("", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/asker")
-	keepsAddresses(t, m, kubeconfig, c.Token(t))
+	keepsAddresses(t, m, kubeconfig, c.Token(t, "--role", "server"))
 	images("rm", "busybox")
 	if list := images("ls"); strings.Contains(list, "busybox") || !strings.Contains(list, "whoami") {
 		t.Errorf("image ls without busybox:\n%s", list)
@@ -122,7 +122,7 @@ func keepsAddresses(t *testing.T, m *machine, kubeconfig, token string) {
 		"--pod-cidr 172.30.0.0/16: the cluster was created with 172.20.0.0/16")
 	backup, restored := filepath.Join(m.dir, "a.snap"), filepath.Join(m.dir, "restored")
 	for _, args := range [][]string{
-		{"snapshot", "save", backup, "--kubeconfig", kubeconfig},
+		{"snapshot", "save", backup, "--encrypt=false", "--kubeconfig", kubeconfig},
 		{"snapshot", "restore", backup, "--data-dir", restored, "--name", "one", "--advertise-address", m.ip},
 	} {
 		if out, err := m.run(t, append([]string{harness.Muster()}, args...)...); err != nil {
@@ -188,7 +188,7 @@ func TestMachinesJoin(t *testing.T) {
 	c := harness.NewCluster(t, 1, 1)
 	harness.Must(t, c.LoadImages(t.Context()))
 	serverMachine, nodeMachine := newMachine(t, c, 220), newMachine(t, c, 221)
-	word := c.Token(t, "--ttl", "1h")
+	word := c.Token(t, "--role", "server")
 	args := []string{"server", "--name", "further", "--advertise-address", serverMachine.ip, "--data-dir", filepath.Join(serverMachine.dir, "s")}
 	further := serverMachine.start(t, append([]string{harness.Muster()}, append(args, "--join", word)...)...)
 	further.says(t, "server is ready")

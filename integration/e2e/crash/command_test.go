@@ -158,7 +158,7 @@ func (m *machine) save(file string) {
 			if i > 0 {
 				return
 			}
-			save := []string{"snapshot", "save", file, "--kubeconfig", filepath.Join(dir, "kubeconfig")}
+			save := []string{"snapshot", "save", file, "--encrypt=false", "--kubeconfig", filepath.Join(dir, "kubeconfig")}
 			for round := range 2 { // without a file of before, and with one
 				for _, p := range failpoint.Points("durable/") {
 					if round == 0 {

@@ -32,7 +32,7 @@ func TestRestoredClusterKeepsItsPods(t *testing.T) {
 	ip := strings.Fields(c.MustKubectl(t, "get", "endpointslices", "kubernetes", "-o", "jsonpath={.endpoints[0].addresses[0]}"))[0]
 
 	file := filepath.Join(t.TempDir(), "a.snap")
-	harness.MustRun(t, harness.Muster(), "snapshot", "save", file, "--kubeconfig", c.Kubeconfig())
+	harness.MustRun(t, harness.Muster(), "snapshot", "save", file, "--encrypt=false", "--kubeconfig", c.Kubeconfig())
 	c.MustDev(t, "kill", "server1")
 	restored := &harness.Cluster{Name: c.Name, Dir: filepath.Join(c.Dir, "restored")}
 	identity := []string{"--name", "server1", "--advertise-address", ip, "--data-dir", restored.Dir}

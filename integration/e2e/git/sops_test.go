@@ -112,7 +112,7 @@ func TestRestoredClusterHasTheAgeKeys(t *testing.T) {
 	supplied, _ := s.ageKey("key.txt")
 	s.sync()
 	backup := filepath.Join(t.TempDir(), "backup.snap")
-	s.muster("snapshot", "save", backup)
+	s.muster("snapshot", "save", backup, "--encrypt=false")
 	address := cluster.MustKubectl(t, "get", "endpointslices", "kubernetes", "-o", "jsonpath={.endpoints[0].addresses[0]}")
 
 	cluster.MustDev(t, "kill", "server1")

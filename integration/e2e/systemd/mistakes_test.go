@@ -24,6 +24,7 @@ func TestFirstMistakes(t *testing.T) {
 		second.Must(t, "systemctl stop muster")
 	}
 	third.Must(t, addToken+"systemctl enable --now muster-agent")
+	third.Must(t, "! grep ^join: /etc/muster/muster.yaml && systemctl restart muster-agent")
 
 	// Two machines have the same name. The second must not become a member.
 	second.Must(t, addToken+"hostname third")

@@ -79,10 +79,10 @@ func (s *Shell) Apply(t testing.TB, manifest string) {
 	s.Must(t, Admin+"kubectl apply -f - <<'END'\n"+manifest+"\nEND")
 }
 
-// JoinScript creates a join token on a server, and returns a line of a script that writes the
+// JoinScript creates a join token for servers and nodes, and returns a line of a script that writes the
 // token to the configuration file of another machine.
 func (s *Shell) JoinScript(t testing.TB) string {
 	t.Helper()
-	token := strings.TrimSpace(s.Must(t, "muster token create 2>/dev/null"))
+	token := strings.TrimSpace(s.Must(t, "muster token create --role node,server 2>/dev/null"))
 	return "echo 'join: " + token + "' >>/etc/muster/muster.yaml\n"
 }

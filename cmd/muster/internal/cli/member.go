@@ -69,7 +69,7 @@ func printMembers(out io.Writer, response *clusterv1.ListMembersResponse) error 
 	}
 	for _, m := range members {
 		if m.GetAwaitsThird() {
-			_, _ = fmt.Fprintf(w, "\nServer %s is waiting for a third server. It serves requests, and becomes a voter when another server joins (`muster token create`), because two voters cannot tolerate a failure.\n", m.GetId())
+			_, _ = fmt.Fprintf(w, "\nServer %s is waiting for a third server. It serves requests, and becomes a voter when another server joins (`muster token create --role server`), because two voters cannot tolerate a failure.\n", m.GetId())
 		}
 	}
 	if !stateHashesMatch(members) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,19 +47,20 @@ func newTokenCreate() *cobra.Command {
 		Short: "Create a join token for new machines",
 		Long: `Create a join token, which is all that a new machine needs to join the cluster. Until
 the token expires, any number of machines can use it to get a certificate for one of
-the token's roles, and for no other role.
+the token's roles. By default, a token admits only nodes.
 
-Protect a token with the server role like the CA key, which every server holds.
+A token with --role server admits servers and nodes, and expires after an hour by
+default. Protect it like the CA key, which every server holds.
 
 A token does not let a machine take the name of an existing node, unless the machine
 has that node's key. If a node's key is lost or damaged, create a token with --node.
 The node then keeps its pods, and its old certificate is revoked.`,
 		Example: `  # Create a token, and use it on a new node
-  muster token create --ttl 1h --role node
+  muster token create --ttl 1h
   muster agent --join TOKEN
 
   # Create a token, and use it on an additional server
-  muster token create
+  muster token create --role server
   muster server --join TOKEN
 
   # Readmit a node that has lost its key
@@ -70,7 +72,10 @@ The node then keeps its pods, and its old certificate is revoked.`,
 		Args: cmdline.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			wanted, err := certificateRoles(roles)
-			if err := errors.Join(err, checkTTL(ttl)); err != nil {
+			if c.Flags().Changed("ttl") {
+				err = errors.Join(err, checkTTL(ttl))
+			}
+			if err != nil {
 				return err
 			}
 			if dir != "" && len(wanted) == 0 {
@@ -81,13 +86,13 @@ The node then keeps its pods, and its old certificate is revoked.`,
 				if dir != "" {
 					return creator.write(ctx, dir, roles, wanted)
 				}
-				return creator.print(ctx, wanted)
+				return creator.print(ctx, withNodeRole(wanted))
 			})
 		},
 	}
 	flags.Add(c)
-	c.Flags().DurationVar(&ttl, "ttl", 24*time.Hour, "how long the token is valid")
-	c.Flags().StringSliceVar(&roles, "role", nil, "`ROLES` that can join with the token: node, server, scheduler or controller-manager (default: node,server)")
+	c.Flags().DurationVar(&ttl, "ttl", 0, "how long the token is valid (default: 24h, or 1h if it admits servers)")
+	c.Flags().StringSliceVar(&roles, "role", nil, "`ROLES` that can join with the token: node, server, scheduler or controller-manager (default: node)")
 	c.Flags().StringSliceVar(&nodes, "node", nil, "admit only the nodes with these `NAMES`, even if they exist and the machine does not have their key")
 	c.Flags().StringVar(&dir, "out-dir", "", "write one token per role to `DIR`/ROLE/token for use with --join-file, instead of printing a token")
 	return c
@@ -111,6 +116,16 @@ func certificateRoles(names []string) ([]clusterv1.CertificateRole, error) {
 		out = append(out, role)
 	}
 	return out, nil
+}
+
+// withNodeRole adds the role node where it is implied. It is the default, which a server of an earlier release would widen.
+// A machine that joins as a server usually runs a node too, and could issue that certificate itself.
+func withNodeRole(roles []clusterv1.CertificateRole) []clusterv1.CertificateRole {
+	isImplied := len(roles) == 0 || slices.Contains(roles, joinRoles["server"])
+	if isImplied && !slices.Contains(roles, joinRoles["node"]) {
+		return slices.Insert(roles, 0, joinRoles["node"])
+	}
+	return roles
 }
 
 // tokenCreator requests join tokens from the cluster.

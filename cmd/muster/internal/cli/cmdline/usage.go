@@ -80,7 +80,7 @@ func RejectUnknownHelpTopics(root *cobra.Command) {
 const (
 	useKubectl = "use kubectl for that; `muster kubeconfig --output ~/.kube/config` configures it for this cluster"
 	removeNode = "`kubectl delete node NAME` deletes a Node, and `muster node revoke NAME` also revokes its certificate"
-	addServer  = "create a token with `muster token create`, and run `muster start --join TOKEN` on the new machine"
+	addServer  = "create a token with `muster token create --role server`, and run `muster start --join TOKEN` on the new machine"
 	addNode    = "create a token with `muster token create --role node`, and run `muster agent --join TOKEN` on the new machine"
 	renew      = "`muster certificate renew` renews certificates, and `muster rotate ca` replaces the CA"
 )

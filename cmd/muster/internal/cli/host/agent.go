@@ -59,7 +59,7 @@ server. To use it with kubectl, run ` + "`muster kubeconfig --output ~/.kube/con
 			}
 			memory.apply()
 			return runMember(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
-				config.Ready = ready
+				config.Ready = forgetTokenBefore(ready, c, config.Logger, config.DataDir)
 				return node.Supervise(ctx, config, func(ctx context.Context) error { return node.Run(ctx, config) })
 			})
 		},

@@ -36,13 +36,14 @@ has taken its place, that is, while the number of voters is even.
   muster server --advertise-address 10.0.0.1
 
   # Add a server
+  muster token create --role server
   muster server --advertise-address 10.0.0.2 --join TOKEN
 
   # Add a non-voting server for read capacity
   muster server --advertise-address 10.0.0.4 --join TOKEN --non-voter`,
 	}
 	runServer(c, component.All())
-	c.AddCommand(newServerRecover())
+	c.AddCommand(newServerRecover(), newForgetToken())
 	return c
 }
 
@@ -91,7 +92,7 @@ func runServer(c *cobra.Command, roles []component.Role) {
 		}
 		memory.apply()
 		return runMember(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
-			config.Ready = ready
+			config.Ready = forgetTokenBefore(ready, c, config.Logger, config.DataDir)
 			return gctuner.During(ctx, func(ctx context.Context) error { return server.Run(ctx, config) })
 		})
 	}

@@ -41,12 +41,13 @@ run either one alone on its subdirectory of the data directory (DIR/server, DIR/
   export KUBECONFIG=/var/lib/muster/server/kubeconfig
   kubectl get nodes
 
-  # Create a join token
+  # Create a join token, and use it on another machine to add a node
   muster token create
+  muster agent --join TOKEN
 
-  # On another machine, join as a server and a node, or as a node only
-  muster start --join TOKEN
-  muster agent --join TOKEN`,
+  # Add a machine that is both a server and a node
+  muster token create --role server
+  muster start --join TOKEN`,
 		Args:        cmdline.NoArgs,
 		Annotations: map[string]string{cmdline.RunsServerAnnotation: "yes"},
 	}
@@ -67,7 +68,7 @@ run either one alone on its subdirectory of the data directory (DIR/server, DIR/
 		}
 		memory.apply()
 		return runMember(c.Context(), config.Logger, func(ctx context.Context, ready func()) error {
-			config.Ready = ready
+			config.Ready = forgetTokenBefore(ready, c, config.Logger, filepath.Join(config.DataDir, "server"), filepath.Join(config.DataDir, "agent"))
 			return gctuner.During(ctx, func(ctx context.Context) error { return combined.Run(ctx, config) })
 		})
 	}

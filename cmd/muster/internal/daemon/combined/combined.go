@@ -120,7 +120,7 @@ func (c *Config) checkNewServer() error {
 		return nil
 	}
 	return fmt.Errorf("this machine's node belongs to a cluster, but %s has no server data: join the server with --join and a token "+
-		"from `muster token create`, restore a backup, or run only the node with `muster agent`. "+
+		"from `muster token create --role server`, restore a backup, or run only the node with `muster agent`. "+
 		"To delete the node's pods and create a new cluster, run `muster uninstall` first", c.Server.DataDir)
 }
 
