@@ -123,7 +123,7 @@ func TestSecondMonth(t *testing.T) {
 	}
 	current = o.rent(t, "seventh", "eighth", "ninth")
 	o.providers.point(t, current[0].Address, append(current, o.laptop)...)
-	o.types(t, "muster machine init seventh eighth ninth --from newer --restore "+destination+s3Flags+" --key-file muster-recovery.key",
+	o.types(t, "muster machine init seventh eighth ninth --from newer --restore "+destination+s3Flags,
 		"PVC shop/orders", `is now "muster"`)
 	o.checkShop(t, "restored")
 	o.checkReady(t, "seventh", "eighth", "ninth")

@@ -125,7 +125,7 @@ func (a Action) onCluster() string {
 	case OpenBackups:
 		return "muster backup status"
 	case SaveRecoveryKey:
-		return "muster backup key recovery.key"
+		return "muster backup key"
 	case TestReceiver:
 		return CommandLine("muster alerts test %s", a.Part)
 	}

@@ -58,7 +58,7 @@ func commands() map[advice.Action]string {
 		{Kind: advice.AddRegistryLogin, Target: inShop("secrets", "Secret", ""), Part: "ghcr.io"}: "",
 		{Kind: advice.SetUpBackups}:                                                               "muster backup setup DESTINATION",
 		{Kind: advice.OpenBackups}:                                                                "muster backup status",
-		{Kind: advice.SaveRecoveryKey}:                                                            "muster backup key recovery.key",
+		{Kind: advice.SaveRecoveryKey}:                                                            "muster backup key",
 		{Kind: advice.TestReceiver, Part: "chat"}:                                                 "muster alerts test chat",
 	}
 }

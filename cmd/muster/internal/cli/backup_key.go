@@ -2,23 +2,24 @@ package cli
 
 import (
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
-	"github.com/musterhq/muster/internal/linux/durable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
-	"github.com/musterhq/muster/services/apiserver/backup"
 )
+
+const aboutKeyFile = `The default is muster-CLUSTER_ID-recovery.key alongside your kubeconfig, or in ~/.kube if
+the kubeconfig is in a project or in a server's data directory.`
 
 func newBackupKey() *cobra.Command {
 	var replace bool
 	c := keyCommand(&replace, &cobra.Command{
-		Use:   "key FILE",
+		Use:   "key [FILE]",
 		Short: "Fetch the recovery key",
 		Long: `Write the cluster's recovery key to FILE, or to standard output if FILE is -.
+` + aboutKeyFile + `
 
 Store the key away from the servers and the backups, for example in a password
 manager. Anyone who has the key and a backup can read all Secrets and the CA key.
@@ -26,7 +27,7 @@ Without the key, you cannot restore a backup after losing the servers. After you
 fetched the key, ` + "`muster backup save`" + ` also encrypts its backups.
 
 To change the key, use ` + "`muster rotate recovery-key`" + `.`,
-		Example: "  muster backup key recovery.key",
+		Example: "  muster backup key",
 	})
 	c.Flags().BoolVar(&replace, "replace", false, "the same as muster rotate recovery-key")
 	_ = c.Flags().MarkHidden("replace") // cannot fail: the flag exists
@@ -36,25 +37,27 @@ To change the key, use ` + "`muster rotate recovery-key`" + `.`,
 func newRotateRecoveryKey() *cobra.Command {
 	replace := true
 	return keyCommand(&replace, &cobra.Command{
-		Use:   "recovery-key FILE",
+		Use:   "recovery-key [FILE]",
 		Short: "Rotate the key that encrypts backups",
 		Long: `Generate a new recovery key, and write it to FILE, or to standard output if FILE is -.
 The cluster starts using the key after FILE is written. Existing backups are not
-re-encrypted, so FILE also contains the older keys.`,
+re-encrypted, so FILE also contains the older keys.
+
+` + aboutKeyFile,
 	})
 }
 
 // keyCommand makes c write the recovery keys, with a new one if replace is true once the flags are parsed.
 func keyCommand(replace *bool, c *cobra.Command) *cobra.Command {
 	var flags accessFlags
-	c.Args = cmdline.ExactArgs(1)
+	c.Args = cmdline.MaxArgs(1)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return flags.backups(func(client backupv1.BackupServiceClient) error {
 			got, err := backupclient.Call(c.Context(), "fetch recovery key", client.GetKey, &backupv1.GetKeyRequest{Replace: *replace})
 			if err != nil {
 				return err
 			}
-			if err := saveKeys(c, client, args[0], got); err != nil {
+			if err := saveKeys(c, client, flags, args, got); err != nil {
 				return err
 			}
 			c.PrintErrf("Backups are encrypted with the recovery key %s. Store it somewhere that survives the loss of all servers.\n", got.GetKeyId())
@@ -68,31 +71,28 @@ func keyCommand(replace *bool, c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// saveKeys writes the keys, and then tells the cluster that they are saved.
-func saveKeys(c *cobra.Command, client backupv1.BackupServiceClient, path string, got *backupv1.GetKeyResponse) error {
-	if err := writeKeys(c.OutOrStdout(), path, got); err != nil {
+// saveKeys writes the keys to the file in args, or else to the default file.
+func saveKeys(c *cobra.Command, client backupv1.BackupServiceClient, flags accessFlags, args []string, got *backupv1.GetKeyResponse) error {
+	if len(args) == 0 {
+		access, err := flags.Load()
+		if err != nil {
+			return err
+		}
+		path, err := backupclient.DefaultKeyFile(access.File, got)
+		if err != nil {
+			return err
+		}
+		if err := backupclient.SaveKeys(c.Context(), client, path, got); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(c.OutOrStdout(), "Saved the recovery key in %s.\n", path)
+		return err
+	}
+	if args[0] != "-" {
+		return backupclient.SaveKeys(c.Context(), client, args[0], got)
+	}
+	if _, err := c.OutOrStdout().Write(backupclient.FormatKeys(got)); err != nil {
 		return fmt.Errorf("write recovery key: %w", err)
 	}
-	_, err := backupclient.Call(c.Context(), "confirm recovery key", client.ConfirmKey, &backupv1.ConfirmKeyRequest{KeyId: got.GetKeyId()})
-	return err
-}
-
-func keysOf(got *backupv1.GetKeyResponse) (keys []backup.Key) {
-	for _, key := range got.GetKeys() {
-		keys = append(keys, backup.Key(key))
-	}
-	return keys
-}
-
-func writeKeys(stdout io.Writer, path string, got *backupv1.GetKeyResponse) error {
-	keys := keysOf(got)
-	text := backup.FormatKeys(got.GetClusterId(), keys)
-	if path == "-" {
-		_, err := stdout.Write(text)
-		return err
-	}
-	if err := backup.CheckReplaceKeys(path, keys); err != nil {
-		return err
-	}
-	return durable.ReplaceFile(path, text, 0o600)
+	return backupclient.ConfirmKeys(c.Context(), client, got)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,7 +15,6 @@ import (
 	"github.com/musterhq/muster/internal/text/printable"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
-	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 )
 
@@ -64,14 +62,14 @@ in a former destination stay there.
 				return err
 			}
 			defer client.Close()
-			return s.run(c, client.Conn(), access.Cluster)
+			return s.run(c, client.Conn(), access.File)
 		},
 	}
 	s.access.Add(c)
 	s.bucket.Add(c)
 	c.Flags().StringVar(&s.alerts, "alerts", "",
 		"also send the cluster's alerts to this `URL`, as muster alerts add does; - reads the URL from standard input")
-	c.Flags().StringVar(&s.keyFile, "key-file", "", "`FILE` to save the recovery key in (default: CLUSTER-recovery.key in the current directory)")
+	c.Flags().StringVar(&s.keyFile, "key-file", "", "`FILE` to save the recovery key in (default: muster-CLUSTER_ID-recovery.key alongside your kubeconfig, or in ~/.kube)")
 	return c
 }
 
@@ -92,23 +90,26 @@ func (s *backupSetup) readInput(c *cobra.Command, location string) (err error) {
 }
 
 // run stores the destination last, so that no backup goes there before its key is saved.
-func (s *backupSetup) run(c *cobra.Command, conn grpc.ClientConnInterface, cluster string) error {
+func (s *backupSetup) run(c *cobra.Command, conn grpc.ClientConnInterface, kubeconfig string) error {
 	client := backupv1.NewBackupServiceClient(conn)
 	keys, err := backupclient.Call(c.Context(), "fetch recovery key", client.GetKey, &backupv1.GetKeyRequest{})
 	if err != nil {
 		return err
 	}
 	if s.keyFile == "" {
-		s.keyFile = defaultKeyFile(cluster, keys)
+		s.keyFile, err = backupclient.DefaultKeyFile(kubeconfig, keys)
 	}
-	if err := backup.CheckReplaceKeys(s.keyFile, keysOf(keys)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := backupclient.CheckKeyFile(s.keyFile, keys); err != nil {
 		return fmt.Errorf("--key-file: %w", err)
 	}
 	_, _ = fmt.Fprintf(cmdline.Progress(c), "Testing %s from the servers.\n", s.to.Location)
 	if _, err := backupclient.Configure(c.Context(), client, s.to, true); err != nil {
 		return fmt.Errorf("%w\nNothing was changed", err)
 	}
-	if err := saveKeys(c, client, s.keyFile, keys); err != nil {
+	if err := backupclient.SaveKeys(c.Context(), client, s.keyFile, keys); err != nil {
 		return err
 	}
 	_, _ = fmt.Fprintf(c.OutOrStdout(), "Saved the recovery key in %s.\n", s.keyFile)
@@ -122,25 +123,10 @@ func (s *backupSetup) run(c *cobra.Command, conn grpc.ClientConnInterface, clust
 	if err := takeBackup(c, client); err != nil {
 		return fmt.Errorf("%w\nThe destination is stored. Fix the cause, and run `muster backup now`", err)
 	}
-	_, _ = fmt.Fprintf(c.OutOrStdout(), "\nBackups are set up. Store %s in a password manager: a restore needs that key.\n", s.keyFile)
+	_, _ = fmt.Fprintf(c.OutOrStdout(), "\nBackups are set up. Store a copy of %s away from this computer and the servers, such as in a password manager: "+
+		"a restore needs that key.\n", s.keyFile)
 	recommendHeartbeat(c, added)
 	return nil
-}
-
-// unsafeInFileName matches what a context's name may have, and a file's name on some systems may not.
-var unsafeInFileName = regexp.MustCompile(`[^\w.-]+`)
-
-// defaultKeyFile adds the cluster's ID to the name if an earlier cluster with the same name has left its key.
-func defaultKeyFile(cluster string, keys *backupv1.GetKeyResponse) string {
-	const suffix = "-recovery.key"
-	name := strings.TrimLeft(unsafeInFileName.ReplaceAllString(cluster, "-"), ".-")
-	if name == "" {
-		name = "muster"
-	}
-	if backup.CheckReplaceKeys(name+suffix, keysOf(keys)) != nil {
-		name += "-" + backup.ShortID(keys.GetClusterId())
-	}
-	return name + suffix
 }
 
 func (s *backupSetup) addReceiver(c *cobra.Command, service alertsv1.AlertServiceClient) (added *alertsv1.AddReceiverResponse, err error) {

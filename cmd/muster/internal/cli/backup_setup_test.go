@@ -53,14 +53,20 @@ func TestBackupSetupCanBeRepeatedWithOtherValues(t *testing.T) {
 	endpoint := "--backup-s3-endpoint=" + startBucket(t)
 	startBackedUp(t, storage.Config{})
 	t.Chdir(t.TempDir())
+	t.Setenv("HOME", t.TempDir())
 	first, firstRequests := startWebhook(t, http.StatusOK)
 	second, secondRequests := startWebhook(t, http.StatusOK)
+	var said string
 	for range 2 {
-		says(t, 0, "test restore succeeded", "backup", "setup", "s3://backups/one", endpoint, "--alerts", first)
+		said = says(t, 0, "test restore succeeded", "backup", "setup", "s3://backups/one", endpoint, "--alerts", first)
 	}
-	keys, _ := filepath.Glob("*-recovery.key")
-	if len(keys) != 1 || firstRequests.Load() < 2 {
-		t.Fatalf("key files %v, and %d test messages", keys, firstRequests.Load())
+	inProject, _ := filepath.Glob("*")
+	if len(inProject) > 0 || firstRequests.Load() < 2 {
+		t.Fatalf("the working directory has %v, and there were %d test messages", inProject, firstRequests.Load())
+	}
+	saved := says(t, 0, "-recovery.key", "backup", "key")
+	if !strings.Contains(said, saved) {
+		t.Errorf("backup key printed %q, and backup setup:\n%s", saved, said)
 	}
 	listed := strings.Fields(says(t, 0, "s3://backups/one/muster-", "backup", "list"))
 	former := listed[len(listed)-1]
@@ -74,7 +80,7 @@ func TestBackupSetupCanBeRepeatedWithOtherValues(t *testing.T) {
 	if firstRequests.Load() != tested || secondRequests.Load() < 2 {
 		t.Errorf("the receiver was not replaced")
 	}
-	says(t, 0, "namespaces", "backup", "inspect", former, endpoint, "--key-file", keys[0])
+	says(t, 0, "namespaces", "backup", "inspect", former, endpoint)
 	says(t, 1, "is not in "+filepath.Base(former), "backup", "restore", "--namespace", "absent", "--from", former, "--dry-run")
 }
 
@@ -82,6 +88,7 @@ func TestFailedBackupSetupKeepsTheDestination(t *testing.T) {
 	endpoint := "--backup-s3-endpoint=" + startBucket(t)
 	startBackedUp(t, storage.Config{})
 	t.Chdir(t.TempDir())
+	t.Setenv("HOME", t.TempDir())
 	broken, _ := startWebhook(t, http.StatusNotFound)
 	if err := os.WriteFile("other.key", []byte("precious"), 0o600); err != nil {
 		t.Fatal(err)

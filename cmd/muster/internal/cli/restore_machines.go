@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
 	"github.com/musterhq/muster/cmd/muster/internal/machine"
 	"github.com/musterhq/muster/cmd/muster/internal/machine/restore"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -41,7 +42,7 @@ func (r *initRestoreFlags) add(c *cobra.Command) {
 	c.Example += initRestoreExample
 	f := c.Flags()
 	f.StringVar(&r.config.Location, "restore", "", "restore the cluster from the newest backup in this `LOCATION`: s3://BUCKET/PREFIX or a directory on this computer; or from one file in either")
-	f.StringVar(&r.keyFile, "key-file", "", "recovery key `FILE` for --restore, or - for standard input")
+	f.StringVar(&r.keyFile, "key-file", "", "recovery key `FILE` for --restore, or - for standard input (default: the key that is saved alongside your kubeconfig)")
 	f.BoolVar(&r.config.Rehearsal, "rehearsal", false, "with --restore, create a test copy alongside the original cluster, without its backup destination and alert receivers")
 	f.BoolVar(&r.config.AllowMissing, "allow-missing-data", false, "with --restore, continue if the backup lacks the data of some volumes, whose pods then do not start")
 	r.bucket.Add(c)
@@ -59,6 +60,9 @@ func (r *initRestoreFlags) init(c *cobra.Command, config machine.Config, kubecon
 	source.Keys, err = r.readKeys(c)
 	if err != nil {
 		return fmt.Errorf("--key-file: %w", err)
+	}
+	if r.keyFile == "" {
+		source.SavedKeys = backupclient.SavedKeys(kubeconfigPath)
 	}
 	source.Bucket = func(location string) (storage.Config, error) { return r.bucket.Resolve(c, location) }
 	source.Kubeconfig = kubeconfigPath

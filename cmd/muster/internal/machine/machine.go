@@ -195,6 +195,7 @@ func (r *run) create(ctx context.Context, kubeconfigPath string) error {
 	if err != nil {
 		return err
 	}
+	advice += r.saveRecoveryKey(ctx)
 	err = r.join(ctx)
 	_, _ = fmt.Fprint(r.Out, advice)
 	if err == nil {

@@ -29,7 +29,7 @@ type BackupSourceFlags struct {
 // Add adds the flags to c.
 func (f *BackupSourceFlags) Add(c *cobra.Command) {
 	f.BucketFlags.Add(c)
-	c.Flags().StringVar(&f.keyFile, "key-file", "", "recovery key `FILE` from muster backup key, or - for standard input (default: the keys of servers on this machine)")
+	c.Flags().StringVar(&f.keyFile, "key-file", "", "recovery key `FILE` from muster backup key, or - for standard input (default: the keys that are saved alongside your kubeconfig, and those of servers on this machine)")
 }
 
 // Read calls use with a backup from a local file or from S3. For a restore, dataDir and wrapping describe the
@@ -48,7 +48,7 @@ func (f *BackupSourceFlags) Read(c *cobra.Command, file, dataDir string, wrappin
 	source.Encrypted = byServer || f.keyFile != ""
 	switch f.keyFile {
 	case "":
-		source.Histories = backupclient.LocalKeys(file, datadir.Default, dataDir, wrapping)
+		source.Histories = append(backupclient.LocalKeys(file, datadir.Default, dataDir, wrapping), backupclient.SavedKeys("")...)
 		source.Keys = slices.Concat(source.Histories...)
 	case "-":
 		source.Keys, err = backup.ParseKeys(c.InOrStdin(), wrapping)
@@ -106,5 +106,5 @@ func (f *BackupSourceFlags) Volumes(file string) storage.Config {
 
 // AboutBackupSource is part of the help of commands that read a backup.
 const AboutBackupSource = `FILE is a local path or s3://BUCKET/PREFIX/NAME. An encrypted backup requires the
-recovery key. As root on one of the cluster's servers, the key is found automatically.
-Elsewhere, use --key-file.`
+recovery key. The key is found automatically alongside your kubeconfig, and as root on
+one of the cluster's servers. Elsewhere, use --key-file.`

@@ -58,7 +58,7 @@ func (r *Restore) open(ctx context.Context, name string) (io.ReadCloser, error) 
 func (r *Restore) describe(ctx context.Context, name string) (*backup.Contents, error) {
 	_, byServer := backup.ParseName(name)
 	return r.read(backup.Source{
-		Name: r.url(name), Keys: r.Keys, Encrypted: byServer || len(r.Keys) > 0,
+		Name: r.url(name), Keys: r.keys(), Encrypted: byServer || len(r.Keys) > 0,
 		Open: func() (io.ReadCloser, error) { return r.open(ctx, name) },
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +24,8 @@ type saved struct {
 	Volumes   []backup.Volume
 	// Fault is "locked", "damaged", "offline" or empty.
 	Fault string
+	// Key, unless empty, is needed to read the file.
+	Key backup.Key
 }
 
 func (s saved) name() string {
@@ -41,7 +44,10 @@ func readSaved(source backup.Source) (*backup.Contents, error) {
 	if err := errors.Join(err, fault); err != nil {
 		return nil, err
 	}
-	return &backup.Contents{Summary: &backup.Summary{Cluster: s.Cluster}, Ancestors: s.Ancestors, Volumes: s.Volumes}, nil
+	if s.Key != "" && !slices.Contains(source.Keys, s.Key) {
+		return nil, &backup.KeyError{}
+	}
+	return &backup.Contents{Summary: &backup.Summary{Cluster: s.Cluster, KeyID: s.Key.ID()}, Ancestors: s.Ancestors, Volumes: s.Volumes}, nil
 }
 
 func write(t *testing.T, path string, content any) {
@@ -95,6 +101,26 @@ func TestChoice(t *testing.T) {
 				t.Errorf("chose %s", r.name)
 			}
 		})
+	}
+}
+
+func TestSavedKeysOfOneClusterAreUsed(t *testing.T) {
+	files := []saved{{Day: 1, Cluster: "x", Key: "x1"}, {Day: 2, Cluster: "a", Key: "a1"}}
+	for name, c := range map[string]struct {
+		saved [][]backup.Key
+		// want is nil for an error.
+		want []backup.Key
+	}{
+		"an unrelated key":       {[][]backup.Key{{"y1"}, {"a2", "a1"}}, []backup.Key{"a2", "a1"}},
+		"two clusters":           {[][]backup.Key{{"x1"}, {"a1"}}, nil},
+		"a copy that is rotated": {[][]backup.Key{{"a1"}, {"b1", "a1"}}, nil},
+	} {
+		r, _ := withFiles(t, files...)
+		r.SavedKeys = c.saved
+		err := r.prepare(t.Context())
+		if (err != nil) != (c.want == nil) || !slices.Equal(r.Keys, c.want) {
+			t.Errorf("%s: got the keys %v and %v, want %v", name, r.Keys, err, c.want)
+		}
 	}
 }
 

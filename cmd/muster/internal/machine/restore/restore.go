@@ -30,6 +30,8 @@ type Config struct {
 	Bucket func(location string) (storage.Config, error)
 	// Keys are the recovery keys, the newest first.
 	Keys []backup.Key
+	// SavedKeys has the keys of each key file on this computer. They are tried if Keys is empty.
+	SavedKeys [][]backup.Key
 	// Kubeconfig is the path of the file that may have the original cluster.
 	Kubeconfig string
 	// Rehearsal restores a test copy, and leaves the original cluster's kubeconfig entry and backups alone.
@@ -79,6 +81,9 @@ func (r *Restore) prepare(ctx context.Context) error {
 		return err
 	}
 	if err := r.choose(ctx); err != nil {
+		return err
+	}
+	if err := r.adoptSavedKeys(ctx); err != nil {
 		return err
 	}
 	return r.findData(ctx)

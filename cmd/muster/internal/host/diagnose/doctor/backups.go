@@ -40,7 +40,7 @@ func evaluateBackups(b *health.Backups) Finding {
 	case b.Unfetched:
 		return Finding{
 			Status: Warning, Detail: "The recovery key has not been saved, so the backups are unusable if the servers are lost.",
-			Remedy: "Save the key and store it elsewhere: muster backup key recovery.key",
+			Remedy: "Save the key and store it elsewhere: muster backup key",
 		}
 	}
 	return passed(strings.ToUpper(b.Detail[:1]) + b.Detail[1:] + ".")
