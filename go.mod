@@ -57,6 +57,7 @@ require (
 	// Later versions fail on an AWS profile with SSO settings, which Muster ignores.
 	github.com/minio/minio-go/v7 v7.1.0
 	github.com/moby/ipvs v1.1.0
+	github.com/moby/patternmatcher v0.6.1
 	github.com/moby/sys/mountinfo v0.8.0
 	github.com/moby/sys/signal v0.7.1
 	github.com/moby/sys/user v0.5.1

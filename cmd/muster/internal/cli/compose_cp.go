@@ -71,6 +71,7 @@ func (f *composeCpFlags) run(c *cobra.Command, args []string) error {
 	}
 	f.copier.In = c.InOrStdin()
 	f.copier.Out = c.OutOrStdout()
+	f.copier.Warn = func(text string) { c.Root().PrintErrln("warning: " + text) }
 	target := compose.CopyTarget{Service: to, Path: destination, Index: f.index, OneOffs: f.all}
 	if from != "" {
 		target.Service = from

@@ -29,12 +29,22 @@ type packer struct {
 // Pack writes the tree at dir as a PAX archive without the end marker, which End adds. It fails if a file changes
 // while it is read. w should be buffered.
 func Pack(ctx context.Context, w io.Writer, dir string, level Level) (Summary, error) {
+	return PackExcept(ctx, w, dir, level, func(string) bool { return false })
+}
+
+// PackExcept is Pack without the files for whose relative path omits returns true. omits must not select a directory.
+func PackExcept(ctx context.Context, w io.Writer, dir string, level Level, omits func(path string) bool) (Summary, error) {
 	walk := filetree.Walk
 	if runtime.GOOS != "linux" {
 		walk = walkPortably
 	}
 	p := &packer{level: level, out: w, tar: tar.NewWriter(w), buffer: make([]byte, bufferSize)}
-	err := walk(ctx, dir, p.add)
+	err := walk(ctx, dir, func(e filetree.Entry, open func() (*os.File, error)) error {
+		if omits(e.Path) {
+			return nil
+		}
+		return p.add(e, open)
+	})
 	return p.summary, err
 }
 

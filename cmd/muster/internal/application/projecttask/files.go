@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 	projectv1 "github.com/musterhq/muster/proto/muster/project/v1"
 )
 
@@ -39,6 +40,9 @@ func Unpack(dir string, input *projectv1.ComposeInput) error {
 		files[filepath.Clean(name)] = text
 	}
 	for name, text := range files {
+		if recoverykey.In([]byte(text)) {
+			return fmt.Errorf("file %q has a cluster's recovery key, which opens every backup: remove it", name)
+		}
 		if err := writeFile(filepath.Join(dir, name), text); err != nil {
 			return fmt.Errorf("store file %q: %w", name, errors.Unwrap(err))
 		}

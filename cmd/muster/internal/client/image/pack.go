@@ -15,6 +15,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 	"github.com/musterhq/muster/internal/linux/durable"
 )
 
@@ -143,6 +144,9 @@ func addFile(archive *tar.Writer, source, target string) error {
 	}
 	if !info.Mode().IsRegular() {
 		return errors.New(source + " is not a regular file")
+	}
+	if recoverykey.IsFile(source, info) {
+		return &recoverykey.Error{Path: source}
 	}
 	// Omit the time and the owner, so that the image is reproducible.
 	mode := int64(info.Mode().Perm())

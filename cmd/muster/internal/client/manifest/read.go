@@ -10,6 +10,7 @@ import (
 	goyaml "go.yaml.in/yaml/v3"
 	"sigs.k8s.io/yaml"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 	"github.com/musterhq/muster/internal/userfile"
 )
 
@@ -26,6 +27,9 @@ func (s Source) Parse(raw []byte, name string) ([]Manifest, error) {
 	text, err := userfile.Decode(raw, name)
 	if err != nil {
 		return nil, err
+	}
+	if recoverykey.In(text) {
+		return nil, &recoverykey.Error{Path: name}
 	}
 	var out []Manifest
 	for _, d := range documents(text) {

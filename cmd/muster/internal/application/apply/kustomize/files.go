@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 	"github.com/musterhq/muster/internal/userfile"
 )
 
@@ -33,6 +34,9 @@ func (g *guardedFiles) CleanedAbs(path string) (filesys.ConfirmedDir, string, er
 // ReadFile converts manifests in UTF-16, of which Kustomize would silently keep only the first document.
 func (g *guardedFiles) ReadFile(path string) ([]byte, error) {
 	content, err := g.read(path)
+	if recoverykey.In(content) {
+		return nil, g.reject(&recoverykey.Error{Path: path})
+	}
 	isWide := bytes.IndexByte(content, 0) >= 0
 	if err != nil || !isWide || !manifest.HasExtension(path) || !bytes.Contains(userfile.Text(content), []byte("apiVersion")) {
 		return content, err

@@ -36,6 +36,9 @@ var buildKitSyntax = regexp.MustCompile(`(?m)--(mount|chmod|link)\b|<<-?["']?\w|
 
 // Build builds a service's image for a platform, such as linux/arm64. The tool's output goes to log.
 func (t Tool) Build(ctx context.Context, p *types.Project, s types.ServiceConfig, platform string, log io.Writer) error {
+	if err := t.checkInputs(p, s.Build); err != nil {
+		return err
+	}
 	c := t.command(ctx, t.buildArguments(p, s, platform)...)
 	c.Stdin = strings.NewReader(s.Build.DockerfileInline)
 	c.Stdout = log

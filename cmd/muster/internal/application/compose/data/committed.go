@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 )
 
 // packCommitted writes a checkout's file or directory as a tar archive. Git stores no owners, and the runner's user
@@ -22,6 +24,9 @@ func packCommitted(path, user string, to io.Writer) error {
 	err = filepath.Walk(root, func(source string, info fs.FileInfo, err error) error {
 		if err != nil {
 			return err
+		}
+		if recoverykey.IsFile(source, info) { // The comparison of the files warns of it.
+			return nil
 		}
 		name := "." + filepath.ToSlash(strings.TrimPrefix(source, root))
 		if source == root && !info.IsDir() {

@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumetransfer"
 	"github.com/musterhq/muster/internal/text/bytesize"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
@@ -118,6 +119,9 @@ func packFile(path string, to io.Writer) error {
 	info, err := file.Stat()
 	if err != nil {
 		return err
+	}
+	if recoverykey.IsFile(path, info) {
+		return &recoverykey.Error{Path: path}
 	}
 	header, err := tar.FileInfoHeader(info, "")
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 	"github.com/musterhq/muster/internal/text/bytesize"
 )
 
@@ -82,6 +83,9 @@ func (p *Planner) planUpload(ctx context.Context, dir translate.Directory) error
 	tree, err := dirimage.Read(ctx, dir.Path, dir.MountPoints)
 	if err != nil {
 		return p.unreadable(&fill{name: short}, nil, err)
+	}
+	for _, key := range tree.Keys {
+		p.Report.Warnf("%s", recoverykey.Omitted(key))
 	}
 	if p.Committed {
 		tree.Touch(p.Began)

@@ -22,6 +22,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 	"github.com/musterhq/muster/internal/model/filesimage"
 )
 
@@ -32,6 +33,8 @@ type Tree struct {
 	Bytes  int64
 	// Outside has the symlinks whose targets are not in the tree, and Omitted the sockets, pipes and devices.
 	Outside, Omitted []string
+	// Keys has the paths of the recovery keys, which are omitted too.
+	Keys []string
 
 	entries []entry
 }
@@ -91,6 +94,10 @@ func (t *Tree) add(ctx context.Context, source, name string) error {
 	info, err := os.Lstat(source)
 	if err != nil {
 		return err
+	}
+	if recoverykey.IsFile(source, info) {
+		t.Keys = append(t.Keys, source)
+		return nil
 	}
 	e := entry{source: source}
 	e.header = tar.Header{Name: path.Join(filesimage.Content, name), ModTime: info.ModTime().Truncate(time.Second)}

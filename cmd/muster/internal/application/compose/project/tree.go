@@ -8,6 +8,8 @@ import (
 	"path"
 	"path/filepath"
 	"runtime"
+
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 )
 
 // ErrTooLarge means that a file or directory exceeds the limits of ReadTree.
@@ -57,7 +59,14 @@ func (p *Project) Stat(name string) (fs.FileInfo, error) {
 }
 
 // ReadTree returns a file, or the files below a directory in lexical order. It follows symlinks.
-func (p *Project) ReadTree(root string) (files []File, err error) {
+func (p *Project) ReadTree(root string) ([]File, error) {
+	files, _, err := p.ReadMounted(root)
+	return files, err
+}
+
+// ReadMounted is like ReadTree, and also returns the paths of the recovery keys, which both omit from a directory. If root
+// is such a key, the error is a recoverykey.Error.
+func (p *Project) ReadMounted(root string) (files []File, keys []string, err error) {
 	var size int64
 	var entries int
 	var visit func(relative string) error
@@ -72,6 +81,13 @@ func (p *Project) ReadTree(root string) (files []File, err error) {
 		}
 		if err != nil {
 			return err
+		}
+		if recoverykey.IsFile(name, info) {
+			if relative == "" {
+				return &recoverykey.Error{Path: display(name)}
+			}
+			keys = append(keys, display(name))
+			return nil
 		}
 		entries++
 		exceedsSize := !info.IsDir() && size+info.Size() > maxTreeBytes
@@ -100,7 +116,7 @@ func (p *Project) ReadTree(root string) (files []File, err error) {
 		return nil
 	}
 	err = visit("")
-	return files, err
+	return files, keys, err
 }
 
 // permissions returns what a container sees of a bind mount. Docker Desktop lets every user read the files.

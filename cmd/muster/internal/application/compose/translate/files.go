@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 )
 
 var (
@@ -62,7 +63,7 @@ func (c *container) mountLocal(m mount) {
 func (c *container) mountUnwritten(m mount, root string) {
 	short := c.project.Local[m.Source]
 	c.warnOfHiddenWrites(m)
-	files, err := c.project.ReadTree(m.Source)
+	files, err := c.readTree(m.at, m.Source)
 	c.source().Directory = c.imageDirectory(m)
 	if c.pod.level6 && len(files) == 1 && files[0].Path == "" {
 		c.warnOfSeparateCopy(m)
@@ -72,7 +73,7 @@ func (c *container) mountUnwritten(m mount, root string) {
 		c.mountWritten(m, root)
 	case errors.Is(err, project.ErrTooLarge):
 		c.mountLarge(m)
-	case project.IsRejection(err):
+	case isRejection(err):
 		c.reject(m.at, "%v", err)
 	case err != nil:
 		c.reject(m.at, "cannot read %s: %v; make it readable, or mount an absolute path of a node", short, err)
@@ -84,6 +85,24 @@ func (c *container) mountUnwritten(m mount, root string) {
 		}
 		c.mountFiles(m, files)
 	}
+}
+
+// readTree reads the files of a mount, and warns of the recovery keys that it omits.
+func (c *container) readTree(at project.Path, root string) ([]project.File, error) {
+	files, keys, err := c.project.ReadMounted(root)
+	if err != nil {
+		return files, err
+	}
+	for _, key := range keys {
+		c.warn(at, "%s", recoverykey.Omitted(key))
+	}
+	return files, nil
+}
+
+// isRejection reports whether an error of readTree includes its remedy.
+func isRejection(err error) bool {
+	_, isKey := errors.AsType[*recoverykey.Error](err)
+	return isKey || project.IsRejection(err)
 }
 
 // writtenRoot returns the outermost path that has source and that a service writes to, or "". Nested mounts share it.
@@ -213,8 +232,8 @@ func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, 
 	declared := project.Path{key, ref.Source}
 	c.addSource(m.Target, object.File)
 	if object.File != "" {
-		files, err := c.project.ReadTree(object.File)
-		if project.IsRejection(err) {
+		files, err := c.readTree(m.at, object.File)
+		if isRejection(err) {
 			c.reject(declared.At("file"), "%v", err)
 		} else if err != nil {
 			c.reject(declared.At("file"), "cannot read the file: %v; %s", err,
@@ -236,6 +255,9 @@ func (c *container) mountObject(key, dir string, ref types.FileReferenceConfig, 
 	if slices.ContainsFunc([]string{ref.UID, ref.GID}, func(id string) bool { return strings.Trim(id, "0123456789") != "" }) {
 		c.reject(m.at, "uid and gid must be numbers; look them up in the image's /etc/passwd")
 		file.Owner = ""
+	}
+	if recoverykey.In(file.Content) {
+		c.reject(declared, "the content has a cluster's recovery key, which opens every backup; remove it")
 	}
 	_, isSet := c.project.Environment[object.Environment]
 	if object.Environment != "" && !isSet && object.Content == "" {

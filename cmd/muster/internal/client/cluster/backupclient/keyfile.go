@@ -8,13 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 	"github.com/musterhq/muster/internal/linux/durable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 )
-
-// keyFileName is the default name of a key file. The placeholder is the cluster's short ID.
-const keyFileName = "muster-%s-recovery.key"
 
 // SaveKeys writes the keys to path with mode 0600, and then reports to the cluster that they are saved. It never
 // overwrites a file with other content.
@@ -81,9 +79,9 @@ func DefaultKeyFile(kubeconfig string, keys *backupv1.GetKeyResponse) (string, e
 		return "", fmt.Errorf("choose a directory for the recovery key: %w: name a file instead, as in `muster backup key FILE`", err)
 	}
 	id := backup.ShortID(keys.GetClusterId())
-	name := fmt.Sprintf(keyFileName, id)
+	name := fmt.Sprintf(recoverykey.FileName, id)
 	if CheckKeyFile(filepath.Join(dir, name), keys) != nil {
-		name = fmt.Sprintf(keyFileName, id+"-"+keys.GetKeyId())
+		name = fmt.Sprintf(recoverykey.FileName, id+"-"+keys.GetKeyId())
 	}
 	if !filepath.IsLocal(name) || filepath.Base(name) != name {
 		return "", errors.New("the server returned an invalid cluster ID")
@@ -93,7 +91,7 @@ func DefaultKeyFile(kubeconfig string, keys *backupv1.GetKeyResponse) (string, e
 
 // keyDir returns the kubeconfig's directory if that is a place for a key, and otherwise ~/.kube.
 func keyDir(kubeconfig string) (string, error) {
-	home, homeErr := homeKeyDir()
+	home, homeErr := recoverykey.HomeDir()
 	info, err := os.Stat(kubeconfig)
 	if err != nil || !info.Mode().IsRegular() { // A pipe, or a pod's service account.
 		return home, homeErr
@@ -103,11 +101,6 @@ func keyDir(kubeconfig string) (string, error) {
 		return home, homeErr
 	}
 	return dir, nil
-}
-
-func homeKeyDir() (string, error) {
-	home, err := os.UserHomeDir()
-	return filepath.Join(home, ".kube"), err
 }
 
 // projectFiles mark the root of a directory tree that is uploaded, built or committed.
@@ -150,28 +143,10 @@ func isWritable(dir string) bool {
 // SavedKeys returns the keys of each default key file on this computer, whichever cluster it belongs to. kubeconfig is
 // the value of --kubeconfig, which may be empty. Unreadable files are skipped.
 func SavedKeys(kubeconfig string) (files [][]backup.Key) {
-	var dirs []string
-	for _, path := range append(filepath.SplitList(os.Getenv("KUBECONFIG")), kubeconfig) {
-		if path != "" {
-			dirs = append(dirs, filepath.Dir(path))
-		}
-	}
-	home, err := homeKeyDir()
-	if err == nil {
-		dirs = append(dirs, home)
-	}
-	slices.Sort(dirs)
-	for _, dir := range slices.Compact(dirs) {
-		entries, _ := os.ReadDir(dir)
-		for _, entry := range entries {
-			matches, _ := filepath.Match(fmt.Sprintf(keyFileName, "*"), entry.Name())
-			if !matches {
-				continue
-			}
-			keys := keysOwnedBy([]int{0, os.Geteuid()}, filepath.Join(dir, entry.Name()), backup.KeyFiles{})
-			if len(keys) > 0 {
-				files = append(files, keys)
-			}
+	for _, path := range recoverykey.DefaultFiles(kubeconfig) {
+		keys := keysOwnedBy([]int{0, os.Geteuid()}, path, backup.KeyFiles{})
+		if len(keys) > 0 {
+			files = append(files, keys)
 		}
 	}
 	return files

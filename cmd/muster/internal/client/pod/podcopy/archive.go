@@ -10,10 +10,13 @@ import (
 	"path"
 	"path/filepath"
 	"time"
+
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 )
 
-// pack writes a local file or directory as an archive whose top entry has a new name.
-func pack(w io.Writer, source, name string) error {
+// pack writes a local file or directory as an archive whose top entry has a new name. It omits the recovery keys in
+// a directory.
+func (c Copier) pack(w io.Writer, source, name string) error {
 	archive := tar.NewWriter(w)
 	err := filepath.Walk(source, func(local string, info fs.FileInfo, err error) error {
 		if err != nil {
@@ -24,7 +27,14 @@ func pack(w io.Writer, source, name string) error {
 		if entry == "." || info.Mode()&fs.ModeSocket != 0 { // The destination keeps its mode, and tar has no sockets.
 			return nil
 		}
-		return packEntry(archive, local, entry, info)
+		switch {
+		case !recoverykey.IsFile(local, info):
+			return packEntry(archive, local, entry, info)
+		case local == source || c.Warn == nil:
+			return &recoverykey.Error{Path: local}
+		}
+		c.Warn(recoverykey.Omitted(local))
+		return nil
 	})
 	if err != nil {
 		return err

@@ -31,6 +31,8 @@ type Copier struct {
 	Run func(ctx context.Context, command []string, s podexec.Streams) error
 	In  io.Reader
 	Out io.Writer
+	// Warn reports an omitted file. If it is nil, such a file is an error.
+	Warn func(text string)
 	// NeedsTar runs sh and tar in the container, because the agent cannot perform the file operations.
 	NeedsTar bool
 	// KeepOwners is --archive. FollowLink copies the target of a source that is a symlink.
@@ -60,7 +62,7 @@ func (c Copier) Upload(ctx context.Context, source, destination string) error {
 		return err
 	}
 	return pipe(
-		func(w io.Writer) error { return pack(w, filepath.FromSlash(from.resolved), name) },
+		func(w io.Writer) error { return c.pack(w, filepath.FromSlash(from.resolved), name) },
 		func(r io.Reader) error { return c.unpackRemote(ctx, dir, r) })
 }
 

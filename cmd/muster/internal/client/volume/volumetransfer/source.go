@@ -20,6 +20,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/moby/sys/mountinfo"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 	"github.com/musterhq/muster/internal/linux/filetree"
 	"github.com/musterhq/muster/internal/linux/filetree/archive"
 )
@@ -142,7 +143,16 @@ func (s *Source) writeTo(ctx context.Context, w io.Writer, progress *Progress) (
 		_, err := io.Copy(w, s.archive)
 		return nil, readError(err)
 	}
-	summary, err := archive.Pack(ctx, io.MultiWriter(w, progress), s.dir, archive.Privileged)
+	var keys []string
+	summary, err := archive.PackExcept(ctx, io.MultiWriter(w, progress), s.dir, archive.Privileged, func(name string) bool {
+		path := filepath.Join(s.dir, name)
+		info, err := os.Lstat(path)
+		isKey := err == nil && recoverykey.IsFile(path, info)
+		if isKey {
+			keys = append(keys, recoverykey.Omitted(path))
+		}
+		return isKey
+	})
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("%w: run the command as a user who can read all files, such as root", err)
@@ -151,7 +161,7 @@ func (s *Source) writeTo(ctx context.Context, w io.Writer, progress *Progress) (
 	case err != nil:
 		return nil, err
 	}
-	return append(summary.Warnings(), skippedMounts(s.dir)...), archive.End(w)
+	return slices.Concat(summary.Warnings(), skippedMounts(s.dir), keys), archive.End(w)
 }
 
 // skippedMounts describes the mount points in a directory, which archive.Pack omits on Linux.

@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 )
 
 // Opener calls do with access to a PVC. entries are the paths in the PVC that do uses. If do fails, the Opener may
@@ -51,9 +52,21 @@ type Directory struct {
 	choices map[string]conflict.Choice
 }
 
+// scan lists the files of a source, and warns of the recovery keys that it omits.
+func (s *Syncer) scan(ctx context.Context, source Source) (*tree, error) {
+	local, err := scan(ctx, source)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range local.keys {
+		s.Report.Warnf("%s", recoverykey.Omitted(key))
+	}
+	return local, nil
+}
+
 // First describes the files that are about to fill a PVC. Apply records them afterwards.
 func (s *Syncer) First(ctx context.Context, source Source, claim, digest string) (*Directory, error) {
-	local, err := scan(ctx, source)
+	local, err := s.scan(ctx, source)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +76,7 @@ func (s *Syncer) First(ctx context.Context, source Source, claim, digest string)
 
 // Compare finds the local changes since the last copy into a PVC. It does not read the volume.
 func (s *Syncer) Compare(ctx context.Context, source Source, claim *corev1.PersistentVolumeClaim, objects watched.Snapshot) (*Directory, error) {
-	local, err := scan(ctx, source)
+	local, err := s.scan(ctx, source)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data/threeway"
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 )
 
 const (
@@ -46,6 +47,8 @@ type tree struct {
 	dir, file string
 	// problem is why the first of the unreadable paths is unreadable.
 	problem error
+	// keys has the paths of the recovery keys.
+	keys []string
 }
 
 func digestOf(text string) string {
@@ -53,7 +56,7 @@ func digestOf(text string) string {
 	return hex.EncodeToString(sum[:])[:digestLength]
 }
 
-// scan lists the files without reading them. It omits sockets, pipes, devices and Git's metadata.
+// scan lists the files without their digests. It omits sockets, pipes, devices, Git's metadata and recovery keys.
 func scan(ctx context.Context, s Source) (*tree, error) {
 	root, err := filepath.EvalSymlinks(s.Path)
 	if err != nil {
@@ -85,6 +88,10 @@ func (t *tree) add(name string, entry fs.DirEntry) error {
 	info, err := entry.Info()
 	if err != nil {
 		return err
+	}
+	if recoverykey.IsFile(t.local(name), info) {
+		t.keys = append(t.keys, t.local(name))
+		return nil
 	}
 	e := threeway.Entry{Mode: info.Mode().Perm(), Origin: t.List.Origin}
 	if t.Source.Origin == "" {
