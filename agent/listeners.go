@@ -31,6 +31,7 @@ import (
 func (a *Agent) serve(ctx context.Context) error {
 	guard := access.NewGuard(access.UserFromPeer)
 	streams := stream.New(a.pods, wakingRuntime{a.cfg.Runtime, a})
+	streams.Redact = a.redact
 	both := serve.NewBoth(a.cfg.Logger.With("component", "service"), a.cfg.Listener, a.cfg.KeyPair, guard, a.kubeletAPI(streams))
 	polled := both.Lasting()
 	podscrapev1.RegisterPodScrapeServiceServer(both.GRPC, a.scraper)

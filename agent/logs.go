@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -24,9 +26,39 @@ const liveLogsDir, logArchiveDir = "logs", "log-archive"
 // maxLogChunk bounds one message of a log.
 const maxLogChunk = 32 << 10
 
+// maxRedactedLog bounds a log that is read into memory to be redacted, in bytes.
+const maxRedactedLog = 1 << 20
+
 // Logs streams a container's log.
 func (s *service) Logs(req *agentv1.LogsRequest, stream agentv1.AgentService_LogsServer) error {
-	return s.agent.logReader.read(stream.Context(), req, func(data []byte) error { return stream.Send(&agentv1.LogsResponse{Data: data}) })
+	send := func(data []byte) error { return stream.Send(&agentv1.LogsResponse{Data: data}) }
+	if !req.GetRedact() {
+		return s.agent.logReader.read(stream.Context(), req, send)
+	}
+	var text []byte
+	req.Follow = false
+	req.LimitBytes = new(min(cmp.Or(req.GetLimitBytes(), maxRedactedLog), maxRedactedLog))
+	err := s.agent.logReader.read(stream.Context(), req, func(data []byte) error {
+		text = append(text, data...)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if int64(len(text)) >= req.GetLimitBytes() { // The limit may have cut a value.
+		text = text[:bytes.LastIndexByte(text, '\n')+1]
+	}
+	_, err = chunkWriter(send).Write([]byte(s.agent.redact(req.GetPodUid(), string(text))))
+	return err
+}
+
+// redact removes a pod's Secret values from its output. It returns "" if the values are unknown.
+func (a *Agent) redact(podUID, output string) string {
+	manager := a.manager.Load()
+	if manager == nil {
+		return ""
+	}
+	return manager.Redact(podUID, output)
 }
 
 // logReader reads the logs of this node's containers.

@@ -128,6 +128,10 @@ func (r *containers) prepareSleeper(ctx context.Context, from plan.Resumption) e
 // create creates and starts a configured container, and runs its postStart hook.
 func (r *containers) create(ctx context.Context, pod *corev1.Pod, c *corev1.Container, cfg runtime.ContainerConfig) (time.Duration, error) {
 	r.lifecycle.MarkPostStartPending(c, cfg.Attempt)
+	if err := r.Secrets.Record(r.Dir, cfg.Env); err != nil {
+		r.Log.Warn("recording the container's Secret values failed; after a restart, the agent redacts only their present values",
+			"container", c.Name, "error", err)
+	}
 	got, err := r.cfg.Runtime.CreateAndStart(ctx, r.UID, cfg)
 	if ctx.Err() != nil {
 		return 0, ctx.Err()
@@ -159,7 +163,7 @@ func (r *containers) create(ctx context.Context, pod *corev1.Pod, c *corev1.Cont
 func (r *containers) postStart(ctx context.Context, pod *corev1.Pod, c *corev1.Container, instance runtime.Container) error {
 	hookErr, err := r.lifecycle.PostStart(ctx, pod, c, instance)
 	if hookErr != nil && restart.Policy(&pod.Spec, c) == corev1.RestartPolicyAlways {
-		r.waits[c.Name] = waiting{Reason: "PostStartHookError", Message: status.Truncate(hookErr.Error())}
+		r.waits[c.Name] = waiting{Reason: "PostStartHookError", Message: status.Truncate(r.Secrets.Redact(hookErr.Error()))}
 	}
 	return err
 }
@@ -223,6 +227,7 @@ func (r *containers) logPod() logs.Pod {
 // cannotCreate reports an error of a container's configuration or creation. Unless the error has a finding, the
 // cause is InvalidConfig.
 func (r *containers) cannotCreate(pod *corev1.Pod, c *corev1.Container, reason string, err error) {
+	err = r.Secrets.RedactError(err)
 	f := finding.First(finding.In(err))
 	if f.Code == "" {
 		f = finding.Finding{Code: finding.InvalidConfig, Args: finding.Args{Detail: err.Error()}}

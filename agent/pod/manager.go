@@ -245,6 +245,15 @@ func (m *Manager) RenewTokens(keyID string) error {
 	return nil
 }
 
+// Redact removes a pod's Secret values from a text. It returns "" if the pod is unknown.
+func (m *Manager) Redact(podUID, text string) string {
+	w := m.lookUp(podUID)
+	if w == nil {
+		return ""
+	}
+	return w.Secrets.Redact(text)
+}
+
 func (m *Manager) lookUp(uid string) *worker {
 	m.mu.Lock()
 	defer m.mu.Unlock()

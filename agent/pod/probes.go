@@ -98,6 +98,7 @@ func (p *probes) recordFailure(pod *corev1.Pod, container, kind string, reason e
 	if _, unknown := errors.AsType[*probe.UnknownError](reason); unknown {
 		format = "%s probe errored and resulted in unknown state: %v"
 	}
+	reason = p.Secrets.RedactError(reason)
 	f := probe.Finding(container, kind, reason)
 	p.Event(pod, corev1.EventTypeWarning, "Unhealthy", format, kind, f.Wrap(reason))
 }

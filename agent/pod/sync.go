@@ -61,6 +61,7 @@ func (w *worker) pass(ctx context.Context, pod *corev1.Pod, gone bool) (again ti
 	if err := w.state.Refresh(ctx); err != nil {
 		return 0, false, err
 	}
+	w.recallSecrets(ctx, pod)
 	if err := w.sleeper.Recall(&w.state.State); err != nil {
 		return 0, false, err
 	}
@@ -90,6 +91,21 @@ func (w *worker) pass(ctx context.Context, pod *corev1.Pod, gone bool) (again ti
 		again, err = w.keepRunning(ctx, pod, p)
 	}
 	return again, p.Step == plan.Terminate && err == nil, err
+}
+
+// recallSecrets precedes everything that quotes a container. A new pod's values are learned as they are read.
+func (w *worker) recallSecrets(ctx context.Context, pod *corev1.Pod) {
+	if pod == nil {
+		return
+	}
+	w.Secrets.Observe(pod)
+	if !w.recalled && len(w.state.Containers) > 0 {
+		err := w.Secrets.Recall(ctx, pod, w.Dir, w.cfg.API.Secret)
+		if err != nil { // The pod must run without the API. The next sync tries again.
+			return
+		}
+	}
+	w.recalled = true
 }
 
 // serveClients syncs a deleted pod like any other, so that it wakes.

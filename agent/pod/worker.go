@@ -23,6 +23,7 @@ import (
 	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/pod/resize"
 	"github.com/musterhq/muster/agent/pod/runstate"
+	"github.com/musterhq/muster/agent/pod/secrets"
 	"github.com/musterhq/muster/agent/pod/sleeper"
 	"github.com/musterhq/muster/agent/pod/status"
 	"github.com/musterhq/muster/agent/pod/volumes"
@@ -69,15 +70,17 @@ type worker struct {
 	attached string        // network namespace that the IPs were attached to
 	failures int           // consecutive failed syncs
 	created  bool          // whether a sync has succeeded
+	recalled bool          // whether Secrets has the values of the containers that an earlier agent started
 }
 
 // newWorker takes the pod's name, NAMESPACE/NAME, for the log.
 func newWorker(m *Manager, uid, name string) *worker {
 	cfg, arrived := &m.cfg, time.Now()
-	scope := runstate.Scope{UID: uid, Dir: filepath.Join(cfg.Dir, uid), Log: cfg.Logger.With("pod", name, "uid", uid)}
+	values := &secrets.Set{}
+	scope := runstate.Scope{UID: uid, Dir: filepath.Join(cfg.Dir, uid), Log: values.Logger(cfg.Logger.With("pod", name, "uid", uid)), Secrets: values}
 	scope.Event = func(pod *corev1.Pod, eventType, reason, format string, args ...any) {
 		if pod != nil {
-			cfg.Events.Event(pod, eventType, reason, format, args...)
+			cfg.Events.Event(pod, eventType, reason, format, values.RedactArguments(args)...)
 		}
 	}
 	w := &worker{Scope: scope, m: m, cfg: cfg, wake: make(chan struct{}, 1)}

@@ -54,7 +54,11 @@ func (s *Server) Exec(stream execStream) error {
 		}
 		return nil
 	}
-	code, err := s.run(ctx, string(pod.UID), c.ID, start, call.streams)
+	run := s.run
+	if start.GetRedact() {
+		run = s.runRedacted
+	}
+	code, err := run(ctx, string(pod.UID), c.ID, start, call.streams)
 	if err != nil {
 		return failure(ctx, err)
 	}

@@ -30,6 +30,8 @@ const chunk = 32 << 10
 type Server struct {
 	pods    Pods
 	runtime Runtime
+	// Redact removes a pod's Secret values from a command's output. Set it before the first call.
+	Redact func(podUID, output string) string
 }
 
 // New returns a Server.

@@ -59,7 +59,9 @@ func node(t *testing.T) (agentv1.AgentServiceClient, *fake.Runtime) {
 	t.Cleanup(func() { _ = r.RemoveSandbox(context.Background(), "u1") })
 	lis := bufconn.Listen(1 << 20)
 	server := grpc.NewServer()
-	agentv1.RegisterAgentServiceServer(server, service{Server: stream.New(pods{pod}, r)})
+	streams := stream.New(pods{pod}, r)
+	streams.Redact = func(_, output string) string { return strings.ReplaceAll(output, "sesame", "*") }
+	agentv1.RegisterAgentServiceServer(server, service{Server: streams})
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(lis) }()
 	t.Cleanup(func() {
@@ -111,6 +113,17 @@ func run(t *testing.T, client agentv1.AgentServiceClient, start *agentv1.ExecSta
 		out += string(r.GetStdout()) + string(r.GetStderr())
 		if c, ok := r.GetPart().(*agentv1.ExecResponse_ExitCode); ok {
 			code = c.ExitCode
+		}
+	}
+}
+
+func TestExecRedactsOnRequest(t *testing.T) {
+	client, _ := node(t)
+	for redact, want := range map[bool]string{false: "open sesame\n", true: "open *\n"} {
+		start := &agentv1.ExecStart{Namespace: "default", Pod: "web", Container: "main", Command: []string{"print", "open sesame"}, Stdout: true, Redact: redact}
+		got, _, err := run(t, client, start, "")
+		if got != want || err != nil {
+			t.Errorf("got %q and %v, want %q", got, err, want)
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/musterhq/muster/agent/pod/podcertificate"
 	"github.com/musterhq/muster/agent/pod/runstate"
+	"github.com/musterhq/muster/agent/pod/secrets"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -46,6 +47,8 @@ type API interface {
 type Cache struct {
 	api API
 	log *slog.Logger
+	// secrets learns every Secret that is read.
+	secrets *secrets.Set
 
 	known map[string]object
 	bytes int
@@ -68,7 +71,7 @@ type object interface {
 
 // New returns an empty Cache. signer has the ID of the key that must have signed all tokens, or nil for any key.
 func New(scope runstate.Scope, api API, signer *atomic.Pointer[string]) *Cache {
-	c := &Cache{api: api, log: scope.Log, signer: signer, known: map[string]object{}, tokens: map[tokenKind]token{}}
+	c := &Cache{api: api, log: scope.Log, secrets: scope.Secrets, signer: signer, known: map[string]object{}, tokens: map[tokenKind]token{}}
 	c.certificates = podcertificate.New(certificateAPI{c}, scope.Event, scope.Log)
 	return c
 }
@@ -179,6 +182,9 @@ func callAPI[T any](ctx context.Context, c *Cache, substitute bool, call func(co
 }
 
 func (c *Cache) remember(key string, v object) {
+	if secret, ok := v.(*corev1.Secret); ok {
+		c.secrets.Add(secret)
+	}
 	c.forget(key)
 	if n := v.Size(); c.bytes+n <= maxCachedBytes {
 		c.known[key] = v

@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/agent/pod/secrets"
 )
 
 // Scope is what all parts of a pod's worker know about the pod. It never changes.
@@ -14,6 +16,8 @@ type Scope struct {
 	// Dir is the pod's directory.
 	Dir string
 	Log *slog.Logger
+	// Secrets has the values that Log and Event redact.
+	Secrets *secrets.Set
 	// Event records an event on the pod. It ignores a nil pod, such as an orphan.
 	Event func(pod *corev1.Pod, eventType, reason, format string, args ...any)
 }

@@ -38,7 +38,8 @@ func (o *observation) healthCondition(s *corev1.PodStatus) {
 		checked = true
 		health := o.health(l)
 		if health.Status == probe.Unhealthy {
-			output := strings.ToValidUTF8(health.Output[:min(len(health.Output), maxHealthOutput)], "")
+			output := o.Secrets.Redact(health.Output)
+			output = strings.ToValidUTF8(output[:min(len(output), maxHealthOutput)], "")
 			o.set(s, dockercompat.Healthy, corev1.ConditionFalse, "Unhealthy", conditiontext.Unhealthy(c.Name, strings.TrimSpace(output)))
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/logs"
+	"github.com/musterhq/muster/agent/pod/secrets"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/text/clip"
 )
@@ -23,27 +24,34 @@ const (
 	maxMessages = 12 << 10
 )
 
+// redactionMargin is how many more bytes are read, so that a value is redacted before a limit cuts it.
+const redactionMargin = 4096
+
 // minWaitingMessage is the lowest limit for the message of a waiting container. Kubelet has no limit. Ours
 // keeps an error that quotes a command or a registry response from making the status too large.
 const minWaitingMessage = 1024
 
 // terminationMessage returns the end of the container's termination message file or, with
 // FallbackToLogsOnError, the end of its log. The container controls the size of both, so the reads are
-// bounded.
-func terminationMessage(file string, c *corev1.Container, r runtime.Container) string {
-	text, err := readEnd(file, maxMessage)
+// bounded. The file of a container that has succeeded is a result, which programs such as Tekton read, and is not redacted.
+func terminationMessage(file string, c *corev1.Container, r runtime.Container, values *secrets.Set) string {
+	text, err := readEnd(file, redactionMargin+maxMessage)
 	if err == nil && len(text) > 0 {
-		return valid(text)
+		if r.ExitCode != 0 {
+			text = []byte(values.Redact(string(text)))
+		}
+		return valid(text[max(0, len(text)-maxMessage):])
 	}
 	if c.TerminationMessagePolicy != corev1.TerminationMessageFallbackToLogsOnError || r.ExitCode == 0 {
 		return ""
 	}
-	end := &tail{max: maxMessageFromLog}
+	end := &tail{max: redactionMargin + maxMessageFromLog}
 	lines := int64(messageLogLines)
 	if err := logs.Read(context.Background(), r.LogPath, logs.Options{Tail: &lines}, nil, end); err != nil {
 		return ""
 	}
-	return valid(end.buf)
+	text = []byte(values.Redact(string(end.buf)))
+	return valid(text[max(0, len(text)-maxMessageFromLog):])
 }
 
 // readEnd returns the last n bytes of a file.
@@ -84,18 +92,21 @@ func valid(b []byte) string {
 	return string(bytes.ToValidUTF8(b, []byte("\uFFFD")))
 }
 
-// shareMessages bounds all messages of the containers together, as kubelet does, so
+// shareMessages redacts the messages of the containers, and bounds them all together, as kubelet does, so
 // that the status can always be written.
-func shareMessages(spec *corev1.PodSpec, s *corev1.PodStatus) {
+func shareMessages(spec *corev1.PodSpec, s *corev1.PodStatus, values *secrets.Set) {
 	share := maxMessages / max(1, len(spec.Containers)+len(spec.InitContainers)+len(spec.EphemeralContainers))
 	for _, list := range [][]corev1.ContainerStatus{s.InitContainerStatuses, s.ContainerStatuses, s.EphemeralContainerStatuses} {
 		for i := range list {
 			for _, state := range []*corev1.ContainerState{&list[i].State, &list[i].LastTerminationState} {
 				if t := state.Terminated; t != nil {
+					if t.ExitCode != 0 {
+						t.Message = values.Redact(t.Message)
+					}
 					t.Message = clip.Bytes(t.Message, share)
 				}
 				if w := state.Waiting; w != nil {
-					w.Message = clip.Bytes(w.Message, max(share, minWaitingMessage))
+					w.Message = clip.Bytes(values.Redact(w.Message), max(share, minWaitingMessage))
 				}
 			}
 		}

@@ -114,7 +114,8 @@ func (o *observation) status() corev1.PodStatus {
 			s.InitContainerStatuses, s.ContainerStatuses = nil, nil
 		}
 	}
-	shareMessages(&o.Pod.Spec, &s)
+	s.Message = o.Secrets.Redact(s.Message)
+	shareMessages(&o.Pod.Spec, &s, o.Secrets)
 	o.conditions(&s)
 	o.reportDevices(&s)
 	return s

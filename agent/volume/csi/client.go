@@ -54,7 +54,7 @@ func (m *Manager) openEndpoint(name, endpoint string) (*client, error) {
 			ctx, cancel := context.WithTimeout(ctx, callTimeout)
 			defer cancel()
 			if err := invoke(ctx, method, request, reply, cc, opts...); err != nil {
-				return &callError{name, path.Base(method), status.Convert(err)}
+				return &callError{name, path.Base(method), withoutSecrets(status.Convert(err), request)}
 			}
 			return nil
 		}))

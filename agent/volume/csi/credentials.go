@@ -6,11 +6,13 @@ import (
 	"fmt"
 
 	csipb "github.com/container-storage-interface/spec/lib/go/csi"
+	"google.golang.org/grpc/status"
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/text/redact"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -31,6 +33,17 @@ func readSecret(ctx context.Context, api *sdk.Client, ref *corev1.SecretReferenc
 		data[key] = string(value)
 	}
 	return data, nil
+}
+
+// withoutSecrets redacts a driver's error, which may quote the mount command with the request's credentials.
+func withoutSecrets(failure *status.Status, request any) *status.Status {
+	var texts []string
+	if sent, ok := request.(interface{ GetSecrets() map[string]string }); ok {
+		for key, value := range sent.GetSecrets() {
+			texts = append(texts, redact.OfSecret(key, value, nil)...)
+		}
+	}
+	return status.New(failure.Code(), redact.Credentials(redact.NewFilter(texts).Text(failure.Message())))
 }
 
 // addCredentials adds the publish secrets, and the service account tokens that the driver asks for.

@@ -160,6 +160,19 @@ func TestRebootWaitsForTheDriver(t *testing.T) {
 	})
 }
 
+func TestDriverErrorHasNoCredentials(t *testing.T) {
+	inRig(t, func(t *testing.T, r *rig) {
+		r.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "login"}, Data: map[string][]byte{"password": []byte("hunter2")}})
+		f := r.installDriver("d", storagev1.CSIDriverSpec{VolumeLifecycleModes: []storagev1.VolumeLifecycleMode{storagev1.VolumeLifecycleEphemeral}})
+		f.fail("Publish", status.Error(codes.Internal, "mount -o password=hunter2 failed"))
+		pod := podNamed("a")
+		_, err := r.mount(pod, Inline(pod, &corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{
+			CSI: &corev1.CSIVolumeSource{Driver: "d", NodePublishSecretRef: &corev1.LocalObjectReference{Name: "login"}},
+		}}))
+		wantError(t, err, "password=[redacted] failed")
+	})
+}
+
 func TestInlineVolumeIsRepublishedWithCredentials(t *testing.T) {
 	for _, inSecrets := range []bool{false, true} {
 		inRig(t, func(t *testing.T, r *rig) {

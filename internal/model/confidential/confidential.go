@@ -9,13 +9,12 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/musterhq/muster/internal/text/redact"
 )
 
 // Annotation has the value "true". It is also on a pod template with a decrypted value, which controllers copy.
 const Annotation = "muster.io/confidential"
-
-// minLength exempts values such as "false" and "1000", which most objects contain.
-const minLength = 6
 
 // exempt has Secrets, whose values are never recorded, and the kinds that an undo needs to bring data back.
 var exempt = []string{"Secret", "Namespace", "PersistentVolumeClaim", "PersistentVolume", "CustomResourceDefinition"}
@@ -27,7 +26,7 @@ func Mark(o *unstructured.Unstructured, values []string) bool {
 	}
 	identity := []string{o.GetAPIVersion(), o.GetKind(), o.GetNamespace(), o.GetName()}
 	values = slices.DeleteFunc(slices.Clone(values), func(value string) bool {
-		return len(value) < minLength || slices.Contains(identity, value)
+		return len(value) < redact.MinLength || slices.Contains(identity, value)
 	})
 	if len(values) == 0 || !(markTemplates(o.Object, values) || hasInBinaryData(o, values)) {
 		return false

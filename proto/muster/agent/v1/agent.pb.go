@@ -1603,7 +1603,9 @@ type LogsRequest struct {
 	// tail_lines is the number of lines to read from the end. If unset, all lines are read.
 	TailLines *int64 `protobuf:"varint,9,opt,name=tail_lines,json=tailLines,proto3,oneof" json:"tail_lines,omitempty"`
 	// limit_bytes is the maximum number of bytes to return. If unset, there is no limit.
-	LimitBytes    *int64 `protobuf:"varint,10,opt,name=limit_bytes,json=limitBytes,proto3,oneof" json:"limit_bytes,omitempty"`
+	LimitBytes *int64 `protobuf:"varint,10,opt,name=limit_bytes,json=limitBytes,proto3,oneof" json:"limit_bytes,omitempty"`
+	// redact masks the pod's Secret values. It needs pod_uid, disables follow, and limits the log to 1 MiB.
+	Redact        bool `protobuf:"varint,11,opt,name=redact,proto3" json:"redact,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1706,6 +1708,13 @@ func (x *LogsRequest) GetLimitBytes() int64 {
 		return *x.LimitBytes
 	}
 	return 0
+}
+
+func (x *LogsRequest) GetRedact() bool {
+	if x != nil {
+		return x.Redact
+	}
+	return false
 }
 
 // LogsResponse holds the next chunk of the log.
@@ -1937,7 +1946,10 @@ type ExecStart struct {
 	AwaitReady bool `protobuf:"varint,10,opt,name=await_ready,json=awaitReady,proto3" json:"await_ready,omitempty"`
 	// grant is set by an API server for a command that is a request of package agentexec. The agent then
 	// performs the request. Without a grant, and on older agents, the command names a missing program.
-	Grant         *ExecGrant `protobuf:"bytes,11,opt,name=grant,proto3" json:"grant,omitempty"`
+	Grant *ExecGrant `protobuf:"bytes,11,opt,name=grant,proto3" json:"grant,omitempty"`
+	// redact sends only the end of the output, as stdout, after the command has ended, with the pod's Secret
+	// values masked.
+	Redact        bool `protobuf:"varint,12,opt,name=redact,proto3" json:"redact,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2047,6 +2059,13 @@ func (x *ExecStart) GetGrant() *ExecGrant {
 		return x.Grant
 	}
 	return nil
+}
+
+func (x *ExecStart) GetRedact() bool {
+	if x != nil {
+		return x.Redact
+	}
+	return false
 }
 
 // ExecGrant is an API server's decision about the users that a request may act as. The container's own
@@ -2896,7 +2915,7 @@ const file_muster_agent_v1_agent_proto_rawDesc = "" +
 	"inodesUsed\"R\n" +
 	"\x0eContainerUsage\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
-	"\x05usage\x18\x02 \x01(\v2\x16.muster.agent.v1.UsageR\x05usage\"\xec\x02\n" +
+	"\x05usage\x18\x02 \x01(\v2\x16.muster.agent.v1.UsageR\x05usage\"\x84\x03\n" +
 	"\vLogsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x17\n" +
@@ -2913,7 +2932,8 @@ const file_muster_agent_v1_agent_proto_rawDesc = "" +
 	"tail_lines\x18\t \x01(\x03H\x00R\ttailLines\x88\x01\x01\x12$\n" +
 	"\vlimit_bytes\x18\n" +
 	" \x01(\x03H\x01R\n" +
-	"limitBytes\x88\x01\x01B\r\n" +
+	"limitBytes\x88\x01\x01\x12\x16\n" +
+	"\x06redact\x18\v \x01(\bR\x06redactB\r\n" +
 	"\v_tail_linesB\x0e\n" +
 	"\f_limit_bytes\"\"\n" +
 	"\fLogsResponse\x12\x12\n" +
@@ -2925,7 +2945,7 @@ const file_muster_agent_v1_agent_proto_rawDesc = "" +
 	"\x06resize\x18\x04 \x01(\v2\x1d.muster.agent.v1.TerminalSizeH\x00R\x06resize\x122\n" +
 	"\x05ready\x18\x05 \x01(\v2\x1a.muster.agent.v1.ExecReadyH\x00R\x05ready\x125\n" +
 	"\x06detach\x18\x06 \x01(\v2\x1b.muster.agent.v1.ExecDetachH\x00R\x06detachB\x06\n" +
-	"\x04part\"\xb7\x02\n" +
+	"\x04part\"\xcf\x02\n" +
 	"\tExecStart\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x17\n" +
@@ -2939,7 +2959,8 @@ const file_muster_agent_v1_agent_proto_rawDesc = "" +
 	"\vawait_ready\x18\n" +
 	" \x01(\bR\n" +
 	"awaitReady\x120\n" +
-	"\x05grant\x18\v \x01(\v2\x1a.muster.agent.v1.ExecGrantR\x05grant\"X\n" +
+	"\x05grant\x18\v \x01(\v2\x1a.muster.agent.v1.ExecGrantR\x05grant\x12\x16\n" +
+	"\x06redact\x18\f \x01(\bR\x06redact\"X\n" +
 	"\tExecGrant\x12\x1f\n" +
 	"\vother_users\x18\x01 \x01(\bR\n" +
 	"otherUsers\x12\x12\n" +

@@ -2,16 +2,14 @@
 package redact
 
 import (
-	"encoding/base64"
-	"net/url"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
 	"github.com/musterhq/muster/internal/text/clip"
+	"github.com/musterhq/muster/internal/text/redact"
 )
 
 const (
@@ -19,7 +17,6 @@ const (
 	minLength = 4
 	// maxText limits a result, in bytes.
 	maxText = 2000
-	mask    = "[redacted]"
 )
 
 // Filter removes secret values and a checkout's directory from texts.
@@ -42,8 +39,7 @@ func (f Filter) With(values ...string) Filter {
 		if len(value) < minLength {
 			continue
 		}
-		quoted := strconv.Quote(value)
-		f.values = append(f.values, quoted[1:len(quoted)-1], url.QueryEscape(value), base64.StdEncoding.EncodeToString([]byte(value)))
+		f.values = append(f.values, redact.Forms(value)...)
 		for line := range strings.Lines(value) {
 			line = strings.TrimSpace(line)
 			if len(line) >= minLength {
@@ -67,31 +63,9 @@ func (f Filter) Text(text string) string {
 	return clip.Ellipsis(strings.TrimSpace(text), maxText)
 }
 
-// masked finds all values before it replaces any, because values can overlap.
 func (f Filter) masked(text string) string {
-	hidden := make([]bool, len(text))
-	for _, value := range f.values {
-		for from := 0; ; from += len(value) {
-			offset := strings.Index(text[from:], value)
-			if offset < 0 || slices.Contains(f.public, value) {
-				break
-			}
-			from += offset
-			for i := range len(value) {
-				hidden[from+i] = true
-			}
-		}
-	}
-	var out strings.Builder
-	for i := range len(text) {
-		switch {
-		case !hidden[i]:
-			out.WriteByte(text[i])
-		case i == 0 || !hidden[i-1]:
-			out.WriteString(mask)
-		}
-	}
-	return out.String()
+	hidden := slices.DeleteFunc(slices.Clone(f.values), func(value string) bool { return slices.Contains(f.public, value) })
+	return redact.Credentials(redact.NewFilter(hidden).Text(text))
 }
 
 func printable(r rune) rune {

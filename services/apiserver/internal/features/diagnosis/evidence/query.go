@@ -118,7 +118,7 @@ func tail(ctx context.Context, agent agentv1.AgentServiceClient, log diagnosis.L
 	defer cancel()
 	stream, err := agent.Logs(ctx, &agentv1.LogsRequest{
 		Namespace: log.Namespace, Pod: log.Pod, PodUid: log.UID, Container: log.Container, Previous: log.Previous,
-		TailLines: ptr.To[int64](readLines), LimitBytes: ptr.To[int64](readBytes), SinceTime: since,
+		TailLines: ptr.To[int64](readLines), LimitBytes: ptr.To[int64](readBytes), SinceTime: since, Redact: true,
 	})
 	var text []byte
 	for err == nil && len(text) < readBytes {
