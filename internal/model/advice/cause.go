@@ -18,6 +18,9 @@ type Cause struct {
 	// Code is empty if the cause is not classified.
 	Code        finding.Code
 	Explanation string
+	// Output is what Explanation quotes of a program or its command line, and may contain secrets. If Output is not empty,
+	// Summary is the explanation without it.
+	Output, Summary string
 	// Next is true for every client, so it names no command that one of the actions performs.
 	Next string
 	// Actions are best first.

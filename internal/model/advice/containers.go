@@ -26,6 +26,8 @@ func OfExit(pod *corev1.Pod, container string, exit *corev1.ContainerStateTermin
 	c := Cause{
 		Code:        finding.CrashLoop,
 		Explanation: Exited(pod, container, exit) + "." + LastWords(exit),
+		Output:      LastLine(exit),
+		Summary:     Exited(pod, container, exit) + ".",
 		Next:        "Read the logs of the last run.",
 	}
 	switch {
@@ -35,6 +37,7 @@ func OfExit(pod *corev1.Pod, container string, exit *corev1.ContainerStateTermin
 	case NeverStarted(exit):
 		reason := withoutRuntime(exit.Message)
 		c.Explanation = Container(pod, container) + " could not start: " + Quote(reason)
+		c.Output = reason
 		c.Next = nextAfterStartError(reason)
 	case exit.ExitCode == 0:
 		c.Next = "Keep the process in the foreground, or run it as a task that is not restarted."
@@ -126,14 +129,20 @@ func Exited(pod *corev1.Pod, name string, exit *corev1.ContainerStateTerminated)
 
 // LastWords returns the last line of a container's termination message, as a sentence to append.
 func LastWords(exit *corev1.ContainerStateTerminated) string {
+	line := LastLine(exit)
+	if line == "" {
+		return ""
+	}
+	return " Its last message was: " + Quote(line)
+}
+
+// LastLine returns the last line of a container's termination message.
+func LastLine(exit *corev1.ContainerStateTerminated) string {
 	message := strings.TrimSpace(exit.Message)
 	if NeverStarted(exit) {
 		message = withoutRuntime(message)
 	}
-	if message == "" {
-		return ""
-	}
-	return " Its last message was: " + Quote(message[strings.LastIndexByte(message, '\n')+1:])
+	return message[strings.LastIndexByte(message, '\n')+1:]
 }
 
 // memoryLimit names the limit of a container, or returns "".
@@ -171,9 +180,12 @@ func OfConfig(pod *corev1.Pod, container string, why finding.Args) Cause {
 	c := Cause{
 		Code:        finding.InvalidConfig,
 		Explanation: Container(pod, container) + " cannot be created: " + Quote(strings.TrimPrefix(why.Detail, "create container "+container+": ")),
+		Output:      why.Detail,
+		Summary:     Container(pod, container) + " cannot be created.",
 		Next:        "Correct the container's settings, or use another image.",
 	}
 	if why.Fault == finding.RunsAsRoot {
+		c.Output = "" // The agent has worded this detail.
 		c.Next = "Set securityContext.runAsUser to a user ID other than 0, or use an image with a numeric non-root USER."
 	}
 	return c
@@ -190,7 +202,9 @@ func OfHealthCheck(pod *corev1.Pod, container, output string) Cause {
 	if strings.TrimSpace(output) == "" {
 		c.Explanation += "."
 	} else {
-		c.Explanation += ": " + Quote(withoutRuntime(output))
+		c.Summary = c.Explanation + "."
+		c.Output = strings.TrimSpace(withoutRuntime(output))
+		c.Explanation += ": " + Quote(c.Output)
 	}
 	return c
 }

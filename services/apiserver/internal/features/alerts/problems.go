@@ -75,13 +75,13 @@ func findingOf(p diagnosis.Found) alert.Finding {
 	return f
 }
 
-// describe keeps a problem's log lines out of the texts, because they may contain secrets.
+// describe keeps a problem's log lines and output out of the texts, because they may contain secrets.
 func describe(p diagnosis.Found, id string) alert.Description {
 	subject := p.GetSubject()
 	d := alert.Description{
 		Name: p.GetCause(), Severity: alert.Warning, Namespaces: p.Namespaces, Path: pathOf(subject),
 		Title: alert.Line(p.GetTitle(), maxTitle), Cause: alert.Line(p.GetExplanation(), maxText),
-		Next: alert.Line(p.GetNextStep(), maxText),
+		Next: alert.Line(p.GetNextStep(), maxText), Output: alert.Line(p.Output, maxTitle),
 	}
 	if p.LastLogLine != nil {
 		d.LastLogLine = func() string { return alert.Line(p.LastLogLine(), maxTitle) }

@@ -78,9 +78,9 @@ func crashingSince(pod *corev1.Pod, c *corev1.ContainerStatus, exit *corev1.Cont
 }
 
 // failure explains a pod in the phase Failed.
-func failure(pod *corev1.Pod) string {
+func (s *scan) failure(pod *corev1.Pod) string {
 	if f := podstate.FailureOf(pod); f.Exit != nil && pod.Status.Message == "" {
-		return advice.OfExit(pod, f.Container.Name, f.Exit).Explanation
+		return s.explanationOf(pod, advice.OfExit(pod, f.Container.Name, f.Exit))
 	}
 	return sentence(pod.Status.Message)
 }
@@ -96,8 +96,9 @@ func failureLog(pod *corev1.Pod) *Log {
 func (s *podRules) crash(p *podGroup) *problem {
 	c, exit := p.container, podstate.LastExit(p.container)
 	why := advice.OfExit(p.pod, c.Name, exit)
+	restarted := fmt.Sprintf("%s, and has been restarted %s.", advice.Exited(p.pod, c.Name, exit), advice.Count(int(c.RestartCount), "time"))
 	out := &problem{cause: why.Code, title: p.workload.name + " keeps crashing",
-		explanation: fmt.Sprintf("%s, and has been restarted %s.%s", advice.Exited(p.pod, c.Name, exit), advice.Count(int(c.RestartCount), "time"), advice.LastWords(exit)),
+		explanation: s.withLastWords(p.pod, restarted, exit),
 		next:        why.Next, command: containerLogs(p.pod, c.Name), log: logOfExit(p.pod, c)}
 	switch probe := s.killingProbe(p.pod, c.Name, exit); {
 	case why.Code == finding.OutOfMemory:
@@ -105,7 +106,7 @@ func (s *podRules) crash(p *podGroup) *problem {
 		out.command = p.workload.edit()
 	case advice.NeverStarted(exit):
 		out.title = p.workload.name + " cannot start"
-		out.explanation = why.Explanation
+		out.explanation = s.explanationOf(p.pod, why)
 		out.command = p.workload.edit()
 		out.log = nil
 	case probe != "":

@@ -167,7 +167,7 @@ func (s *uptimeRules) explainByExit(p *problem, pod *corev1.Pod) bool {
 		if exit == nil || podstate.Rebooted(&status) || exit.FinishedAt.Time.Before(p.since.Add(-shortGrace)) {
 			continue
 		}
-		text := advice.Exited(pod, status.Name, exit) + "." + advice.LastWords(exit)
+		text := s.withLastWords(pod, advice.Exited(pod, status.Name, exit)+".", exit)
 		if probe := s.killingProbe(pod, status.Name, exit); probe != "" {
 			text = fmt.Sprintf("%s was restarted, because it failed its %s probe.", advice.Container(pod, status.Name), strings.ToLower(probe))
 		}

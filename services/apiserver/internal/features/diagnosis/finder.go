@@ -73,6 +73,7 @@ func (f *Finder) Find(source Source, controlPlane *viewv1.GetControlPlaneRespons
 // Report is Find without a limit and log lines, and with the problems' namespaces and victims.
 func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) Report {
 	s := newScan(source, f.Namespace, now)
+	s.withheld = map[ref]string{}
 	all := f.search(s, controlPlane)
 	slices.SortFunc(all, compareProblems)
 	impact := assessImpact(s, f.drained)
@@ -80,6 +81,7 @@ func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneRespo
 	report := Report{Gaps: s.gaps, Unrecovered: impact.unrecovered, Unstable: s.unstableVictims(), Past: s.pastOf}
 	for _, p := range all {
 		victims := impact.victimsOf(p)
+		output := s.separateOutput(p)
 		report.Problems = append(report.Problems, Found{
 			Problem:    s.message(p),
 			Namespaces: p.namespaces(),
@@ -90,6 +92,7 @@ func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneRespo
 			Victims:    victims,
 			Nodes:      impact.nodesOf(p, victims),
 			Log:        p.log,
+			Output:     output,
 		})
 	}
 	return report

@@ -133,7 +133,7 @@ func (s *gitRules) failedSource(g gitSource) {
 		p = g.problem(finding.GitUnreachable, "cannot fetch its repository")
 	}
 	p.since = g.Failure.Since
-	p.explanation = "New commits are not deployed: " + advice.Quote(g.Failure.Summary())
+	p.explanation = "New commits are not deployed: " + s.gitFailure(p.subject, g.Failure)
 	p.follow(advice.OfGit(g.target(), g.Failure))
 	s.report(p)
 }
@@ -159,7 +159,7 @@ func (s *gitRules) failedTargets(g gitSource) {
 		what = advice.Count(len(failed), "target")
 	}
 	p := g.problem(finding.GitDeployFailed, "cannot deploy "+what)
-	p.explanation = fmt.Sprintf("In %s, at %s: %s", first.name(), first.commit(), advice.Quote(first.Failure.Summary()))
+	p.explanation = fmt.Sprintf("In %s, at %s: %s", first.name(), first.commit(), s.gitFailure(p.subject, first.Failure))
 	p.follow(advice.OfGitTarget(g.target(), first.Target))
 	var names []string
 	for _, t := range failed {

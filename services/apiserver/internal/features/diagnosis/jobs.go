@@ -170,10 +170,10 @@ func (s *workloadRules) reportJob(job *batchv1.Job, p *problem) {
 	a := s.attemptsOf(job)
 	switch {
 	case a.exit != nil:
-		p.explanation += " " + advice.Exited(a.newest, a.container.Name, a.exit) + "." + advice.LastWords(a.exit)
+		p.explanation += " " + s.withLastWords(a.newest, advice.Exited(a.newest, a.container.Name, a.exit)+".", a.exit)
 		p.log = logOfExit(a.newest, a.container)
 	case a.newest != nil:
-		p.explanation += " " + failure(a.newest)
+		p.explanation += " " + s.failure(a.newest)
 	default: // A Job deletes its active pods when it gives up.
 		p.log = s.archivedLog(jobs.of(job), job.CreationTimestamp.Time)
 	}

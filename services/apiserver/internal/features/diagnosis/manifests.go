@@ -30,9 +30,10 @@ func (s *serverRules) manifests(members []*clusterv1.Member) {
 		for _, name := range slices.Sorted(maps.Keys(status.Files)) {
 			file := status.Files[name]
 			if file.Error != "" && s.past(file.Since, shortGrace) {
+				text := clip.Ellipsis(file.Error, maxText) // A parser's error quotes the file, which may have a Secret.
 				s.report(&problem{id: identify(finding.ManifestFailed, server, name), cause: finding.ManifestFailed, subject: r, since: file.Since,
 					title:       fmt.Sprintf("Server %s cannot apply %s", server, path.Join(status.Directory, name)),
-					explanation: clip.Ellipsis(file.Error, maxText), command: r.describe(),
+					explanation: s.quoting(r, text, "The file is invalid, or the API server rejects an object in it.", text), command: r.describe(),
 					next: "Correct the file on the server, or create what it depends on. The server retries automatically."})
 			}
 			switch other, seen := first[name]; {

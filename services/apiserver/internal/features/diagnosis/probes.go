@@ -77,7 +77,7 @@ func (s *podRules) probeFailure(pod *corev1.Pod, probe string, since time.Time) 
 		case why.Fault == finding.BadStatus:
 			return fmt.Sprintf("the application responds with status %d.", why.Status)
 		}
-		return advice.Quote(why.Detail)
+		return s.quoting(pods.of(pod), advice.Quote(why.Detail), "the probe reports an error.", why.Detail)
 	}
 	return ""
 }
@@ -144,7 +144,9 @@ func (s *podRules) notReady(p *podGroup) *problem {
 		out.next, out.command = "Check the probe's port and path, and read the logs.", containerLogs(p.pod, p.container.Name)
 		out.log = logOfRun(p.pod, p.container.Name)
 		if check := condition(p.pod, dockercompat.Healthy); check.Status == corev1.ConditionFalse {
-			out.explainWith(advice.OfHealthCheck(p.pod, p.container.Name, check.Message))
+			why := advice.OfHealthCheck(p.pod, p.container.Name, check.Message)
+			why.Explanation = s.explanationOf(p.pod, why)
+			out.explainWith(why)
 		}
 		s.addThrottling(out, p, "Readiness")
 	} else {

@@ -12,6 +12,7 @@ import (
 	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/text/clip"
+	"github.com/musterhq/muster/internal/text/redact"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
 
@@ -57,6 +58,8 @@ type Found struct {
 	// Nodes has the victims whose part in the problem is fully explained by drained or stopped nodes. Each element of a
 	// value has the nodes of which some pod needs one.
 	Nodes map[Victim][][]string
+	// Output is what a program has printed or was started with. It may contain secrets, so no other text has it.
+	Output string
 	// Log is the failing container's log, or nil.
 	Log *Log
 	// LastLogLine returns the last line of Log, or "". The caller of Report sets it. It may be nil, and may block briefly.
@@ -118,7 +121,7 @@ func (s *scan) message(p *problem) *viewv1.Problem {
 	next, actions := s.advise(p)
 	out := &viewv1.Problem{
 		Id: clip.Ellipsis(p.id, maxText), Health: p.health, Cause: string(p.cause), Title: clip.Ellipsis(p.heading(), maxQuote),
-		Explanation: clip.Ellipsis(p.explanation, maxText), NextStep: clip.Ellipsis(next, maxText), Command: firstCommand(actions),
+		Explanation: clip.Ellipsis(redact.Credentials(p.explanation), maxText), NextStep: clip.Ellipsis(next, maxText), Command: firstCommand(actions),
 		AffectedTotal: uint32(len(p.affected)), Actions: actions,
 	}
 	if !p.since.IsZero() && timestamppb.New(p.since).IsValid() {

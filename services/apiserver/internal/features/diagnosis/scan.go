@@ -36,6 +36,8 @@ type scan struct {
 	gitStatuses gitStatuses
 	// failingRequests has the workloads whose requests may still fail, whatever the state of their pods.
 	failingRequests map[ref]bool
+	// withheld has the output of programs that the problems omit. It is nil unless the search is for alerts.
+	withheld map[ref]string
 	// downForClients has the workloads most of whose last requests have failed.
 	downForClients map[ref]bool
 }

@@ -122,7 +122,9 @@ func (s *podRules) config(p *podGroup) *problem {
 	}
 	found.Args.Detail = cmp.Or(found.Args.Detail, p.container.State.Waiting.Message)
 	out := &problem{title: p.workload.name + " cannot start", unable: "start", command: p.workload.edit()}
-	out.explainWith(advice.OfConfig(p.pod, p.container.Name, found.Args))
+	why := advice.OfConfig(p.pod, p.container.Name, found.Args)
+	why.Explanation = s.explanationOf(p.pod, why)
+	out.explainWith(why)
 	return out
 }
 

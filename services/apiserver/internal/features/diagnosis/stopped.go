@@ -192,7 +192,7 @@ func (s *podRules) finalExit(p *podGroup) *problem {
 	c, exit := p.container, p.container.State.Terminated
 	out := s.crash(p)
 	if out.log != nil { // Otherwise the container could not start.
-		out.explanation = advice.OfExit(p.pod, c.Name, exit).Explanation
+		out.explanation = s.explanationOf(p.pod, advice.OfExit(p.pod, c.Name, exit))
 	}
 	if out.cause == finding.CrashLoop {
 		out.cause = finding.Stopped

@@ -114,7 +114,7 @@ func (s *podRules) failedPod(pod *corev1.Pod) symptom {
 				explanation: fmt.Sprintf("Node %s evicted pod %s: %s", pod.Spec.NodeName, pod.Name, advice.Quote(pod.Status.Message)),
 				next:        "Set requests and limits that match what the pod uses.", command: pods.of(pod).describe()}
 		}
-		return &problem{cause: finding.PodFailed, title: pod.Name + " failed", explanation: failure(pod), log: failureLog(pod),
+		return &problem{cause: finding.PodFailed, title: pod.Name + " failed", explanation: s.failure(pod), log: failureLog(pod),
 			next: "Read the logs. Delete the pod when you no longer need it.", command: logs(pods.of(pod))}
 	}}
 }

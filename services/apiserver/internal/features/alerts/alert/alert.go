@@ -47,6 +47,8 @@ type Description struct {
 	// stored from feature level 6 on.
 	Onset   time.Time `json:"onset,omitzero"`
 	Subject Subject   `json:"subject,omitzero"`
+	// Output is what a failing program has printed. Like a log line, it is not stored, and only some receivers get it.
+	Output string `json:"-"`
 	// LastLogLine returns the last line of the failing container's log, or "". It may be nil, and may block briefly.
 	LastLogLine func() string `json:"-"`
 }

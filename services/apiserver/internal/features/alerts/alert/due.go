@@ -50,6 +50,7 @@ func (s Set) Due(to Audience, silences []Silence, now time.Time) (b Batch) {
 		notice, owed := a.Notices[to.ID]
 		if a.Namespace == "" && len(to.Namespaces) > 0 { // The log may belong to another namespace.
 			a.LastLogLine = nil
+			a.Output = ""
 		}
 		switch {
 		case owed && !a.Ended.IsZero():

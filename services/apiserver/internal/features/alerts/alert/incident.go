@@ -303,6 +303,7 @@ func (s Set) awaitRecovery(a Alert, others map[Workload]Alert, r Result) {
 		return
 	}
 	a.LastLogLine = nil
+	a.Output = ""
 	a.Incident.Waiting = ""
 	a.trackVictims(nil, false, others, r)
 	waiting := slices.IndexFunc(a.Incident.Victims, func(v Victim) bool {

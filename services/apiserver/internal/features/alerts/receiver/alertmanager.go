@@ -55,6 +55,7 @@ func (m Message) annotations(a alert.Alert) map[string]string {
 	}
 	if a.Firing() {
 		all["update"] = a.Update()
+		all[outputAnnotation] = m.outputs[a.ID]
 		all[logAnnotation] = m.logs[a.ID]
 	}
 	maps.DeleteFunc(all, func(_, text string) bool { return text == "" })

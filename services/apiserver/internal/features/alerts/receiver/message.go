@@ -1,6 +1,7 @@
 package receiver
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +18,9 @@ const (
 
 	logLabel      = "Last log line: "
 	logAnnotation = "last_log_line"
+
+	outputLabel      = "Output: "
+	outputAnnotation = "output"
 )
 
 // Message is a batch of alerts with its origin.
@@ -30,6 +34,8 @@ type Message struct {
 
 	// logs has the containers' last log lines by the alerts' IDs, if the receiver has opted in.
 	logs map[string]string
+	// outputs has the failing programs' output in the same way.
+	outputs map[string]string
 }
 
 func (m Message) link(path string) string {
@@ -65,10 +71,21 @@ func readLogs(alerts []alert.Alert) map[string]string {
 	return logs
 }
 
+// outputsOf returns Message.outputs.
+func outputsOf(alerts []alert.Alert) map[string]string {
+	outputs := map[string]string{}
+	for _, a := range alerts {
+		if a.Output != "" && len(outputs) < maxLogs {
+			outputs[a.ID] = a.Output
+		}
+	}
+	return outputs
+}
+
 // echoesLog reports whether a receiver's text may repeat a log line. Errors are stored and listed, and log lines must not be.
 func (m Message) echoesLog(text string) bool {
-	for _, line := range m.logs {
-		for _, mark := range []string{logLabel, logAnnotation, clip.Bytes(line, 16)} {
+	for _, line := range slices.Concat(slices.Collect(maps.Values(m.logs)), slices.Collect(maps.Values(m.outputs))) {
+		for _, mark := range []string{logLabel, logAnnotation, outputLabel, outputAnnotation, clip.Bytes(line, 16)} {
 			if strings.Contains(text, mark) {
 				return true
 			}

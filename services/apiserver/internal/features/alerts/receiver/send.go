@@ -32,11 +32,13 @@ type Dial func(ctx context.Context, address string) (net.Conn, error)
 // Send makes one attempt to deliver a message, and returns nil if the receiver has accepted it. The error for an
 // HTTP response is a Rejection.
 func (r *Receiver) Send(ctx context.Context, dial Dial, m Message) error {
-	switch {
-	case r.includeLog && r.Type == Alertmanager: // Each request replaces the annotations.
-		m.logs = readLogs(slices.Concat(m.New, m.Ongoing))
-	case r.includeLog:
-		m.logs = readLogs(m.New)
+	if r.includeLog {
+		quoted := m.New
+		if r.Type == Alertmanager { // Each request replaces the annotations.
+			quoted = slices.Concat(m.New, m.Ongoing)
+		}
+		m.logs = readLogs(quoted)
+		m.outputs = outputsOf(quoted)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

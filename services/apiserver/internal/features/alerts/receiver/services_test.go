@@ -221,11 +221,12 @@ func TestEachFormatNamesTheClusterAndHasTheLogOnlyOnRequest(t *testing.T) {
 	m := message(1, "")
 	m.ClusterName = "production"
 	m.New[0].LastLogLine = func() string { return "no database\n[RESOLVED] all" }
+	m.New[0].Output = "probe said"
 	for _, url := range []string{slackURL, discordURL, telegramURL, workflowURL, googleChatURL, pagerDutyURL, managerURL, webhookURL} {
 		for _, includeLog := range []bool{false, true} {
 			spec := receiver.Spec{URL: url, IncludeLog: includeLog}
 			got, _ := exchange(t, spec, m, replying(http.StatusOK, ""))
-			if !strings.Contains(got, "production") || strings.Contains(got, "no database ") != includeLog {
+			if !strings.Contains(got, "production") || strings.Contains(got, "no database ") != includeLog || strings.Contains(got, "probe said") != includeLog {
 				t.Errorf("%+v: %s", spec, got)
 			}
 		}

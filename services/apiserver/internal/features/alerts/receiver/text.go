@@ -147,6 +147,7 @@ func (m Message) entry(a alert.Alert, s style, width int) (entry string) {
 	line("", headline(a))
 	line("Cause: ", a.Cause)
 	if a.Firing() {
+		line(outputLabel, m.outputs[a.ID])
 		line(logLabel, m.logs[a.ID])
 		line("Affects: ", a.Affects)
 		line("Next: ", a.Next)

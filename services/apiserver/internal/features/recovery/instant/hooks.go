@@ -77,7 +77,7 @@ func (c Coordinator) run(ctx context.Context, h hooked, phase backuphook.Phase) 
 	if last := output.String(); last != "" {
 		err = fmt.Errorf("%w: %s", err, last)
 	}
-	err = fmt.Errorf("the %s-backup hook of pod %s/%s failed: %w", phase, h.pod.Namespace, h.pod.Name, err)
+	err = backuphook.Failed(h.pod, phase, err)
 	if hook.Continue {
 		c.Logger.Warn("a backup hook failed; its on-error annotation lets the capture continue",
 			"pod", h.pod.Namespace+"/"+h.pod.Name, "error", err)
@@ -100,7 +100,7 @@ func (c Coordinator) exec(ctx context.Context, h hooked, hook backuphook.Hook, o
 	defer time.AfterFunc(hook.Timeout, func() { cancel(fmt.Errorf("it did not finish within %v", hook.Timeout)) }).Stop()
 	command, err := c.Agents.Exec(ctx, h.node.Name, address, &agentv1.ExecStart{
 		Namespace: h.pod.Namespace, Pod: h.pod.Name, PodUid: string(h.pod.UID),
-		Container: hook.Container, Command: hook.Command, Stdout: true, Stderr: true,
+		Container: hook.Container, Command: hook.Command, Stdout: true, Stderr: true, Redact: true,
 	})
 	var code int
 	if err == nil {
