@@ -19,6 +19,7 @@ func newBackupSave() *cobra.Command {
 	var flags accessFlags
 	var s backupclient.Saver
 	var from string
+	var encrypt bool
 	c := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Save a backup of the cluster's objects to a file on this machine",
@@ -30,14 +31,14 @@ does not block new writes.
 If FILE is an existing backup, it is replaced only after the new backup has been
 verified and synced to disk. Any other existing file is never overwritten.
 
-Once the recovery key has been fetched (` + "`muster backup key`" + `), the backup is encrypted
-with it, and also contains the CA and the cluster's other keys. Until then, it is
-unencrypted and contains no cluster keys, so store it where only you can read it. Use
---encrypt or --encrypt=false to override this.`,
+The backup is encrypted with the recovery key, and also contains the CA and the cluster's
+other keys. If the recovery key has not been fetched yet, the command first saves it next
+to your kubeconfig, as ` + "`muster backup key`" + ` does.`,
 		Example: "  muster backup save /backup/monday.snap",
 		Args:    cmdline.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			s.Path, s.Explicit = args[0], c.Flags().Changed("encrypt")
+			s.Path = args[0]
+			s.Unencrypted = !encrypt
 			if storage.IsS3(s.Path) {
 				return cmdline.UsageError(errors.New("FILE must be a local path: to back up to S3, run `muster backup setup s3://BUCKET/PREFIX`"))
 			}
@@ -51,12 +52,13 @@ unencrypted and contains no cluster keys, so store it where only you can read it
 			if from != "" {
 				access.GRPC = []string{from}
 			}
+			s.Kubeconfig = access.File
 			summary, err := saveBackup(c.Context(), &flags, &s, access)
+			if s.KeyFile != "" {
+				_, _ = fmt.Fprintln(c.ErrOrStderr(), backupclient.KeySaved(s.KeyFile))
+			}
 			if err != nil {
 				return err
-			}
-			if s.Warning != "" {
-				_, _ = fmt.Fprintln(c.ErrOrStderr(), "warning: "+s.Warning)
 			}
 			_, err = fmt.Fprintf(c.OutOrStdout(), "saved revision %d: %d objects, %s, sha256 %s\n",
 				summary.Revision, summary.Objects(), bytesize.Format(summary.Size), summary.SHA256)
@@ -66,8 +68,8 @@ unencrypted and contains no cluster keys, so store it where only you can read it
 	flags.Add(c)
 	c.Flags().StringVar(&from, "server", "",
 		"gRPC address (`HOST:PORT`) of the server to take the backup from (default: any server in the kubeconfig)")
-	c.Flags().BoolVar(&s.Encrypt, "encrypt", false,
-		"encrypt the backup with the recovery key; --encrypt=false disables encryption (default: true once the key has been fetched)")
+	c.Flags().BoolVar(&encrypt, "encrypt", true,
+		"encrypt the backup with the recovery key; with --encrypt=false, the file has all Secrets unencrypted, and none of the cluster's keys")
 	return c
 }
 

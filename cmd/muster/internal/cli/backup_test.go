@@ -86,8 +86,8 @@ func TestBackUpAndRestore(t *testing.T) {
 	}
 }
 
-// Existing scripts restore without a key file, so a backup is unencrypted until the key is fetched.
-func TestSaveEncryptsOnceTheKeyIsFetched(t *testing.T) {
+func TestSaveEncryptsAndSavesTheKey(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
 	startBackedUp(t, storage.Config{})
 	here := t.TempDir()
 	file, key := filepath.Join(here, "a.snap"), filepath.Join(here, "key")
@@ -104,8 +104,8 @@ func TestSaveEncryptsOnceTheKeyIsFetched(t *testing.T) {
 		}
 	}
 	says(t, 2, "muster backup setup", "snapshot", "save", "s3://backups/a.snap")
-	save(false, "is not encrypted")
-	save(true, "has not been fetched", "--encrypt")
+	save(true, "Saved the recovery key in")
+	says(t, 0, "with the recovery key", "snapshot", "inspect", file)
 	says(t, 0, "Store it", "backup", "key", key)
 	save(false, "saved", "--encrypt=false")
 	says(t, 1, "should be encrypted but is not", "snapshot", "inspect", file, "--key-file", key)

@@ -20,9 +20,12 @@ import (
 // Saver saves one snapshot of a running cluster to a file.
 type Saver struct {
 	Path string
-	// Encrypt applies only if Explicit is set. Otherwise the cluster decides.
-	Encrypt, Explicit bool
-	Warning           string
+	// Unencrypted omits the encryption, and the cluster's keys.
+	Unencrypted bool
+	// Kubeconfig is the file with the user's credentials. The recovery key is saved next to it.
+	Kubeconfig string
+	// KeyFile is set once Save has saved the recovery key there.
+	KeyFile string
 }
 
 // Save writes the snapshot to s.Path.
@@ -52,23 +55,10 @@ func (s *Saver) Save(ctx context.Context, conn grpc.ClientConnInterface) (*backu
 	}, keys...)
 }
 
-// begin requests the snapshot and returns a function that yields its chunks. The snapshot is unencrypted only
-// if the user chose that, or if the cluster reports that an encrypted one could not be restored.
+// begin requests the snapshot and returns a function that yields its chunks.
 func (s *Saver) begin(ctx context.Context, conn grpc.ClientConnInterface) (next func() ([]byte, error), keys []backup.Key, err error) {
-	if s.Encrypt || !s.Explicit {
-		next, keys, err = s.beginEncrypted(ctx, conn)
-		why := status.Convert(err).Message()
-		switch status.Code(err) {
-		case codes.FailedPrecondition:
-		case codes.Unimplemented:
-			why = "the server's version does not support encrypted snapshots"
-		default:
-			return next, keys, err
-		}
-		if s.Explicit {
-			return nil, nil, errors.New("--encrypt: " + why)
-		}
-		s.Warning = fmt.Sprintf("%s is not encrypted and contains all Secrets; %s", s.Path, why)
+	if !s.Unencrypted {
+		return s.beginEncrypted(ctx, backupv1.NewBackupServiceClient(conn))
 	}
 	stream, err := clusterv1.NewClusterServiceClient(conn).SaveSnapshot(ctx, &clusterv1.SaveSnapshotRequest{})
 	return func() ([]byte, error) {
@@ -77,14 +67,19 @@ func (s *Saver) begin(ctx context.Context, conn grpc.ClientConnInterface) (next 
 	}, nil, err
 }
 
-func (s *Saver) beginEncrypted(ctx context.Context, conn grpc.ClientConnInterface) (func() ([]byte, error), []backup.Key, error) {
-	stream, err := backupv1.NewBackupServiceClient(conn).Save(ctx, &backupv1.SaveRequest{OnlyIfFetched: !s.Explicit})
+// beginEncrypted saves the recovery key first if no client has yet, because the file would be lost with the servers.
+func (s *Saver) beginEncrypted(ctx context.Context, client backupv1.BackupServiceClient) (func() ([]byte, error), []backup.Key, error) {
+	stream, err := client.Save(ctx, &backupv1.SaveRequest{})
 	if err != nil {
 		return nil, nil, err
 	}
 	first, err := stream.Recv()
+	if code := status.Code(err); code == codes.FailedPrecondition || code == codes.Unimplemented {
+		return nil, nil, fmt.Errorf("the server cannot encrypt the backup: %s. For a file in which all Secrets are unencrypted, add --encrypt=false",
+			status.Convert(err).Message())
+	}
 	if err == nil && !first.GetKeyFetched() {
-		s.Warning = backup.Reminder
+		s.KeyFile, err = FetchKeys(ctx, client, s.Kubeconfig)
 	}
 	return func() ([]byte, error) {
 		part, err := stream.Recv()
