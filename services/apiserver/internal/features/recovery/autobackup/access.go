@@ -242,7 +242,7 @@ func (r *recorder) revoke(ctx context.Context, record accessrecord.Record) error
 		return err
 	}
 	for _, note := range revocation.Notes {
-		r.logger.Warn("revocation from before the recovery was repeated", "revocation", note)
+		r.logger.Warn("revocation from before the recovery was repeated", "place", r.target().own.Place, "revocation", note)
 	}
 	return nil
 }
