@@ -1,6 +1,6 @@
 // Package application defines the record of an application: its owner, its objects and its revisions. An application is a Compose
 // project, a target of a Git source, or a set of manifests that `muster apply --prune` tracks. Clients write the record, and
-// the server only reads it.
+// the server adds only ConfinedAnnotation.
 package application
 
 import (
@@ -20,6 +20,9 @@ const (
 	RecordedKey = "recorded"
 	// RecordPrefix begins the name of every record.
 	RecordPrefix = "muster-application."
+	// ConfinedAnnotation is on the Secret of a record. It lists the keys whose last writer could not run pods in all
+	// namespaces, separated by commas.
+	ConfinedAnnotation = "muster.io/confined-revisions"
 )
 
 // Kind says which executor deploys an application.
@@ -47,6 +50,11 @@ func (id ID) IndexName() string {
 		return "compose-" + id.Name
 	}
 	return "muster-inventory-" + id.Name
+}
+
+// ConfinedKeys returns the keys in a Secret's ConfinedAnnotation.
+func ConfinedKeys(secret metav1.Object) []string {
+	return strings.Split(secret.GetAnnotations()[ConfinedAnnotation], ",")
 }
 
 // IDOfRecord returns the application whose record is in a ConfigMap, or false.

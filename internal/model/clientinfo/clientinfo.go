@@ -1,5 +1,5 @@
 // Package clientinfo carries what a client reports about itself to the change history. The server does not verify it,
-// so it only relates a user's requests to each other.
+// so it only relates a user's requests to each other, or restricts them.
 package clientinfo
 
 import (
@@ -17,6 +17,7 @@ const (
 	UndoName = "muster-undo"
 
 	commandProduct = " command/"
+	confinedKey    = "muster-confined"
 )
 
 // Info describes the client of a request.
@@ -37,6 +38,17 @@ func NewCommand(userAgent string) string { return userAgent + commandProduct + r
 // SendUndo marks the outgoing gRPC calls of a context as an undo.
 func SendUndo(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, UndoName, "true")
+}
+
+// SendConfined has the server admit the outgoing gRPC calls of a context as if the caller could write only to the object's
+// namespace. An administrator's client uses it for objects that the namespace's users have chosen.
+func SendConfined(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, confinedKey, "true")
+}
+
+// IsConfined reports whether the client of an incoming gRPC call has used SendConfined.
+func IsConfined(ctx context.Context) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, confinedKey)) > 0
 }
 
 type key struct{}

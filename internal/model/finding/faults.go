@@ -55,6 +55,8 @@ const (
 	WebhookFailed        Fault = "WebhookFailed"
 	NamespaceTerminating Fault = "NamespaceTerminating"
 	PodSecurity          Fault = "PodSecurity"
+	// NeedsClusterPermission means that only a user with a ClusterRoleBinding may write the pod or template.
+	NeedsClusterPermission Fault = "NeedsClusterPermission"
 )
 
 // The faults of routes and load balancers.

@@ -75,6 +75,7 @@ func internalKeys() []Key {
 		written(Label, "muster.io/git-source", nil, "The Git source that the object is a part of"),
 		written(Annotation, "muster.io/inventory", nil, "The inventory of `muster apply --prune` that tracks the object"),
 		written(Annotation, "muster.io/confidential", nil, "The object has a decrypted value, so the change history omits its content"),
+		written(Annotation, "muster.io/confined-revisions", secret, "The revisions of an application that a user without cluster-wide permissions has written"),
 		written(Label, "muster.io/inventory-format", []string{"ConfigMap"}, "The ConfigMap is an inventory in this format"),
 		written(Label, "muster.io/application-record", []string{"ConfigMap", "Secret"}, "The object is a part of the record of a `compose` or `manifests` application"),
 	}

@@ -96,6 +96,19 @@ func NumberOf(revision metav1.Object) int64 {
 	return number
 }
 
+// TemplateOf decodes a ControllerRevision's pod template.
+func TemplateOf(r *appsv1.ControllerRevision) (*corev1.PodTemplateSpec, error) {
+	var set struct {
+		Spec struct {
+			Template corev1.PodTemplateSpec `json:"template"`
+		} `json:"spec"`
+	}
+	if err := bounded.UnmarshalStoredJSON(r.Data.Raw, &set); err != nil {
+		return nil, fmt.Errorf("read revision %s/%s: %w", r.Namespace, r.Name, err)
+	}
+	return &set.Spec.Template, nil
+}
+
 // Has reports whether a ReplicaSet or ControllerRevision has a template, apart from the Deployment controller's label.
 func Has(revision metav1.Object, template *corev1.PodTemplateSpec) bool {
 	var stored appsv1.ReplicaSet

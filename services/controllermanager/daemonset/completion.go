@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/completion"
-	"github.com/musterhq/muster/services/controllermanager/internal/history"
+	"github.com/musterhq/muster/internal/model/rollout"
 )
 
 // crowdedRecord is the length from which a record drops removed nodes. Until then, a node can rejoin with its data.
@@ -28,7 +28,7 @@ func finishedWork(o Observed, old []*appsv1.ControllerRevision) completion.Recor
 	hash := completion.Hash(&o.Set.Spec.Template)
 	sameWork := map[string]bool{}
 	for _, revision := range old {
-		template, err := history.Template(revision)
+		template, err := rollout.TemplateOf(revision)
 		sameWork[revision.Labels[hashLabel]] = err == nil && completion.Hash(template) == hash
 	}
 	d := decision{Observed: o}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -202,7 +203,7 @@ func (c *Controller) observe(ctx context.Context, set *appsv1.StatefulSet, candi
 	current := update
 	for _, r := range past.Old {
 		if r.Name == set.Status.CurrentRevision {
-			template, err := history.Template(r)
+			template, err := rollout.TemplateOf(r)
 			if err != nil {
 				return Observed{}, err
 			}

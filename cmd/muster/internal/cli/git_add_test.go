@@ -171,6 +171,14 @@ func TestGitAddAdoptsNothing(t *testing.T) {
 	if len(f.labelled()) > 0 {
 		t.Errorf("created %v", f.labelled())
 	}
+}
+
+func TestGitAddWarnsOnlyOfAPrivilegedNamespace(t *testing.T) {
+	f := newGitFixture(t)
+	if code, out, errs := run(strings.Fields(gitAddShop + " -n default")...); code != 0 || strings.Contains(out+errs, "privileged") {
+		t.Errorf("without a label: code %d\n%s%s", code, out, errs)
+	}
+	f.apply(coreYAML("Namespace", "default, labels: {pod-security.kubernetes.io/enforce: privileged}"))
 	prints(t, 0, gitAddShop+" -n default", "allows privileged pods")
 }
 

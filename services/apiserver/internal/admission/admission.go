@@ -74,7 +74,11 @@ type Request struct {
 	// Parent is the object that a subresource such as a binding acts on. It must not be modified.
 	Parent registry.Object
 	User   access.User
-	View   View
+	// Confined is true if the client has waived its permissions in other namespaces.
+	Confined bool
+	View     View
+	// Level is the cluster's feature level.
+	Level uint32
 	// Kinds are the served kinds. RequestKind is the version that the client uses, while Kind is the version
 	// that the change is planned in.
 	Kinds       *registry.Table
@@ -116,6 +120,8 @@ type plugin struct {
 	name string
 	// templates also runs the plugin for every kind with a pod template.
 	templates bool
+	// subresources also runs the plugin for the subresources through which a client sends the whole object, such as status.
+	subresources bool
 	// admit mutates the object, before validation.
 	admit func(*Request) error
 	// check validates the final object.
@@ -136,7 +142,8 @@ type Options struct {
 	ServedPort func() DashboardPort
 	// Settings override DefaultTolerations and DashboardPort.
 	Settings *settings.Live
-	// Authorizer decides which policy parameters a user may read; nil allows all. The plugin for owner references requires it.
+	// Authorizer decides which policy parameters a user may read; nil allows all. The plugins for owner references
+	// and for the namespace boundary require it.
 	Authorizer *auth.Authorizer
 	// Checks run after the plugins' checks.
 	Checks []Check
@@ -159,11 +166,12 @@ type Chain struct {
 	// everyKind also runs for custom resources and all subresources.
 	everyKind Plugins
 	selection Selection
+	boundary  boundary
 }
 
 // New returns the chain for the served kinds.
 func New(kinds *registry.Table, o Options) *Chain {
-	c := &Chain{byKind: map[*registry.Kind]map[string]Plugins{}, checks: o.Checks, selection: o.Selection}
+	c := &Chain{byKind: map[*registry.Kind]map[string]Plugins{}, checks: o.Checks, selection: o.Selection, boundary: boundary{o.Authorizer}}
 	if o.Selection.enables(ownerReferencesPlugin) {
 		c.everyKind = Plugins{{name: ownerReferencesPlugin, check: ownerReferences{o.Authorizer}.check}}
 	}
@@ -171,7 +179,7 @@ func New(kinds *registry.Table, o Options) *Chain {
 	for _, k := range kinds.Kinds() {
 		c.add(k, "", all.named(k.Admission, k.Template != nil))
 		for _, sub := range k.Subresources {
-			c.add(k, sub.Name, all.named(sub.Admission, false))
+			c.add(k, sub.Name, all.ofSubresource(k, &sub))
 		}
 	}
 	return c
@@ -218,6 +226,15 @@ func (l Plugins) named(names []string, templates bool) Plugins {
 		}
 	}
 	return out
+}
+
+// ofSubresource returns the plugins that a subresource names, and those of its kind that also run for subresources.
+func (l Plugins) ofSubresource(k *registry.Kind, sub *registry.Subresource) Plugins {
+	isWhole := sub.NewObject == nil && !sub.Stream
+	return slices.DeleteFunc(slices.Clone(l), func(p plugin) bool {
+		isInherited := isWhole && p.subresources && slices.Contains(k.Admission, p.name)
+		return !isInherited && !slices.Contains(sub.Admission, p.name)
+	})
 }
 
 // Admit lets the plugins change r.Object.

@@ -4,12 +4,14 @@ package admission
 // NamespaceLifecycle and ResourceQuota are in package objects, because they affect the transaction.
 func plugins(o Options) Plugins {
 	accounts := serviceAccounts{tokenVolume: o.TokenVolume}
+	confinement := boundary{o.Authorizer}
 	return Plugins{
 		{name: "DRAAdminAccess", check: checkAdminAccess},
 		{name: "LimitRanger", admit: defaultLimits, check: checkLimits},
 		{name: "ServiceAccount", admit: accounts.admit, check: accounts.check},
 		{name: "TaintNodesByCondition", admit: taintNewNode},
 		{name: "PodSecurity", templates: true, check: checkPodSecurity},
+		{name: boundaryPlugin, templates: true, subresources: true, admit: confinement.markRevisions, check: confinement.check},
 		{name: "Priority", admit: admitPriority},
 		{name: "DefaultTolerationSeconds", admit: o.admitTolerations},
 		{name: "DefaultStorageClass", admit: defaultStorageClass},

@@ -43,16 +43,22 @@ func evaluateSecurity(level psaapi.LevelVersion, meta *metav1.ObjectMeta, spec *
 
 // policyOf returns the policy of the request's namespace. Invalid labels mean the strictest.
 func policyOf(r *Request) (psaapi.Policy, error) {
+	labels, err := namespaceLabels(r)
+	policy, _ := psaapi.PolicyToEvaluate(labels, privileged)
+	return policy, err
+}
+
+// namespaceLabels returns the labels of the request's namespace, which become a precondition.
+func namespaceLabels(r *Request) (map[string]string, error) {
 	found, ok := r.View.Get("namespaces", "", r.Namespace)
 	if !ok {
-		return privileged, nil
+		return nil, nil
 	}
 	namespace := &corev1.Namespace{}
 	if err := namespace.Unmarshal(labelsOnly.Append(nil, found.Value)); err != nil {
-		return privileged, fmt.Errorf("decode namespace %s: %w", r.Namespace, err)
+		return nil, fmt.Errorf("decode namespace %s: %w", r.Namespace, err)
 	}
-	policy, _ := psaapi.PolicyToEvaluate(namespace.Labels, privileged)
-	return policy, nil
+	return namespace.Labels, nil
 }
 
 // checkPodSecurity checks pods against the Pod Security Standard in their namespace's labels.

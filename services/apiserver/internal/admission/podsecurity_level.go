@@ -8,12 +8,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
-// EnforcedLevel returns the Pod Security level that a namespace enforces. Invalid labels mean the strictest.
-func EnforcedLevel(namespace *corev1.Namespace) string {
-	policy, _ := psaapi.PolicyToEvaluate(namespace.Labels, privileged)
-	return string(policy.Enforce.Level)
-}
-
 // BeyondBaseline describes how a pod or a pod template exceeds the Pod Security level baseline, or returns "".
 func BeyondBaseline(meta *metav1.ObjectMeta, spec *corev1.PodSpec) (string, error) {
 	result, err := evaluateSecurity(psaapi.LevelVersion{Level: psaapi.LevelBaseline, Version: psaapi.LatestVersion()}, meta, spec)

@@ -164,6 +164,7 @@ func (s *Service) request(ctx context.Context, p *plan, op admission.Operation, 
 		Operation: op, Kind: t.Kind, Namespace: t.Namespace, Name: t.Name, Subresource: t.Subresource,
 		Object: obj, Old: old, User: user, View: overlay{p}, Warn: warner(ctx), Annotate: annotator(ctx),
 		Kinds: p.kinds, RequestKind: t.seen, DryRun: p.dryRun, CallCache: memoryOf(ctx),
+		Level: p.View.Level(), Confined: clientinfo.IsConfined(ctx),
 	}
 	if len(s.hooks) > 0 {
 		o, _ := ctx.Value(optionsKey{}).(writeOptions)

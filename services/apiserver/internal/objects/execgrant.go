@@ -29,3 +29,21 @@ func (s *Service) GrantUsers(ctx context.Context, t Target, pod registry.Object,
 	})
 	return grant, err
 }
+
+// AdmitEntry checks that the caller may enter a pod through the target's subresource, for which the caller is authorized.
+func (s *Service) AdmitEntry(ctx context.Context, t Target, pod registry.Object) error {
+	_, err := s.committer.commit(ctx, false, func(p *plan) (Outcome, error) {
+		return Outcome{operation: -1}, s.admission.AdmitEntry(s.request(ctx, p, admission.Connect, t, pod, nil))
+	})
+	return err
+}
+
+// SecurityLevel returns the strictest Pod Security level that applies to the pods that the caller creates. The target is the
+// collection of a namespace's pods.
+func (s *Service) SecurityLevel(ctx context.Context, t Target) (level string, err error) {
+	_, err = s.committer.commit(ctx, false, func(p *plan) (_ Outcome, err error) {
+		level, err = s.admission.SecurityLevel(s.request(ctx, p, admission.Create, t, nil, nil))
+		return Outcome{operation: -1}, err
+	})
+	return level, err
+}

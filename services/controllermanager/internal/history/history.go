@@ -17,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/podtemplate"
 )
@@ -99,7 +98,7 @@ func find(sorted []*appsv1.ControllerRevision, data []byte, template *corev1.Pod
 		}
 	}
 	for i, r := range slices.Backward(sorted) {
-		if had, err := Template(r); err == nil && equality.Semantic.DeepEqual(had, template) {
+		if had, err := rollout.TemplateOf(r); err == nil && equality.Semantic.DeepEqual(had, template) {
 			return i
 		}
 	}
@@ -145,19 +144,6 @@ func Data(template *corev1.PodTemplateSpec) ([]byte, error) {
 	}
 	fields["$patch"] = "replace"
 	return json.Marshal(map[string]any{"spec": map[string]any{"template": fields}})
-}
-
-// Template decodes a revision's pod template.
-func Template(r *appsv1.ControllerRevision) (*corev1.PodTemplateSpec, error) {
-	var set struct {
-		Spec struct {
-			Template corev1.PodTemplateSpec `json:"template"`
-		} `json:"spec"`
-	}
-	if err := bounded.UnmarshalStoredJSON(r.Data.Raw, &set); err != nil {
-		return nil, fmt.Errorf("read revision %s/%s: %w", r.Namespace, r.Name, err)
-	}
-	return &set.Spec.Template, nil
 }
 
 // Excess returns the oldest of the sorted revisions that exceed limit; a negative limit keeps all. It never

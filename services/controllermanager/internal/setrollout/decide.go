@@ -102,7 +102,7 @@ func (r *Rollout) beginIfDue(stored *rollout.State) {
 // readTemplates finds the stable revision, and decodes its template and that of the current revision.
 func (r *Rollout) readTemplates() (err error) {
 	past := r.observed.History
-	r.current, err = history.Template(past.Current)
+	r.current, err = rollout.TemplateOf(past.Current)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (r *Rollout) readTemplates() (err error) {
 		return nil
 	}
 	r.Stable = past.Old[i]
-	r.Template, err = history.Template(r.Stable)
+	r.Template, err = rollout.TemplateOf(r.Stable)
 	return err
 }
 

@@ -179,8 +179,8 @@ func (r result) stored() (sdk.Object, error) {
 	return m.Typed, err
 }
 
-// dryRun has the server check all writes together, and the pods that they would cause. Only pods are subject to Pod
-// Security, limit ranges and most quotas.
+// dryRun has the server check all writes together, and the pods that they would cause. Only pods are subject to a
+// namespace's Pod Security level, limit ranges and most quotas.
 func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
 	steps, err := d.objectSteps()
 	if err != nil {
@@ -217,9 +217,24 @@ func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
 	return d.dryRunSteps(ctx, prerequisites, slices.Concat(steps, pods, exempt))
 }
 
+// rejectionsOnAnyNode follows a failed translation, and leaves the deployment unusable. A user who cannot list nodes must name
+// the node of an absolute path, and would only then learn that the path is denied.
+func (d *deployment) rejectionsOnAnyNode(ctx context.Context) error {
+	if d.Node != "" || d.Nodes != nil {
+		return nil
+	}
+	d.Node = "any"
+	if err := d.translate(); err != nil { // The caller has reported these errors.
+		return nil
+	}
+	_, err := d.dryRun(ctx)
+	return err
+}
+
 // dryRunSteps returns the rejections of all steps. Each transaction begins with the prerequisites.
 func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []txn.Step) (results []result, _ error) {
 	var errs []error
+	denied := map[string]bool{} // the services whose templates the user may not write
 	for len(steps) > 0 {
 		remaining := slices.Concat(prerequisites, steps)
 		tx, stepOf := txn.Batch(remaining, len(prerequisites)+1)
@@ -247,6 +262,7 @@ func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []txn
 		i := stepOf[op]
 		rejected := remaining[i]
 		reason := sdk.Reason(err)
+		fault := cause.OfRejection(err).Args.Fault
 		switch {
 		case !named && tx.Len() > 1, ctx.Err() != nil:
 			return nil, err
@@ -255,12 +271,45 @@ func (d *deployment) dryRunSteps(ctx context.Context, prerequisites, steps []txn
 			continue
 		case i < len(prerequisites):
 			return nil, fmt.Errorf("%s: %s: choose an existing namespace with --namespace", rejected.Subject, reason)
+		case denied[rejected.Subject]:
+		case fault == finding.NeedsClusterPermission && rejected.Applied.Fields == nil: // A controller creates the real pods, so only their template matters.
+		case fault == finding.NeedsClusterPermission:
+			rejected = d.asService(rejected)
+			denied[rejected.Subject] = true
+			errs = append(errs, fmt.Errorf("%s: %s%s", rejected.Subject, reason, rejected.Advice))
 		case !rejected.MayExceedQuota || cause.OfRejection(err).Code != finding.QuotaExceeded:
+			if fault != finding.PodSecurity {
+				rejected.Advice = ""
+			}
 			errs = append(errs, fmt.Errorf("%s: %s%s", rejected.Subject, reason, rejected.Advice))
 		}
 		steps = slices.Delete(remaining, i, i+1)[len(prerequisites):]
 	}
 	return results, errors.Join(errs...)
+}
+
+// asService returns the step of a workload with the subject and the advice of its service.
+func (d *deployment) asService(step txn.Step) txn.Step {
+	for _, u := range d.Units {
+		if watched.KeyOf(u.Workload) == step.Applied.Key() {
+			return d.samplePods(u)
+		}
+	}
+	return step
+}
+
+// hostAccessAdvice names the settings of a Compose file that exceed the Pod Security level baseline, although they look harmless.
+func hostAccessAdvice(spec *corev1.PodSpec) (advice string) {
+	if slices.ContainsFunc(spec.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil }) {
+		advice = "; absolute paths need the Pod Security level privileged: use named volumes, and TZ instead of /etc/localtime"
+	}
+	hasHostPort := func(c corev1.Container) bool {
+		return slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.HostPort != 0 })
+	}
+	if !spec.HostNetwork && slices.ContainsFunc(spec.Containers, hasHostPort) {
+		advice += "; a port with a host IP or mode: host needs the Pod Security level privileged: remove the port, and use `kubectl port-forward`"
+	}
+	return advice
 }
 
 // samplePods creates the pods that a unit adds. A pod that replaces others, or that will terminate, may exceed a quota.
@@ -275,9 +324,7 @@ func (d *deployment) samplePods(u *unit.Unit) txn.Step {
 	}
 	s := txn.Step{Subject: "service " + u.Name()}
 	s.MayExceedQuota = count <= 0 || watched.KeyOf(u.Workload).Kind == "Job" || len(d.orphans)+len(u.Predecessors) > 0
-	if slices.ContainsFunc(template.Spec.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil }) {
-		s.Advice = d.client.Advice.HostPaths
-	}
+	s.Advice = hostAccessAdvice(&template.Spec)
 	for range min(max(count, 1), maxSamplePods) {
 		pod := &corev1.Pod{ObjectMeta: *template.ObjectMeta.DeepCopy(), Spec: template.Spec}
 		pod.Namespace = d.Namespace

@@ -52,8 +52,6 @@ type Advice struct {
 	NameSetting string
 	// Uploader needs the permission to push images.
 	Uploader string
-	// HostPaths follows the rejection of a pod with absolute paths.
-	HostPaths string
 }
 
 // Locate sets the namespace, unless the user has chosen one. The default is the project's name. The namespace of the

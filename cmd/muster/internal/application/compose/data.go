@@ -38,7 +38,7 @@ func (d *deployment) translateWithMounts(ctx context.Context) error {
 		d.remembered.Node = place.Node
 	}
 	if err := d.translate(); err != nil {
-		return err
+		return errors.Join(err, d.rejectionsOnAnyNode(ctx))
 	}
 	if err := d.data.DropOutdatedCopies(ctx); err != nil {
 		return err

@@ -99,11 +99,12 @@ func (d *deployment) claimRevision(ctx context.Context) error {
 	if err := d.checkNamesAreFree(d.View.Now(), d.plannedKeys()...); err != nil {
 		return err
 	}
-	objects, err := d.revisionObjects()
+	objects, updated := d.plannedObjects()
+	isConfined, err := d.addUntouched(objects, updated)
 	if err != nil {
 		return err
 	}
-	content := revision.Content{Domains: d.remembered.Domains, Skip: d.Skip, Capture: d.Plan.Capture}
+	content := revision.Content{Domains: d.remembered.Domains, Skip: d.Skip, Capture: d.Plan.Capture, Confined: isConfined}
 	if d.Paste != nil {
 		content.Input = d.Paste.Input
 		content.Unset = d.Paste.Unset
@@ -179,11 +180,11 @@ func (c *Client) observation(s watched.Snapshot) application.Observation {
 
 func compareKeys(a, b watched.Key) int { return strings.Compare(a.String(), b.String()) }
 
-// revisionObjects returns the project's objects after the deployment: those of the plan for the services that it updates,
-// and those of the previous revision for the others. They lack what depends on the moment, such as autoscaled replicas.
-func (d *deployment) revisionObjects() (map[watched.Key]json.RawMessage, error) {
-	updated := map[string]bool{}
-	objects := map[watched.Key]json.RawMessage{}
+// plannedObjects returns the plan's objects for the services that the deployment updates, and the labels of these services.
+// The objects lack what depends on the moment, such as autoscaled replicas.
+func (d *deployment) plannedObjects() (objects map[watched.Key]json.RawMessage, updated map[string]bool) {
+	updated = map[string]bool{}
+	objects = map[watched.Key]json.RawMessage{}
 	add := func(o *unstructured.Unstructured) {
 		objects[watched.Key{Kind: o.GetKind(), Name: o.GetName()}] = json.RawMessage(txn.JSON(o))
 	}
@@ -206,11 +207,12 @@ func (d *deployment) revisionObjects() (map[watched.Key]json.RawMessage, error) 
 			add(m.Fields)
 		}
 	}
-	return objects, d.addUntouched(objects, updated)
+	return objects, updated
 }
 
-// addUntouched adds the previous revision's objects of the services that keep running as they are.
-func (d *deployment) addUntouched(objects map[watched.Key]json.RawMessage, updated map[string]bool) error {
+// addUntouched adds the previous revision's objects of the services that keep running as they are. It reports whether
+// they are from a confined content.
+func (d *deployment) addUntouched(objects map[watched.Key]json.RawMessage, updated map[string]bool) (isConfined bool, _ error) {
 	untouched := map[string]bool{}
 	for _, u := range d.Deployed(d.Before) {
 		label := workload.ServiceLabel(u.Workload)
@@ -219,21 +221,21 @@ func (d *deployment) addUntouched(objects map[watched.Key]json.RawMessage, updat
 		}
 	}
 	if len(untouched) == 0 {
-		return nil
+		return false, nil
 	}
 	record := d.store.Record()
 	previous, _ := d.store.Content(record.Number()) // Without it, the revision covers only the updated services.
 	for _, raw := range previous.Objects {
 		m, err := manifestOf(raw)
 		if err != nil {
-			return err
+			return false, err
 		}
 		isVolume := m.Key().Kind == update.ClaimKind && d.Before.Get(m.Key()) != nil
 		if objects[m.Key()] == nil && (isVolume || untouched[workload.ServiceLabel(m.Typed)]) {
 			objects[m.Key()] = raw
 		}
 	}
-	return nil
+	return previous.Confined, nil
 }
 
 func manifestOf(raw json.RawMessage) (txn.Manifest, error) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
 	"github.com/musterhq/muster/internal/model/dockercompat"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -180,8 +181,9 @@ func (a *addition) warnOfNamespace(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	level := psaapi.Level(namespace.Labels[psaapi.EnforceLevelLabel])
-	if level == "" || level == psaapi.LevelPrivileged {
+	enforced := psaapi.Level(namespace.Labels[psaapi.EnforceLevelLabel])
+	current, _ := a.API.FeatureLevel(ctx) // An unknown level counts as a low one.
+	if enforced == psaapi.LevelPrivileged || (enforced == "" && current < level.NamespaceBoundary) {
 		a.warn("namespace %s allows privileged pods, so a commit can take over a node: to prevent that, run "+
 			"`kubectl label --overwrite namespace %[1]s %s=baseline`", name, psaapi.EnforceLevelLabel)
 	}

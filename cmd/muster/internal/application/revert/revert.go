@@ -171,6 +171,7 @@ type Executors struct {
 // Run deploys the revision, and waits until it works. It fails with revision.ErrConflict if the application has changed
 // since Prepare.
 func (p *Plan) Run(ctx context.Context, e Executors) error {
+	ctx = p.content.Confine(ctx)
 	request := revision.Request{Client: application.Owner{Client: e.Client}, Base: p.From, Restores: p.To, SkipCapture: e.SkipCapture}
 	if p.id.Kind == application.Manifests {
 		return p.applyManifests(ctx, request, e)

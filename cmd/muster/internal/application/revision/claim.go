@@ -131,7 +131,7 @@ func (s *Store) Claim(ctx context.Context, r Request, content Content) (*Claim, 
 	}
 	base := s.record.Number()
 	claim := &Claim{store: s, Request: r}
-	err = s.retry(ctx, func() error { return claim.write(ctx, base, content) })
+	err = s.retry(ctx, func() error { return claim.write(content.Confine(ctx), base, content) })
 	if apierrors.IsForbidden(err) && s.stored == nil {
 		return nil, nil
 	}

@@ -3,6 +3,7 @@ package revision
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/capture"
 	"github.com/musterhq/muster/internal/bounded"
 	"github.com/musterhq/muster/internal/model/application"
+	"github.com/musterhq/muster/internal/model/clientinfo"
 )
 
 const (
@@ -45,6 +47,16 @@ type Content struct {
 	Capture capture.Mode `json:"capture,omitempty"`
 	// Omitted is the digest of the objects that the users of the record's namespace must not read or change, if there are any.
 	Omitted string `json:"omitted,omitempty"`
+	// Confined is true if a user without cluster-wide permissions has written the content, or a part of it. The server records that.
+	Confined bool `json:"-"`
+}
+
+// Confine returns the context in which to store or deploy the content. Its writer's limits then also apply to an administrator.
+func (c Content) Confine(ctx context.Context) context.Context {
+	if c.Confined {
+		return clientinfo.SendConfined(ctx)
+	}
+	return ctx
 }
 
 func (c Content) encode() []byte {
@@ -82,6 +94,7 @@ func (s *Store) content(number int) (Content, error) {
 	if err != nil { // The error could quote a password.
 		return Content{}, fmt.Errorf("revision %d in secret/%s is damaged", number, s.ID.RecordName())
 	}
+	content.Confined = slices.Contains(application.ConfinedKeys(s.contents), strconv.Itoa(number))
 	return content, nil
 }
 

@@ -58,6 +58,9 @@ func (c *connector) authorizeConnect(r *http.Request, t objects.Target) (*corev1
 	if err != nil {
 		return nil, err
 	}
+	if err := c.admitEntry(r.Context(), t, pod); err != nil {
+		return nil, err
+	}
 	if !stream.IsUpgrade(r) {
 		return nil, apierrors.NewBadRequest("Upgrade request required")
 	}

@@ -52,3 +52,10 @@ func (c *connector) admitStream(r *http.Request, t objects.Target) error {
 	defer cancel()
 	return c.objects.Connect(ctx, t, streamOptions[sub.GVK.Kind](r.URL.Query(), strings.TrimPrefix(below, "/")))
 }
+
+// admitEntry keeps a namespace's users out of the pods that have access to their node.
+func (c *connector) admitEntry(ctx context.Context, t objects.Target, pod *corev1.Pod) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return c.objects.AdmitEntry(ctx, t, pod)
+}

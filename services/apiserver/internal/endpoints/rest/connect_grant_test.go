@@ -2,6 +2,8 @@ package rest_test
 
 import (
 	"encoding/json"
+	"io"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -76,5 +78,41 @@ func TestRequestsNeedLevel6(t *testing.T) {
 	d.addPod(t, "up", corev1.ContainerState{}, "main")
 	if got := d.grantOf(t, "up", "", agentexec.Request{Command: []string{"id"}}.Encode()); !strings.Contains(got, "needs feature level 6") {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestOnlyClusterWideUsersEnterAPodWithAccessToItsNode(t *testing.T) {
+	d := openWithPods(t)
+	const pods = "/api/v1/namespaces/default/pods"
+	for name, spec := range map[string]string{"network": `"hostNetwork": true`, "pid": `"hostPID": true`, "plain": `"hostPID": false`} {
+		d.put(t, pods, json.RawMessage(`{"metadata": {"name": "`+name+`"}, "spec": {`+spec+`, "containers": [{"name": "main", "image": "a"}]}}`), false)
+	}
+	d.allow(t, "editor", `"pods/exec", "pods/attach", "pods/portforward"`)
+	// A request that is admitted lacks only the upgrade.
+	const admitted, denied = "Upgrade request required", "kubectl label --overwrite namespace default"
+	expect := func(user, path, want string) {
+		t.Helper()
+		request := httptest.NewRequestWithContext(t.Context(), "POST", d.URL+pods+path, nil)
+		request.RequestURI = ""
+		response, err := as{user, d.Client().Transport}.RoundTrip(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		if got, _ := io.ReadAll(response.Body); !strings.Contains(string(got), want) {
+			t.Errorf("%s as %q: got %s, want %q", path, user, got, want)
+		}
+	}
+	expect("editor", "/plain/exec", admitted)
+	expect("editor", "/pid/portforward", admitted)
+	restricted := []string{"/pid/exec", "/pid/attach", "/network/portforward"}
+	for _, path := range restricted {
+		expect("editor", path, denied)
+		expect("", path, admitted)
+	}
+	label := `{"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "privileged"}}}`
+	d.call(t, "PATCH", "/api/v1/namespaces/default", label, "Content-Type: application/merge-patch+json")
+	for _, path := range restricted {
+		expect("editor", path, admitted)
 	}
 }

@@ -18,6 +18,7 @@ import (
 func ControllerRevision() *registry.Kind {
 	return registry.Define(appsv1.SchemeGroupVersion, &appsv1.ControllerRevisionList{}, registry.Definition[*appsv1.ControllerRevision]{
 		Namespaced: true,
+		Admission:  []string{"NamespaceBoundary"},
 
 		Level4: func(obj *appsv1.ControllerRevision) { rollout.ToLevel4(obj) },
 

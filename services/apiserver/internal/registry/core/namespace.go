@@ -22,7 +22,7 @@ func Namespace(o registry.Options) *registry.Kind {
 		Verbs: []string{"create", "delete", "get", "list", "patch", "update", "watch"},
 
 		Companions: func(obj *corev1.Namespace) []registry.Companion { return defaultObjects(obj.Name, o) },
-		Admission:  []string{"PodSecurity"},
+		Admission:  []string{"PodSecurity", "NamespaceBoundary"},
 
 		Default:         defaultNamespace,
 		PrepareCreate:   prepareNamespace,

@@ -17,6 +17,7 @@ import (
 func Secret() *registry.Kind {
 	return registry.Define(corev1.SchemeGroupVersion, &corev1.SecretList{}, registry.Definition[*corev1.Secret]{
 		Namespaced: true,
+		Admission:  []string{"NamespaceBoundary"},
 
 		Default:        defaultSecret,
 		Validate:       validateSecret,

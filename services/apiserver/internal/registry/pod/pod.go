@@ -31,7 +31,7 @@ func Pod() *registry.Kind {
 		ShortNames: []string{"po"}, Categories: []string{"all"}, Namespaced: true,
 		Status: true, Generation: true, StatusFromNodes: true,
 
-		Admission: []string{"LimitRanger", "ServiceAccount", "PodSecurity", "Priority", "DashboardPort",
+		Admission: []string{"LimitRanger", "ServiceAccount", "PodSecurity", "NamespaceBoundary", "Priority", "DashboardPort",
 			"DefaultTolerationSeconds", "RuntimeClass", "PodTopologyLabels", "NodeDeclaredFeatureValidator", "WorkloadAnnotations", "LargePods", "RestoredCopy"},
 
 		Default:             defaultPod,

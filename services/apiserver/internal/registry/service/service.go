@@ -17,7 +17,7 @@ func Service(o registry.Options) *registry.Kind {
 	allocator := newServiceAllocator(o)
 	return registry.Define(corev1.SchemeGroupVersion, &corev1.ServiceList{}, registry.Definition[*corev1.Service]{
 		ShortNames: []string{"svc"}, Categories: []string{"all"}, Namespaced: true, Status: true, CreateOnUpdate: true,
-		Admission: []string{"DashboardPort"},
+		Admission: []string{"NamespaceBoundary", "DashboardPort"},
 
 		Default:       defaultService,
 		PrepareCreate: prepareService(allocator.stack),

@@ -43,7 +43,6 @@ type Cluster struct {
 var advice = compose.Advice{
 	NameSetting: "name:",
 	Uploader:    "the source's ServiceAccount",
-	HostPaths:   "; absolute paths need the Pod Security level privileged: use named volumes, and TZ instead of /etc/localtime",
 }
 
 // reporter logs the progress of one command, and collects its warnings for the source's status.

@@ -10,7 +10,6 @@ import (
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
@@ -57,12 +56,12 @@ func (s *Service) locate(ctx context.Context, claim *claim) (at location, err er
 	if node == nil {
 		return at, rejection("the volume is on node %s, which no longer exists: `muster volume list` shows its standby and its last backup", host)
 	}
-	namespace, err := read(ctx, s, &corev1.Namespace{}, "", claim.Namespace)
+	security, err := s.Objects.SecurityLevel(ctx, s.target(&corev1.Pod{}, claim.Namespace, ""))
 	if err != nil {
 		return at, err
 	}
 	return location{node, &transferv1.Volume{
-		Name: pv.Name, Uid: string(pv.UID), ClaimUid: string(claim.UID), PodSecurity: admission.EnforcedLevel(namespace),
+		Name: pv.Name, Uid: string(pv.UID), ClaimUid: string(claim.UID), PodSecurity: security,
 	}}, nil
 }
 
