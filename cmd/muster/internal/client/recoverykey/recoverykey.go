@@ -83,7 +83,7 @@ func HomeDir() (string, error) {
 	return filepath.Join(home, ".kube"), err
 }
 
-// DefaultFiles returns the files with the default name in HomeDir and alongside the kubeconfigs, whichever cluster they
+// DefaultFiles returns the files named NAME-recovery.key in HomeDir and alongside the kubeconfigs, whichever cluster they
 // belong to. kubeconfig is the value of --kubeconfig, which may be empty.
 func DefaultFiles(kubeconfig string) (paths []string) {
 	var dirs []string
@@ -98,7 +98,7 @@ func DefaultFiles(kubeconfig string) (paths []string) {
 	}
 	slices.Sort(dirs)
 	for _, dir := range slices.Compact(dirs) {
-		names, _ := fs.Glob(os.DirFS(dir), fmt.Sprintf(FileName, "*")) // The pattern is valid.
+		names, _ := fs.Glob(os.DirFS(dir), "*-recovery.key") // The pattern is valid.
 		for _, name := range names {
 			paths = append(paths, filepath.Join(dir, name))
 		}

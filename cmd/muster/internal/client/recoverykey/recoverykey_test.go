@@ -22,7 +22,7 @@ func TestKeysAreRecognizedByContent(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("KUBECONFIG", filepath.Join(dir, "config"))
 	saved := newKey()
-	if err := os.WriteFile(filepath.Join(dir, "muster-abc-recovery.key"), []byte(saved), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "prod-recovery.key"), []byte(saved), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	file := string(backup.FormatKeys("c", []backup.Key{backup.Key(newKey())}))

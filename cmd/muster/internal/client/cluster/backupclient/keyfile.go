@@ -121,8 +121,8 @@ func isInProject(dir string) bool {
 	return false
 }
 
-// isDataDir reports whether dir belongs to a server. That directory is deleted with the server.
-func isDataDir(dir string) bool { return hasAny(dir, "raft") }
+// isDataDir reports whether dir belongs to a server or to a cluster of `muster dev`, and so is deleted with it.
+func isDataDir(dir string) bool { return hasAny(dir, "raft", "cluster.json") }
 
 func hasAny(dir string, names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {

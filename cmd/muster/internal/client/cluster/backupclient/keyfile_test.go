@@ -40,13 +40,15 @@ func newComputer(t *testing.T, files ...string) string {
 }
 
 func TestDefaultKeyFileIsOutsideProjects(t *testing.T) {
-	home := newComputer(t, "configs/prod", "here/config", "here/deploy/config", "repo/.git/HEAD", "repo/ops/config", "server/raft/log", "server/kubeconfig")
+	home := newComputer(t, "configs/prod", "here/config", "here/deploy/config", "repo/.git/HEAD", "repo/ops/config", "server/raft/log", "server/kubeconfig",
+		"dev/cluster.json", "dev/kubeconfig")
 	for kubeconfig, want := range map[string]string{
 		"../configs/prod":      "configs",
 		"config":               ".kube",
 		"deploy/config":        ".kube",
 		"../repo/ops/config":   ".kube",
 		"../server/kubeconfig": ".kube",
+		"../dev/kubeconfig":    ".kube",
 		os.DevNull:             ".kube",
 		"":                     ".kube",
 	} {

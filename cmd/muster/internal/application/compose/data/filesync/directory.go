@@ -52,23 +52,20 @@ type Directory struct {
 	choices map[string]conflict.Choice
 }
 
-// scan lists the files of a source, and warns of the recovery keys that it omits.
-func (s *Syncer) scan(ctx context.Context, source Source) (*tree, error) {
-	local, err := scan(ctx, source)
-	if err != nil {
-		return nil, err
-	}
+func (s *Syncer) warnOfKeys(local *tree) {
 	for _, key := range local.keys {
 		s.Report.Warnf("%s", recoverykey.Omitted(key))
 	}
-	return local, nil
 }
 
 // First describes the files that are about to fill a PVC. Apply records them afterwards.
 func (s *Syncer) First(ctx context.Context, source Source, claim, digest string) (*Directory, error) {
-	local, err := s.scan(ctx, source)
+	local, err := scan(ctx, source)
 	if err != nil {
 		return nil, err
+	}
+	if source.Origin != "" { // The import of a user's directory has its own warning.
+		s.warnOfKeys(local)
 	}
 	d := &Directory{Syncer: s, claim: claim, local: local, digest: digest}
 	return d, local.readListed(ctx, d.base)
@@ -76,10 +73,11 @@ func (s *Syncer) First(ctx context.Context, source Source, claim, digest string)
 
 // Compare finds the local changes since the last copy into a PVC. It does not read the volume.
 func (s *Syncer) Compare(ctx context.Context, source Source, claim *corev1.PersistentVolumeClaim, objects watched.Snapshot) (*Directory, error) {
-	local, err := s.scan(ctx, source)
+	local, err := scan(ctx, source)
 	if err != nil {
 		return nil, err
 	}
+	s.warnOfKeys(local)
 	d := &Directory{Syncer: s, claim: claim.Name, local: local, digest: claim.Annotations[DigestAnnotation], choices: map[string]conflict.Choice{}}
 	isCurrent, err := d.findBase(ctx, claim, objects)
 	if err != nil {
