@@ -39,9 +39,15 @@ func apply[T sdk.Object](ctx context.Context, client *sdk.Client, cache *informe
 		if includes(fields, want) {
 			return nil
 		}
+		// If the cache is stale, this must not recreate the object without the administrator's settings.
+		section(want, "metadata")["uid"] = have.GetUID()
 	}
-	if _, err := sdk.Apply[T](ctx, client, fieldManager, want, sdk.Force()); err != nil {
-		return fmt.Errorf("apply %s %s: %w", want["kind"], obj.GetName(), err)
+	return send[T](ctx, client, fieldManager, want)
+}
+
+func send[T sdk.Object](ctx context.Context, client *sdk.Client, manager string, manifest map[string]any) error {
+	if _, err := sdk.Apply[T](ctx, client, manager, manifest, sdk.Force()); err != nil {
+		return fmt.Errorf("apply %s %s: %w", manifest["kind"], section(manifest, "metadata")["name"], err)
 	}
 	return nil
 }

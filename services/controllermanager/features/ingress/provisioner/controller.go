@@ -8,7 +8,9 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/version"
@@ -116,13 +118,21 @@ func (c *Controller) Outputs() []string {
 func (c *Controller) Reconcile(ctx context.Context, _ controller.Request) (controller.Result, error) {
 	configMap, _ := c.maps.Get(ingressconfig.Namespace, configstore.FrontendsConfigMap)
 	observed := c.observe(configMap, time.Now())
+	var err error
+	if observed.Kept, err = keptIn(configMap); err != nil {
+		return controller.Result{}, err
+	}
 	plan := Decide(observed)
 	var findings []warnings.Finding
 	if plan.Proxies != nil {
 		findings = mislabelled(observed.Nodes)
 	}
 	c.findings.Report(all[0], findings)
-	err := c.remove(ctx, &plan)
+	configMap, isStored, err := c.keep(ctx, plan.Kept, configMap)
+	if !isStored {
+		return controller.Result{}, err
+	}
+	err = c.remove(ctx, &plan)
 	// Without frontends, the port map only needs its last entry removed.
 	if plan.Proxies != nil || configMap != nil && plan.PortMap.Ports != nil && !plan.Clear {
 		err = errors.Join(err, c.provision(ctx, &plan, configMap))
@@ -168,7 +178,20 @@ func (c *Controller) remove(ctx context.Context, plan *Plan) (err error) {
 			deleteManaged(ctx, c.client, c.bindings, ingressconfig.Namespace, ingressconfig.ShardsRole), deleteManaged(ctx, c.client, c.accounts, ingressconfig.Namespace, proxyName))
 	}
 	if plan.Clear {
-		err = errors.Join(err, deleteManaged(ctx, c.client, c.namespaces, "", ingressconfig.Namespace))
+		err = errors.Join(err, c.clear(ctx))
 	}
 	return err
+}
+
+// clear deletes the namespace, unless it has an administrator's NetworkPolicy or default certificate.
+func (c *Controller) clear(ctx context.Context) error {
+	policies, err := sdk.List[*networkingv1.NetworkPolicy](ctx, c.client, sdk.ListOptions{Namespace: ingressconfig.Namespace})
+	if err != nil || len(policies.Items) > 0 {
+		return err
+	}
+	_, err = sdk.Get[*corev1.Secret](ctx, c.client, ingressconfig.Namespace, ingressconfig.DefaultCertificate)
+	if !apierrors.IsNotFound(err) {
+		return err
+	}
+	return deleteManaged(ctx, c.client, c.namespaces, "", ingressconfig.Namespace)
 }

@@ -17,8 +17,7 @@ import (
 )
 
 // teardownDelay is how long the proxies and their Services outlive the last shard. An object that is deleted
-// and recreated, as by `kubectl replace --force`, keeps its address and source restrictions, and does not
-// wait for new proxies.
+// and recreated, as by `kubectl replace --force`, keeps its address, and does not wait for new proxies.
 const teardownDelay = 10 * time.Second
 
 // Config says how the cluster is set up.
@@ -46,6 +45,8 @@ type Observed struct {
 	Outdated bool
 	Nodes    []*corev1.Node
 	PortMap  PortMap
+	// Kept is the stored record of the administrators' settings.
+	Kept Kept
 }
 
 // Plan is the desired state.
@@ -56,6 +57,8 @@ type Plan struct {
 	Services []*corev1.Service
 	PortMap  PortMap
 	Rejected map[string]string
+	// Kept is stored before anything is deleted.
+	Kept Kept
 	// Close are the Services to delete.
 	Close []*corev1.Service
 	// Stop deletes the DaemonSet, Revoke its RBAC objects, and Clear the namespace.
@@ -68,13 +71,13 @@ type Plan struct {
 func Decide(o Observed) Plan {
 	if o.Namespace == nil || o.Namespace.DeletionTimestamp != nil {
 		// The shards are deleted with the namespace. Their controllers recreate it if they still need it.
-		return Plan{Revoke: true}
+		return Plan{Revoke: true, Kept: o.Kept}
 	}
 	if o.Disabled {
 		o.Demands, o.Idle = nil, teardownDelay
 	}
 	frontends := gather(o.Demands)
-	plan := Plan{Rejected: map[string]string{}}
+	plan := Plan{Rejected: map[string]string{}, Kept: o.Kept.updated(o.Proxies, o.Services)}
 	lingers := len(frontends) == 0 && o.Idle < teardownDelay
 	for _, s := range o.Services {
 		if !lingers && frontends[s.Name] == nil && s.DeletionTimestamp == nil {
@@ -108,7 +111,7 @@ func teardown(o Observed, plan Plan) Plan {
 		plan.Stop = true
 	case o.Pods == 0 && len(o.Services) == 0:
 		plan.Revoke = true
-		plan.Clear = len(o.Demands) == 0 && o.Namespace.Labels[configstore.ManagedBy] == configstore.Manager
+		plan.Clear = len(o.Demands) == 0 && plan.Kept.isEmpty() && o.Namespace.Labels[configstore.ManagedBy] == configstore.Manager
 	}
 	return plan
 }

@@ -40,6 +40,21 @@ func portMapIn(configMap *corev1.ConfigMap) (l PortMap) {
 	return l
 }
 
+// keep stores the administrators' settings, and returns the ConfigMap, which may not exist. isStored is false after an
+// error, or if the cache is stale.
+func (c *Controller) keep(ctx context.Context, kept Kept, configMap *corev1.ConfigMap) (_ *corev1.ConfigMap, isStored bool, err error) {
+	if configMap == nil && kept.isEmpty() {
+		return nil, true, nil
+	}
+	entries := map[string]string{}
+	if configMap != nil {
+		maps.Copy(entries, configMap.Data)
+	}
+	kept.store(entries)
+	configMap, err = c.writeConfigMap(ctx, configMap, entries)
+	return configMap, configMap != nil, err
+}
+
 // provision applies the plan, and records rejections for the shards' controllers to report. An error in one
 // frontend does not block the others.
 func (c *Controller) provision(ctx context.Context, plan *Plan, configMap *corev1.ConfigMap) error {
@@ -55,10 +70,10 @@ func (c *Controller) provision(ctx context.Context, plan *Plan, configMap *corev
 	if configMap, err = c.writeConfigMap(ctx, configMap, entries); configMap == nil {
 		return err
 	}
-	running := c.run(ctx, plan.Proxies)
+	running := c.run(ctx, plan.Proxies, plan.Kept.Proxies)
 	errs := []error{running}
 	for _, s := range plan.Services {
-		err := apply(ctx, c.client, c.services.Informer, s)
+		err := applyKeeping(ctx, c.client, c.services.Informer, s, plan.Kept.Services[s.Name])
 		if why := errors.Join(err, running); configstore.IsRejection(err) || configstore.IsRejection(running) {
 			plan.Rejected[s.Name] = why.Error()
 		}
@@ -68,7 +83,9 @@ func (c *Controller) provision(ctx context.Context, plan *Plan, configMap *corev
 			errs = append(errs, err)
 		}
 	}
-	_, err = c.writeConfigMap(ctx, configMap, configMapData(portMap, plan.Rejected))
+	entries = configMapData(portMap, plan.Rejected)
+	plan.Kept.store(entries)
+	_, err = c.writeConfigMap(ctx, configMap, entries)
 	return errors.Join(append(errs, err)...)
 }
 
@@ -83,7 +100,7 @@ func configMapData(portMap []byte, rejected map[string]string) map[string]string
 }
 
 // run applies the proxies' RBAC objects, and then their DaemonSet.
-func (c *Controller) run(ctx context.Context, proxies *appsv1.DaemonSet) error {
+func (c *Controller) run(ctx context.Context, proxies *appsv1.DaemonSet, kept Additions) error {
 	if proxies == nil {
 		return nil
 	}
@@ -92,7 +109,7 @@ func (c *Controller) run(ctx context.Context, proxies *appsv1.DaemonSet) error {
 	if err != nil {
 		return err
 	}
-	return apply(ctx, c.client, c.sets, proxies)
+	return applyKeeping(ctx, c.client, c.sets, proxies, kept)
 }
 
 // writeConfigMap stores data in the frontends' ConfigMap and returns the ConfigMap. It returns nil without an
