@@ -20,6 +20,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/message/cause"
+	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/offline"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
@@ -37,7 +38,7 @@ type scene struct {
 }
 
 func scenes() []scene {
-	return slices.Concat(plainScenes, tenantScenes, pathScenes, backendScenes, balanceScenes, accessScenes, closedScenes, healthScenes, answerScenes, classScenes, behindScenes)
+	return slices.Concat(plainScenes, tenantScenes, pathScenes, backendScenes, balanceScenes, accessScenes, closedScenes, healthScenes, answerScenes, classScenes, behindScenes, grantScenes)
 }
 
 func TestOnTheWire(t *testing.T) {
@@ -174,6 +175,9 @@ func (w *world) expect(findings []translate.Finding, warnings []string) {
 	for _, f := range findings {
 		if !f.Note {
 			got = append(got, f.Ingress.Name+": "+f.Message)
+		}
+		if f.Reason == warning.NotGranted { // Its feature level excludes older servers.
+			continue
 		}
 		// Older servers must parse the same cause from the message.
 		e := &corev1.Event{InvolvedObject: corev1.ObjectReference{Kind: "Ingress"}, Reason: f.Reason, Message: f.Message}

@@ -26,6 +26,7 @@ var keyWriters = map[string]string{
 	"editor": `~rollout ~rollout-on-failure ~rollout-steps ~rollout-observe ~rollout-switch-back ~rollout-preview-header
 		~rollout-preview-cookie ~rollout-preview-host ~rollout-max-restarts ~rollout-ready-timeout ~rollout-max-latency ~rollout-query
 		~rollout-request ~rollout-state ~restart-on-change ~restore ~restoring ~provision-on ~certificate ~certificate-retry ~share-hosts-with
+		~share-backends-with
 		~health-check-path ~health-check-interval ~health-check-timeout ~health-check-host ~health-check-ports ~front-of
 		~issuer ~seal ~acme-for ~former-token-sha256 ~routes-of ~routes-by ~front ~applied ~volume ~volume-attachment ~volume-lock ~heartbeat
 		~alert-rules ~all-ports ~dns-aliases ~not-ready-fallback ~published ~networks ~completed ~rate-limits ~auth-redirects ~compression

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/batch"
@@ -88,6 +89,8 @@ type Config struct {
 	NodeMaskSize int
 	// SecondPart derives a node's secondary pod CIDR in a dual-stack cluster. It may be nil.
 	SecondPart node.SecondPart
+	// Network has the CIDRs and the DNS domain within which routes need grants. The zero value is the default.
+	Network clusternetwork.Plan
 	// TerminatedPodThreshold is how many terminated pods are kept before the oldest are deleted; 0 or less keeps all.
 	TerminatedPodThreshold int
 	// UnreachableSeconds is the API servers' default tolerationSeconds for unreachable nodes if an
@@ -200,7 +203,7 @@ func (m *Manager) controllers() []controller.Controller {
 	m.nodes = node.New(m.client(nodeAccount), caches, m.recorder(nodeAccount), m.cfg.PodCIDR, cmp.Or(m.cfg.NodeMaskSize, defaultMaskSize), m.cfg.SecondPart).
 		WithLiveness(m.liveness).WithStalls(&m.stalls).WithUnreachableSeconds(m.cfg.UnreachableSeconds)
 	m.ingress = ingress.New(ingress.Config{
-		Client: client, Caches: caches, API: m.cfg.API, Metrics: m.cfg.Metrics, Logger: m.cfg.Logger,
+		Client: client, Caches: caches, Network: m.cfg.Network, API: m.cfg.API, Metrics: m.cfg.Metrics, Logger: m.cfg.Logger,
 		Disabled: slices.Contains(m.cfg.Disable, settings.Ingress), NodePorts: slices.Contains(m.cfg.Disable, settings.LoadBalancer),
 	})
 	m.measurer = verdict.NewMeasurer(verdict.ClusterOf(caches, m.cfg.API))

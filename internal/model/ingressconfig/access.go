@@ -100,6 +100,8 @@ type ExternalAuth struct {
 	SignIn *Template `json:"signIn,omitempty"`
 	// Redirects returns the server's redirects to the client.
 	Redirects bool `json:"redirects,omitempty"`
+	// Reach limits what the URL's host may resolve to. It is stored as a hint.
+	Reach *Reach `json:"-"`
 }
 
 // hashes matches the htpasswd formats that take at most a second to verify: bcrypt up to cost 13, SHA-crypt

@@ -9,6 +9,9 @@ const (
 // ShareHostsKey on an Ingress lists the namespaces that may add paths to its hostnames, or is "*".
 const ShareHostsKey = "muster.io/share-hosts-with"
 
+// ShareBackendsKey on a Service or a Namespace lists the namespaces whose routes may use its backends, or is "*".
+const ShareBackendsKey = "muster.io/share-backends-with"
+
 // CompressionKey on an Ingress is "true" or "false", and overrides the proxies' default. It needs feature level 6.
 const CompressionKey = "muster.io/compression"
 

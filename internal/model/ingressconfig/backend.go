@@ -13,6 +13,8 @@ type Backend struct {
 	PortName  string `json:"portName,omitempty"`
 	// Address is a host:port to use instead of a Service.
 	Address string `json:"address,omitempty"`
+	// Reach limits what Address may resolve to. It is stored as a hint.
+	Reach *Reach `json:"-"`
 	// Status, if not 0, is returned for the backend's share of requests. Streams are closed.
 	Status int `json:"status,omitempty"`
 	// Problem explains Status in the access log.

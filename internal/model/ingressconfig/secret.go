@@ -61,7 +61,7 @@ func Read(s *corev1.Secret) (*Shard, error) {
 	}
 	var h hints
 	if json.Unmarshal(s.Data[hintsKey], &h) == nil {
-		h.apply(p.routes())
+		h.apply(p)
 	}
 	return p, nil
 }

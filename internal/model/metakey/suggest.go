@@ -31,7 +31,7 @@ func closest(name, kind string) (best Key, ok bool) {
 func isForeign(name string) bool {
 	const maxEdits = 4
 	domain, _, found := strings.Cut(strings.ToLower(name), "/")
-	return found && !InDomain(name) && editDistance(domain, "muster.io") > maxEdits
+	return found && !InDomain(name) && EditDistance(domain, "muster.io") > maxEdits
 }
 
 // isTypo reports whether typed is a word with one wrong, missing or extra letter, or with two adjacent letters swapped.
@@ -77,7 +77,7 @@ const (
 
 // distance says how far the words that a user typed are from those of a key.
 func distance(typed, known string) int {
-	switch d := editDistance(typed, known); {
+	switch d := EditDistance(typed, known); {
 	case d <= min(len(typed)/3, 3):
 		return d
 	case lacksWord(typed, known):
@@ -101,8 +101,8 @@ func lacksWord(short, long string) bool {
 	return strings.HasSuffix(long, short) || strings.HasSuffix(long, rest) && (rest == "" || len(rest) > 3)
 }
 
-// editDistance returns the Levenshtein distance. Validation has limited keys to 317 bytes.
-func editDistance(a, b string) int {
+// EditDistance returns the Levenshtein distance. Validation has limited keys to 317 bytes.
+func EditDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

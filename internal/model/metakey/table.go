@@ -129,6 +129,8 @@ func networkKeys() []Key {
 		annotation("muster.io/certificate-retry", listeners, "Any new value", "Retry a failed order", "how-to/acme-certificates.md#troubleshoot-an-order"),
 		annotation("muster.io/share-hosts-with", ingress, "Namespaces, or `*`", "Share hostnames with other namespaces",
 			"how-to/ingress.md#share-a-hostname-between-namespaces"),
+		annotation("muster.io/share-backends-with", slices.Concat(service, namespace), "Namespaces, or `*`",
+			"Let the routes of other namespaces use backends", "how-to/ingress.md#share-a-backend-with-other-namespaces"),
 		annotation("muster.io/request-headers-secret", ingress, "The name of a Secret", "Set or remove request headers",
 			"reference/ingress-annotations.md#headers-and-redirects"),
 		annotation("muster.io/response-headers", ingress, "A JSON object", "Set or remove response headers",

@@ -31,6 +31,17 @@ func (r Route) Rejected(message string) *Cause {
 	}
 }
 
+// Warned describes a controller's warning, with its finding, that requests do not reach a backend.
+func (r Route) Warned(found finding.Finding, message string) *Cause {
+	c := r.Rejected(message)
+	if found.Args.Fault == finding.NotGranted {
+		c.Title = r.Kind + " " + r.Name + " may not use another namespace's backend"
+		c.Explanation = sentence(r.responds() + ", because " + found.Args.Detail)
+		c.NextStep = "Correct the address, or ask the backend's owner to run `" + found.Args.Value + "`."
+	}
+	return c
+}
+
 // MissingService describes a backend that does not exist.
 func (r Route) MissingService(name string) *Cause {
 	return &Cause{

@@ -7,6 +7,17 @@ func RouteRejected(fault finding.Fault) finding.Finding {
 	return finding.Finding{Code: finding.RouteRejected, Severity: finding.Failing, Args: finding.Args{Fault: fault}}
 }
 
+// NotGranted is the reason of a warning whose finding is RouteNotGranted.
+const NotGranted = "BackendNotShared"
+
+// RouteNotGranted returns the finding of a route that may not use a backend of another namespace.
+func RouteNotGranted(problem, command string) finding.Finding {
+	f := RouteRejected(finding.NotGranted)
+	f.Args.Detail = problem
+	f.Args.Value = command
+	return f
+}
+
 // RoutePending returns the finding of a route that waits for an address or a proxy.
 func RoutePending() finding.Finding {
 	return finding.Finding{Code: finding.RoutePending, Severity: finding.Failing}

@@ -16,11 +16,14 @@ import (
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
 
+// Dial connects to an address, if that resolves to one within the reach.
+type Dial func(ctx context.Context, network, address string, reach *ingressconfig.Reach) (net.Conn, error)
+
 // Guards creates the access handlers for all routes of a proxy, and holds the state that outlives a route
 // change. The zero value is ready to use.
 type Guards struct {
 	// Dial connects to external authentication servers; nil connects to any address.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	Dial Dial
 	// Reject responds to a denied request. cause is set, for the log, if the client is not at fault. If Reject
 	// is nil, the response is plain text.
 	Reject func(w http.ResponseWriter, status int, cause error)

@@ -21,11 +21,22 @@ const (
 	maxResponseBytes = 64 << 10
 )
 
-func newTransport(dial func(context.Context, string, string) (net.Conn, error)) *http.Transport {
-	return &http.Transport{
-		DialContext: dial, DisableCompression: true, MaxResponseHeaderBytes: maxResponseBytes,
+// reachKey is the context key of a request's *ingressconfig.Reach.
+type reachKey struct{}
+
+// newTransport returns the transport that all routes share. They may share connections, because a host has the same
+// reach for every route that may use it.
+func newTransport(dial Dial) *http.Transport {
+	transport := &http.Transport{
+		DisableCompression: true, MaxResponseHeaderBytes: maxResponseBytes,
 		MaxIdleConns: 256, MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute,
 	}
+	if dial != nil {
+		transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			return dial(ctx, network, address, ctx.Value(reachKey{}).(*ingressconfig.Reach))
+		}
+	}
+	return transport
 }
 
 // connectionHeaders describe the client's connection or body. Forwarded is included because it is unverified.
@@ -86,7 +97,7 @@ func (e *external) check(response http.Header, r *http.Request, _ netip.Addr) *d
 
 // query does not follow redirects, because the sign-in page would return 200.
 func (e *external) query(r *http.Request) (status int, header http.Header, err error) {
-	ctx, cancel := context.WithTimeout(r.Context(), authTimeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(r.Context(), reachKey{}, e.Reach), authTimeout)
 	defer cancel()
 	authRequest, err := http.NewRequestWithContext(ctx, cmp.Or(e.Method, http.MethodGet), e.URL.Expand(r), nil)
 	if err != nil {

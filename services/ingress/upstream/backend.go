@@ -7,7 +7,6 @@ import (
 	"net"
 	"slices"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -24,10 +23,9 @@ type Backend struct {
 	http2   bool
 	tls     *tls.Config
 	profile profile
-	// forbidden is set for a user-supplied address.
-	forbidden func(network, address string, c syscall.RawConn) error
-	check     *check
-	turn      atomic.Uint32
+	dialer  net.Dialer
+	check   *check
+	turn    atomic.Uint32
 }
 
 // Use returns a backend that follows its Service's endpoints until release is called.
@@ -38,7 +36,9 @@ func (r *Registry) Use(spec *ingressconfig.Backend) (b *Backend, release func(),
 		if _, _, err := net.SplitHostPort(spec.Address); err != nil {
 			return nil, nil, fmt.Errorf("backend: %w", err)
 		}
-		key, b.port, b.forbidden = serviceKey{address: spec.Address}, "", r.forbidden
+		key = serviceKey{address: spec.Address, reach: fmt.Sprint(spec.Reach)}
+		b.port = ""
+		b.dialer = r.dialerWithin(spec.Reach)
 	}
 	if spec.TLS != nil {
 		if b.tls, b.profile, err = clientTLS(spec); err != nil {

@@ -37,18 +37,30 @@ func Forbidden(a netip.Addr) bool {
 	return !a.IsGlobalUnicast() || slices.Contains(metadata, a)
 }
 
-// forbidden checks the resolved address just before the connection is made, which prevents DNS rebinding.
-func (r *Registry) forbidden(_, address string, _ syscall.RawConn) error {
-	to, err := netip.ParseAddrPort(address)
-	if err != nil || Forbidden(to.Addr()) && !(r.allowLoopback && to.Addr().IsLoopback()) {
-		return errors.New("a backend must not have a loopback, link-local or multicast address")
+// ErrOutOfReach is wrapped by the error for a cluster address that a route may not use.
+var ErrOutOfReach = errors.New("a backend in the cluster must be named as SERVICE.NAMESPACE.svc, and be shared with the route's namespace")
+
+// dialerWithin returns a dialer for user-supplied addresses. It checks each resolved address just before it connects, which
+// prevents DNS rebinding.
+func (r *Registry) dialerWithin(reach *ingressconfig.Reach) net.Dialer {
+	check := func(_, address string, _ syscall.RawConn) error {
+		to, err := netip.ParseAddrPort(address)
+		isAllowedLoopback := r.allowLoopback && to.Addr().IsLoopback()
+		switch {
+		case err != nil || (Forbidden(to.Addr()) && !isAllowedLoopback):
+			return errors.New("a backend must not have a loopback, link-local or multicast address")
+		case !reach.Includes(to.Addr()):
+			return ErrOutOfReach
+		}
+		return nil
 	}
-	return nil
+	return net.Dialer{Resolver: r.Resolver, Control: check}
 }
 
-// DialAddress connects to a user-supplied address, unless it resolves to a Forbidden address.
-func (r *Registry) DialAddress(ctx context.Context, network, address string) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: connectTimeout, Control: r.forbidden}
+// DialAddress connects to a user-supplied address, unless it resolves to one that is Forbidden or outside the reach.
+func (r *Registry) DialAddress(ctx context.Context, network, address string, reach *ingressconfig.Reach) (net.Conn, error) {
+	dialer := r.dialerWithin(reach)
+	dialer.Timeout = connectTimeout
 	return dialer.DialContext(ctx, network, address)
 }
 
@@ -63,8 +75,7 @@ func (b *Backend) dial(ctx context.Context, network string, e *Endpoint, timeout
 	}
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(timeout, connectTimeout))
 	defer cancel()
-	dialer := net.Dialer{Control: b.forbidden}
-	c, err := dialer.DialContext(limited, network, e.Address)
+	c, err := b.dialer.DialContext(limited, network, e.Address)
 	if err != nil {
 		if ctx.Err() == nil {
 			e.Eject()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -23,6 +24,8 @@ const sweepInterval = 10 * time.Second
 type Registry struct {
 	// Logger logs the endpoints that fail their health checks. It may be set before the first use.
 	Logger *slog.Logger
+	// Resolver resolves user-supplied hostnames; nil is the default. It may be set before the first use.
+	Resolver *net.Resolver
 	// Trials has the counts of the rollouts that the endpoints take part in.
 	Trials traffic.Trials
 
@@ -35,8 +38,8 @@ type Registry struct {
 	services map[serviceKey]*service
 }
 
-// serviceKey names a Service, or an address outside the cluster.
-type serviceKey struct{ namespace, name, address string }
+// serviceKey names a Service, or a user-supplied address. A connection to an address is reused only within the same reach.
+type serviceKey struct{ namespace, name, address, reach string }
 
 // service is kept while it has endpoints or users.
 type service struct {

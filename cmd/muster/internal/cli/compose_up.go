@@ -24,7 +24,7 @@ func addTranslationFlags(c *cobra.Command, domains, skip *[]string, node *string
 		"serve a service over HTTPS through the ingress, as `SERVICE[:PORT]=HOST` (repeatable)")
 	c.Flags().StringSliceVar(skip, "skip", nil,
 		"`SERVICE` to omit, SERVICE:PATH to omit only its mount of the Docker socket, "+
-			"a Traefik middleware such as NAME@file, or entrypoints@traefik for the entry points that a Git source shares (repeatable)")
+			"a Traefik middleware such as NAME@file, or entrypoints@traefik for the entry points of a Traefik outside the project (repeatable)")
 	c.Flags().StringVar(node, "node", "", "`NAME` of the node that has the absolute paths that services mount")
 }
 

@@ -135,7 +135,7 @@ func valueProblem(k *registry.Kind, obj registry.Object, name, value string) str
 		}
 		_, problem := custommetric.Recorded(value)
 		return problem
-	case ingressconfig.ShareHostsKey:
+	case ingressconfig.ShareHostsKey, ingressconfig.ShareBackendsKey:
 		for item := range strings.SplitSeq(value, ",") {
 			if item = strings.TrimSpace(item); item != "" && item != "*" && validation.ValidateNamespaceName(item, false) != nil {
 				return fmt.Sprintf("%.70q is not a namespace: list namespaces, separated by commas, or *", item)

@@ -60,16 +60,21 @@ func (c Cluster) set(ctx context.Context, e *state.Entry, field, key, value stri
 	if !ok {
 		return fmt.Errorf("%s are not served", e.Key.Resource)
 	}
+	target := objects.Target{Kind: k, Namespace: e.Key.Namespace, Name: e.Key.Name}
+	return c.setAt(ctx, target, strconv.FormatUint(e.ModRevision, 10), field, key, value)
+}
+
+// setAt is like set for a version of an object that is newer than the view.
+func (c Cluster) setAt(ctx context.Context, target objects.Target, version, field, key, value string) error {
 	data, err := json.Marshal(map[string]any{"metadata": map[string]any{
-		"resourceVersion": strconv.FormatUint(e.ModRevision, 10),
+		"resourceVersion": version,
 		field:             map[string]string{key: value},
 	}})
 	if err != nil {
 		return err
 	}
-	target := objects.Target{Kind: k, Namespace: e.Key.Namespace, Name: e.Key.Name}
 	if _, err := c.Objects.Patch(ctx, target, objects.Patch{Type: types.MergePatchType, Data: data}, false); err != nil {
-		return fmt.Errorf("set %s on %s %s: %w", key, k.Singular, e.Key.Name, err)
+		return fmt.Errorf("set %s on %s %s: %w", key, target.Kind.Singular, target.Name, err)
 	}
 	return nil
 }

@@ -6,5 +6,6 @@ import "github.com/musterhq/muster/internal/model/level"
 func steps() []step {
 	return []step{
 		{level.NamespaceBoundary, "label the namespaces whose users run privileged pods", labelPrivileged},
+		{level.NamespaceBoundary, "share the backends that routes of other namespaces use", shareBackends},
 	}
 }

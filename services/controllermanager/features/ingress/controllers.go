@@ -10,10 +10,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/events"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/boundary"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/configstore"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/gateway"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/provisioner"
@@ -26,6 +28,8 @@ type Config struct {
 	Caches *controller.Caches
 	// API calls the REST port of an API server as the controller manager; nil is http.DefaultTransport.
 	API http.RoundTripper
+	// Network has the cluster's CIDRs and DNS domain.
+	Network clusternetwork.Plan
 	// Disabled stops serving Ingresses and Gateways, and removes the proxies.
 	Disabled bool
 	// NodePorts allocates node ports for the proxies' Services, which other load balancers need.
@@ -43,6 +47,7 @@ type Controllers struct {
 	reporter   *warnings.Reporter
 	secrets    *configstore.Secrets
 	configMaps *configstore.ConfigMaps
+	boundary   *boundary.Cluster
 	gateways   *gateway.Controller
 	requesters *acme.Requesters
 }
@@ -54,14 +59,18 @@ func New(cfg Config) *Controllers {
 		recorder:   events.New(events.Config{Client: client, Component: warnings.Component, Logger: cfg.Logger}),
 		secrets:    configstore.NewSecrets(client, cfg.Logger),
 		configMaps: configstore.NewConfigMaps(client, cfg.Logger),
+		boundary:   boundary.New(client, caches, cfg.Network),
 	}
 	c.reporter = warnings.New(client, c.recorder)
-	deps := shared{Client: client, Caches: caches, Reporter: c.reporter, Secrets: c.secrets, ConfigMaps: c.configMaps, Disabled: cfg.Disabled}
+	deps := shared{
+		Client: client, Caches: caches, Reporter: c.reporter, Secrets: c.secrets, ConfigMaps: c.configMaps,
+		Boundary: c.boundary, Disabled: cfg.Disabled,
+	}
 	routes := newRoutes(deps)
 	c.requesters = acme.NewRequesters(caches, routes.Ours)
 	c.gateways = gateway.New(gateway.Config{
 		Client: client, Caches: caches, Reporter: c.reporter, Secrets: c.secrets, ConfigMaps: c.configMaps,
-		Listening: c.requesters.SetGateways, Disabled: cfg.Disabled, Logger: cfg.Logger,
+		Boundary: c.boundary, Listening: c.requesters.SetGateways, Disabled: cfg.Disabled, Logger: cfg.Logger,
 	})
 	certificates := acme.New(acme.Config{
 		Client: client, Caches: caches, Recorder: c.recorder, Reporter: c.reporter, Secrets: c.secrets,
@@ -90,9 +99,14 @@ func (c *Controllers) Run(ctx context.Context) error {
 func (c *Controllers) Lead(ctx context.Context, run func(context.Context) error) error {
 	c.requesters.AwaitGateways()
 	defer c.reporter.Reset()
+	defer c.boundary.Reset()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return run(ctx) })
 	g.Go(func() error { return c.gateways.Run(ctx) })
 	g.Go(func() error { return c.reporter.Run(ctx) })
+	g.Go(func() error {
+		c.boundary.Run(ctx)
+		return nil
+	})
 	return g.Wait()
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/boundary"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/configstore"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/warnings"
@@ -26,6 +27,7 @@ type shared struct {
 	Reporter   *warnings.Reporter
 	Secrets    *configstore.Secrets
 	ConfigMaps *configstore.ConfigMaps
+	Boundary   *boundary.Cluster
 	// Disabled stops serving all Ingresses, and removes what was created for them.
 	Disabled bool
 }

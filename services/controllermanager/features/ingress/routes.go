@@ -11,12 +11,14 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"github.com/musterhq/muster/internal/model/backendgrant"
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/boundary"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/configstore"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/warnings"
@@ -39,6 +41,7 @@ type Routes struct {
 	store    *configstore.Store
 	services *informer.Informer[*corev1.Service]
 	findings *warnings.Source
+	grants   *boundary.Tracker
 }
 
 // newRoutes must be called before the caches run.
@@ -46,6 +49,7 @@ func newRoutes(cfg shared) *Routes {
 	c := &Routes{
 		ingressCache: newIngressCache(cfg),
 		services:     controller.Cache[*corev1.Service](cfg.Caches),
+		grants:       cfg.Boundary.Tracker(nil),
 	}
 	c.findings = cfg.Reporter.Source(warnings.In(c.ingresses))
 	c.store = configstore.NewStore(cfg.Client, cfg.Caches, c.Name())
@@ -79,7 +83,7 @@ func (c *Routes) Inputs() []controller.Input {
 	users := func(kind, namespace, name string) []controller.Request {
 		return c.affected(c.ingresses.ByIndex(byUse, use(kind, namespace, name))...)
 	}
-	return append(c.store.Inputs(),
+	return append(slices.Concat(c.store.Inputs(), c.grants.Inputs()),
 		controller.Reads[*networkingv1.Ingress](),
 		controller.News("ingresses", c.watch),
 		controller.For(func(class *networkingv1.IngressClass) []controller.Request {
@@ -145,7 +149,11 @@ func (c *Routes) Outputs() []string { return c.store.Outputs() }
 
 // Reconcile implements controller.Controller.
 func (c *Routes) Reconcile(ctx context.Context, key controller.Request) (controller.Result, error) {
-	seen := c.newView(ctx)
+	grants, err := c.grants.Rule(ctx, key)
+	if err != nil {
+		return controller.Result{}, err
+	}
+	seen := c.newView(ctx, grants)
 	shard, findings := translate.Host(key.Name, c.Owner(key.Name), seen)
 	if seen.err != nil {
 		return controller.Result{}, seen.err
@@ -153,8 +161,10 @@ func (c *Routes) Reconcile(ctx context.Context, key controller.Request) (control
 	want := map[string]*ingressconfig.Shard{}
 	if shard != nil {
 		want[shardName] = shard
+	} else {
+		c.grants.Forget(key)
 	}
-	err := c.store.Set(ctx, key, want)
+	err = c.store.Set(ctx, key, want)
 	if configstore.IsRejection(err) {
 		refusal := annotations.Finding{
 			Reason:  configstore.ReasonRefused,
@@ -183,12 +193,14 @@ type view struct {
 	*Routes
 	secret    func(namespace, name string) (*corev1.Secret, error)
 	configMap func(namespace, name string) (*corev1.ConfigMap, error)
+	rule      *backendgrant.Rule
 	err       error
 }
 
-func (c *Routes) newView(ctx context.Context) *view {
+func (c *Routes) newView(ctx context.Context, rule *backendgrant.Rule) *view {
 	return &view{
 		Routes:    c,
+		rule:      rule,
 		secret:    func(namespace, name string) (*corev1.Secret, error) { return c.Secrets.Get(ctx, namespace, name) },
 		configMap: func(namespace, name string) (*corev1.ConfigMap, error) { return c.ConfigMaps.Get(ctx, namespace, name) },
 	}
@@ -201,6 +213,8 @@ func (v *view) Ingresses(host string) []*networkingv1.Ingress {
 func (v *view) Overflowing(host string) []*networkingv1.Ingress {
 	return v.ours(v.ingresses.ByIndex(byUnguarded, host)...)
 }
+
+func (v *view) Grants() *backendgrant.Rule { return v.rule }
 
 func (v *view) Service(namespace, name string) *corev1.Service {
 	s, _ := v.services.Get(namespace, name)

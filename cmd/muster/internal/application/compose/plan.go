@@ -19,6 +19,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
+	"github.com/musterhq/muster/internal/model/backendgrant"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -133,13 +134,13 @@ func (d *deployment) translateOptions() translate.Options {
 		ImageVolumes: d.remembered.Volumes,
 		Names:        d.Names(d.Before),
 		Secrets:      d.secrets,
-		ServicePorts: d.servicePorts(),
 		Protections:  d.remembered.Protections,
 	}
 	options.Domains = slices.DeleteFunc(slices.Clone(d.remembered.Domains), func(domain string) bool {
 		_, disabled := d.file.DisabledServices[domainService(domain)]
 		return disabled || slices.Contains(options.Skip, domainService(domain))
 	})
+	options.ServicePorts, options.ServiceGrants = d.deployedServices()
 	options.SharedNetworks = d.joinedByOthers()
 	for name, image := range d.remembered.Images {
 		options.Images[name] = image.Reference
@@ -153,17 +154,19 @@ func (d *deployment) translateOptions() translate.Options {
 	return options
 }
 
-func (d *deployment) servicePorts() map[string][]int32 {
-	ports := map[string][]int32{}
+func (d *deployment) deployedServices() (ports map[string][]int32, grants map[string][]string) {
+	ports = map[string][]int32{}
+	grants = map[string][]string{}
 	for _, service := range watched.All[*corev1.Service](d.Before) {
 		if !d.Owns(service) {
 			continue
 		}
+		grants[service.Name] = backendgrant.Grantees(service)
 		for _, port := range service.Spec.Ports {
 			ports[service.Name] = append(ports[service.Name], port.Port)
 		}
 	}
-	return ports
+	return ports, grants
 }
 
 // translate sets the plan, and selects from it.
@@ -180,7 +183,7 @@ func (d *deployment) translate() (err error) {
 	if err != nil {
 		return err
 	}
-	if d.Source != nil {
+	if len(d.bystanders) == 0 { // Otherwise the plan lacks some routers.
 		d.remembered.Protections = d.Plan.Protections
 	}
 	if d.Plan.Pinned {

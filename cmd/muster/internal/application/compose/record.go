@@ -43,7 +43,7 @@ type record struct {
 	Hostnames map[string][]string `json:"hostnames,omitempty"`
 	// Current lists the services that were planned with the pod templates of feature level 6.
 	Current []string `json:"current,omitempty"`
-	// Protections are what the routers of a Git source's project owe to Traefik's configuration.
+	// Protections are what the project's routers owe to Traefik's configuration.
 	Protections []traefik.Protection `json:"protections,omitempty"`
 	images.Record
 	// AdvisedRecreate is true once `up` has said that services keep the templates of an earlier release.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/traefik"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unattended"
+	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -57,6 +58,14 @@ func TestRouteKeepsItsProtectionWithoutTraefik(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestUpRemembersTheLoginOfAnEntryPoint(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const login = "'traefik.http.middlewares.login.basicauth.users=ann:{PLAIN}x'"
+		c.must(c.up(withRouter("exposes", login, traefikWith("--entrypoints.web.http.middlewares=login@docker")), options{Skip: []string{"proxy"}}))
+		c.fails(c.up(withRouter("exposes", login, ""), options{}), "would lose the login")
+	})
 }
 
 func TestRedirectedRouteStaysClosedWithoutTraefik(t *testing.T) {
@@ -144,7 +153,7 @@ func TestAuthServiceOutlivesItsMiddleware(t *testing.T) {
 		const file = "services: {sso: {image: runs}}"
 		c.write("compose.yaml", file)
 		source := unattended.Source{Root: c.dir, Dir: c.dir, Name: namespace, Target: "auth", Check: func(string) error { return nil }}
-		source.Traefik = traefik.Commit{AuthPorts: map[string]map[string][]int32{"auth": {"sso": {9000}}}}
+		source.Traefik = traefik.Commit{AuthPorts: map[string]map[string][]int32{"auth": {"sso": {9000}}}, Routed: []string{"shop", "blog"}}
 		p, err := unattended.Load(c.Context(), source)
 		c.must(err)
 		_, err = p.Deploy(c.Context(), c.source())
@@ -157,6 +166,11 @@ func TestAuthServiceOutlivesItsMiddleware(t *testing.T) {
 		rules := list[*networkingv1.NetworkPolicy](c.Context(), c)[0].Spec.Ingress
 		if len(services) != 2 || !strings.Contains(fmt.Sprint(rules), "9000") {
 			c.Errorf("Services: %v; rules: %v", services, rules)
+		}
+		for _, s := range list[*corev1.Service](c.Context(), c) {
+			if got := s.Annotations[ingressconfig.ShareBackendsKey]; (got == "blog,shop") != (s.Name != "sso") {
+				c.Errorf("Service %s is shared with %q", s.Name, got)
+			}
 		}
 	})
 }

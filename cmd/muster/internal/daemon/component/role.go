@@ -82,7 +82,7 @@ func ControllerManager() Role {
 				Client: client, Identity: i.Identity, PodCIDR: i.Networking.PodCIDR, NodeMaskSize: i.Networking.NodeMaskSize, SecondPart: i.Networking.SecondPart, WatchRootCA: i.Own.WatchCA,
 				ProbeTLS: i.Own.PeerTLS(pki.IsAnyNode, "h2"), ServerTLS: i.Own.PeerTLS(pki.IsServer), Disable: i.Disable, API: &apiTransport{own: i.Own},
 				LoadBalancerPool: i.LoadBalancerPool, TerminatedPodThreshold: i.TerminatedPodThreshold, Metrics: i.metrics, Logger: i.Logger,
-				UnreachableSeconds: i.UnreachableSeconds, Peers: i.Peers,
+				UnreachableSeconds: i.UnreachableSeconds, Peers: i.Peers, Network: i.Networking,
 			}, source)
 		},
 	}

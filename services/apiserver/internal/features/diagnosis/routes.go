@@ -193,7 +193,7 @@ func (s *routeRules) routeWarnings(k kind, obj metav1.Object) {
 	events := s.warnings(k, obj)
 	for _, e := range events {
 		found := cause.OfEvent(e)
-		p := problemOf(r.route().Rejected(e.Message), r, s.began(k, obj, e), r.explain())
+		p := problemOf(r.route().Warned(found, e.Message), r, s.began(k, obj, e), r.explain())
 		p.title += forHosts(obj, "")
 		switch {
 		case found.Code == finding.CertificateFailed && hasFailedOrder(events, found.Subject.Name):

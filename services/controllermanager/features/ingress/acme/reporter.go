@@ -10,8 +10,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/publicname"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/sdk/controller"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/issuer"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/request"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/schedule"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/warnings"
@@ -121,6 +123,9 @@ func newFinding(object request.Object, reason, message string) warnings.Finding 
 // skippedHosts reports the hosts of an object that a certificate's issuer does not serve.
 func skippedHosts(c *certificate, a *request.Requester) (findings []warnings.Finding) {
 	for _, host := range slices.Sorted(maps.Keys(c.skipped)) {
+		if a.Kind == "Ingress" && errors.Is(c.skipped[host], issuer.ErrPrivateName) && publicname.ExpectsDefault(a.Object, host) {
+			continue // The controller that serves the Ingress says which certificate the host has.
+		}
 		if slices.ContainsFunc(a.Entries, func(e request.Entry) bool { return e.Secret == c.key.Name && slices.Contains(e.Hosts, host) }) {
 			text := fmt.Sprintf("Secret %s: %q gets no certificate: %v", c.key.Name, host, c.skipped[host])
 			findings = append(findings, newFinding(a.Object, reasonRefused, text))

@@ -101,6 +101,7 @@ func Parse(ing *networkingv1.Ingress, objects Objects, nginx bool) *Settings {
 			s.read(supported(key, "", filters[key]).guards(), strings.TrimSpace(ing.Annotations[key]))
 		case ours && known:
 			s.read(a, strings.TrimSpace(ing.Annotations[key]))
+		case s.misspelled(key):
 		case ours:
 			s.unknown(key, "is unknown: check its spelling, or remove it")
 		case metakey.InDomain(key):
@@ -135,18 +136,24 @@ func (s *Settings) read(a Annotation, value string) {
 	}
 }
 
+// musterKeys returns the annotations in Muster's domain that have a meaning on an Ingress.
+var musterKeys = sync.OnceValue(func() []string {
+	known := []string{ingressconfig.CertificateKey, ingressconfig.RetryKey, ShareHosts, ingressconfig.CompressionKey}
+	return slices.Concat(known, ingressconfig.FilterKeys(), ingressconfig.AccessKeys())
+})
+
+func isMusterKey(key string) bool { return slices.Contains(musterKeys(), key) }
+
 // own reports an annotation in Muster's domain that has no meaning on an Ingress.
 func (s *Settings) own(key string) {
-	known := []string{ingressconfig.CertificateKey, ingressconfig.RetryKey, ShareHosts, ingressconfig.CompressionKey}
-	known = slices.Concat(known, ingressconfig.FilterKeys(), ingressconfig.AccessKeys())
-	if slices.Contains(known, key) {
+	if isMusterKey(key) {
 		return
 	}
 	_, name, _ := strings.Cut(key, "/")
-	advice := "an Ingress supports " + strings.Join(known, ", ")
+	advice := "an Ingress supports " + strings.Join(musterKeys(), ", ")
 	if a, ok := byName()[name]; ok && a.Support != Unsupported {
 		advice = "use " + Prefix + name
-	} else if strings.HasPrefix(key, ingressconfig.CheckPrefix) {
+	} else if strings.HasPrefix(key, ingressconfig.CheckPrefix) || key == ingressconfig.ShareBackendsKey {
 		advice = "set it on the backend's Service"
 	}
 	s.unknown(key, "is unknown: "+advice)

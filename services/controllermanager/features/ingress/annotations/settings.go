@@ -60,6 +60,8 @@ type Settings struct {
 	namespace string
 	given     map[string]string
 	objects   Objects
+	// suspects counts the unknown annotations under a prefix like ingress-nginx's or Muster's.
+	suspects int
 }
 
 // Canary says which requests for the paths of another Ingress go to this one's backends.

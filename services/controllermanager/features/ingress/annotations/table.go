@@ -40,7 +40,7 @@ var paths = []Annotation{
 
 var redirects = []Annotation{
 	supported("ssl-redirect", "redirects to HTTPS with a 308 on hosts that have TLS; enabled by default", into(boolean, func(s *Settings) *bool { return &s.RedirectToTLS })),
-	supported("force-ssl-redirect", "redirects to HTTPS with a 308, even on hosts without TLS", valid(boolean)),
+	supported("force-ssl-redirect", "redirects to HTTPS with a 308, even on hosts without TLS", valid(boolean)).guards(),
 	differs("preserve-trailing-slash", "a redirect to HTTPS always preserves the path", valid(boolean)),
 	supported("app-root", "redirects / to this path with a 302", into(plainPath, func(s *Settings) *string { return &s.AppRoot })),
 	supported("from-to-www-redirect", "redirects www.HOST to HOST, or the reverse, with a 308", into(boolean, func(s *Settings) *bool { return &s.WWW })),
@@ -98,7 +98,7 @@ var canaries = []Annotation{
 
 var cors = []Annotation{
 	supported("enable-cors", "responds to preflight requests, and adds CORS headers to other responses", into(boolean, func(s *Settings) *bool { return &s.hasCORS })),
-	supported("cors-allow-origin", "allowed origins, including wildcards such as https://*.example.com; all by default", into(each(origin), func(s *Settings) *[]string { return &s.cors.Origins })).needs("enable-cors").guards(),
+	supported("cors-allow-origin", "allowed origins, including wildcards such as https://*.example.com; all by default", allowedOrigins).needs("enable-cors").guards(),
 	supported("cors-allow-methods", "GET, PUT, POST, DELETE, PATCH and OPTIONS by default", into(each(token), func(s *Settings) *[]string { return &s.cors.Methods })).needs("enable-cors"),
 	supported("cors-allow-headers", "ingress-nginx's list by default", into(each(token), func(s *Settings) *[]string { return &s.cors.Headers })).needs("enable-cors"),
 	supported("cors-expose-headers", "none by default", into(each(token), func(s *Settings) *[]string { return &s.cors.Expose })).needs("enable-cors"),
@@ -111,10 +111,10 @@ var clients = []Annotation{
 	supported("whitelist-source-range", "older name of allowlist-source-range", into(each(ingressconfig.ParseRange), func(s *Settings) *[]netip.Prefix { return older(s, "allowlist-source-range", &s.access.Allow) })).guards(),
 	supported("denylist-source-range", "IP addresses and CIDRs that get a 403, even with satisfy: any", into(each(ingressconfig.ParseRange), func(s *Settings) *[]netip.Prefix { return &s.access.Deny })).guards(),
 	supported("satisfy", "any allows a request that passes the allow list, basic authentication or auth-url", into(is("any", "all"), func(s *Settings) *bool { return &s.access.Any })),
-	supported("limit-rps", "requests per second for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.perSecond })),
-	supported("limit-rpm", "requests per minute for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.perMinute })),
+	supported("limit-rps", "requests per second for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.perSecond })).guards(),
+	supported("limit-rpm", "requests per minute for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.perMinute })).guards(),
 	supported("limit-burst-multiplier", "burst size as a multiple of the rate limit; 5 by default", into(between(1, 1000), func(s *Settings) *int { return &s.limits.multiplier })),
-	supported("limit-connections", "concurrent requests for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.Requests })),
+	supported("limit-connections", "concurrent requests for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.Requests })).guards(),
 	supported("limit-allowlist", "IP addresses and CIDRs that are exempt from rate limits", into(each(ingressconfig.ParseRange), func(s *Settings) *[]netip.Prefix { return &s.limits.Exempt })),
 	supported("limit-whitelist", "older name of limit-allowlist", into(each(ingressconfig.ParseRange), func(s *Settings) *[]netip.Prefix { return older(s, "limit-allowlist", &s.limits.Exempt) })),
 }

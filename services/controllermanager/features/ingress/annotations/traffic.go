@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -116,6 +117,16 @@ func mirrorTarget(s *Settings, text string) error {
 	s.mirror.Filters.Host = cmp.Or(s.mirror.Filters.Host, found[2])
 	s.mirror.TLS = when(found[1] == "https", &ingressconfig.ClientTLS{ServerName: found[2], Unverified: true})
 	return nil
+}
+
+// allowedOrigins keeps only the valid origins. The default would allow all.
+func allowedOrigins(s *Settings, text string) error {
+	_, err := each(origin)(text)
+	s.cors.Origins = slices.DeleteFunc(list(text), func(item string) bool {
+		_, err := origin(item)
+		return err != nil
+	})
+	return err
 }
 
 func customHeaders(s *Settings, reference string) error {

@@ -25,6 +25,7 @@ import (
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/boundary"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/configstore"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/gateway/translate"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/warnings"
@@ -52,6 +53,7 @@ type Config struct {
 	Reporter   *warnings.Reporter
 	Secrets    *configstore.Secrets
 	ConfigMaps *configstore.ConfigMaps
+	Boundary   *boundary.Cluster
 	// Listening, if set, is called in each reconcile with the served Gateways and ListenerSets, for their
 	// certificates.
 	Listening func([]*gatewayv1.Gateway, []*gatewayv1.ListenerSet)
@@ -71,6 +73,7 @@ type Controller struct {
 	namespaces *informer.Informer[*corev1.Namespace]
 	shardSet   *configstore.ShardSet
 	changes    changes
+	grants     *boundary.Tracker
 	findings   *warnings.Source
 	// snapshot is nil if the next reconcile must translate everything.
 	snapshot *snapshot
@@ -99,6 +102,8 @@ func New(cfg Config) *Controller {
 		namespaces: controller.Cache[*corev1.Namespace](cfg.Caches),
 	}
 	c.shardSet, c.findings = c.store.ShardSet(all), cfg.Reporter.Source(c.find)
+	// A change of an unknown kind translates everything.
+	c.grants = cfg.Boundary.Tracker(func() { c.changes.add(translate.Key{Kind: "Grant"}) })
 	c.crdWatcher = crdWatcher{
 		client: cfg.Client, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("component", name), changed: c.changed,
 		crds: controller.MetadataCache(cfg.Caches, sdk.TypeNameOf[*apiextensionsv1.CustomResourceDefinition]()),
@@ -134,7 +139,7 @@ func (c *Controller) Inputs() []controller.Input {
 			return func() { c.wake.Store(nil) }
 		}),
 	}
-	return slices.Concat(own, c.store.Inputs(), c.frontends.Inputs(func(frontend string) []controller.Request {
+	return slices.Concat(own, c.store.Inputs(), c.grants.Inputs(), c.frontends.Inputs(func(frontend string) []controller.Request {
 		if frontend == ingressconfig.IngressFrontend {
 			return nil
 		}
@@ -213,6 +218,10 @@ func (c *Controller) advance(ctx context.Context, d *crdCaches) (*snapshot, erro
 
 func (c *Controller) translate(ctx context.Context, d *crdCaches) (*translate.Translation, error) {
 	c.changes.forget()
+	grants, err := c.grants.Rule(ctx, all)
+	if err != nil {
+		return nil, err
+	}
 	// An unreadable object must not be mistaken for a missing object: its virtual host has to stay unchanged.
 	var failed error
 	secret := func(namespace, name string) (*corev1.Secret, bool) {
@@ -226,7 +235,7 @@ func (c *Controller) translate(ctx context.Context, d *crdCaches) (*translate.Tr
 		return m, m != nil
 	}
 	t := translate.Translate(translate.Cluster{
-		Objects: d.objects(), Releases: d.releases, Disabled: c.cfg.Disabled, Parsed: c.parsed,
+		Objects: d.objects(), Releases: d.releases, Disabled: c.cfg.Disabled, Parsed: c.parsed, Grants: grants,
 		Secret: tracking(&c.changes, "Secret", secret), Service: tracking(&c.changes, "Service", c.services.Get),
 		ConfigMap: tracking(&c.changes, "ConfigMap", configMap), Namespace: tracking(&c.changes, "Namespace", c.namespaces.Get),
 	})

@@ -13,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/bounded"
+	"github.com/musterhq/muster/internal/model/backendgrant"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 )
@@ -27,6 +29,7 @@ type Cluster struct {
 	services map[types.NamespacedName]*corev1.Service
 	secrets  map[types.NamespacedName]*corev1.Secret
 	maps     map[types.NamespacedName]*corev1.ConfigMap
+	index    backendgrant.Index
 }
 
 // New returns a cluster without objects.
@@ -35,6 +38,7 @@ func New() *Cluster {
 		hosts: map[string][]*networkingv1.Ingress{}, unguarded: map[string][]*networkingv1.Ingress{},
 		services: map[types.NamespacedName]*corev1.Service{},
 		secrets:  map[types.NamespacedName]*corev1.Secret{}, maps: map[types.NamespacedName]*corev1.ConfigMap{},
+		index: backendgrant.Index{},
 	}
 }
 
@@ -42,6 +46,7 @@ func New() *Cluster {
 var kinds = map[metav1.TypeMeta]func() metav1.Object{
 	{APIVersion: "networking.k8s.io/v1", Kind: "Ingress"}:      func() metav1.Object { return &networkingv1.Ingress{} },
 	{APIVersion: "networking.k8s.io/v1", Kind: "IngressClass"}: func() metav1.Object { return &networkingv1.IngressClass{} },
+	{APIVersion: "v1", Kind: "Namespace"}:                      func() metav1.Object { return &corev1.Namespace{} },
 	{APIVersion: "v1", Kind: "Service"}:                        func() metav1.Object { return &corev1.Service{} },
 	{APIVersion: "v1", Kind: "Secret"}:                         func() metav1.Object { return &corev1.Secret{} },
 	{APIVersion: "v1", Kind: "ConfigMap"}:                      func() metav1.Object { return &corev1.ConfigMap{} },
@@ -59,6 +64,7 @@ func (c *Cluster) Add(manifest []byte, namespace string) (metav1.Object, error) 
 	}
 	obj.SetNamespace(cmp.Or(obj.GetNamespace(), namespace))
 	key := types.NamespacedName{Namespace: obj.GetNamespace(), Name: obj.GetName()}
+	c.index.Add(obj)
 	switch obj := obj.(type) {
 	case *networkingv1.Ingress:
 		for _, host := range translate.Hosts(obj) {
@@ -122,6 +128,12 @@ func (c *Cluster) Overflowing(host string) []*networkingv1.Ingress { return c.un
 
 // Owner implements translate.Cluster: nothing was served before.
 func (c *Cluster) Owner(string) string { return "" }
+
+// Grants implements translate.Cluster, for the default network.
+func (c *Cluster) Grants() *backendgrant.Rule {
+	network := clusternetwork.Default()
+	return &backendgrant.Rule{Objects: c.index, Domain: network.Domain, CIDRs: append(network.PodCIDRs(), network.ServiceCIDRs()...)}
+}
 
 // Service implements translate.Cluster.
 func (c *Cluster) Service(namespace, name string) *corev1.Service {

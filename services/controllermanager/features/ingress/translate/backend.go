@@ -120,6 +120,10 @@ func (h *host) locate(b *ingressconfig.Backend, e *entry, clusterIP bool) (*core
 	default:
 		b.Namespace, b.Service, b.PortName = e.Namespace, named.Name, port.Name
 	}
+	if !h.grantBackend(e.member, b, service) {
+		b.Problem = fmt.Sprintf("the Service %q points to a backend that another namespace does not share", named.Name)
+		return nil, corev1.ServicePort{}
+	}
 	return service, port
 }
 

@@ -60,7 +60,7 @@ func redirect(m *member, path ingressconfig.Text, to ingressconfig.Redirect) ing
 
 // route returns the route of an entry, without its canary.
 func (h *host) route(e *entry, secure bool) ingressconfig.Route {
-	if e.broken || h.closed(e.member) {
+	if e.broken || h.closed(e.member) || !h.grantAnnotations(e.member) {
 		return ingressconfig.Route{Source: e.Route.Source, Match: ingressconfig.Match{Path: e.match}, Status: http.StatusServiceUnavailable}
 	}
 	r := e.Route

@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/publicname"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 )
@@ -37,13 +38,26 @@ func (h *host) serverTLS() (tls *ingressconfig.ServerTLS, asked bool) {
 			tls.ClientCAs, tls.ClientOptional = tls.ClientCAs+c.CAs, true
 		}
 	}
-	if requester != nil && len(tls.Certificates) == 0 && !h.hasDefaultCertificate() {
+	switch {
+	case requester == nil || len(tls.Certificates) > 0:
+	case publicname.ExpectsDefault(requester.Ingress, h.name):
+		h.noteDefaultCertificate(requester)
+	case !h.hasDefaultCertificate():
 		h.warnMissing(requester, "NoCertificate", "%s uses an untrusted self-signed certificate until a Secret in spec.tls exists and has a certificate for that host", h)
 	}
 	if requester == nil && !wider && tls.ClientCAs == "" && !slices.ContainsFunc(h.members, func(m *member) bool { return servesHTTPS(m.Ingress) }) {
 		return nil, false
 	}
 	return tls, requester != nil
+}
+
+func (h *host) noteDefaultCertificate(m *member) {
+	for _, t := range m.Spec.TLS {
+		if t.SecretName != "" && h.listedIn(t, m) {
+			h.report(m, annotations.Finding{Reason: "DefaultCertificate", Message: publicname.Notice(h.name, t.SecretName), Note: true})
+			return
+		}
+	}
 }
 
 // servesHTTPS reports whether the hosts of an Ingress are served on port 443 even without spec.tls.
@@ -91,7 +105,7 @@ func (h *host) certificates(m *member) (certificates []ingressconfig.Certificate
 		case certificate == nil:
 			continue
 		case h.fits(leaf):
-		case !listed:
+		case !listed, publicname.ExpectsDefault(m.Ingress, h.name): // The issuer has certified only the entry's public hosts.
 			continue
 		case h.name != "":
 			h.report(m, invalidCertificate(t.SecretName, "clients will reject the certificate in the Secret %q, which is not valid for %s", t.SecretName, h))
@@ -122,6 +136,9 @@ func (h *host) keyPair(m *member, name string) (*ingressconfig.Certificate, *x50
 		return nil, nil
 	}
 	secret := h.cluster.Secret(m.Namespace, name)
+	if secret == nil && publicname.ExpectsDefault(m.Ingress, h.name) {
+		return nil, nil
+	}
 	if secret == nil {
 		f := invalidCertificate(name, "the Secret %q in spec.tls does not exist", name)
 		f.Missing = true

@@ -15,6 +15,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/backendgrant"
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/warning"
@@ -32,6 +33,8 @@ type Cluster interface {
 	ConfigMap(namespace, name string) *corev1.ConfigMap
 	// Owner returns the owner in the host's current shard, or "".
 	Owner(host string) string
+	// Grants returns the rule for other namespaces' backends, or nil if routes may use all backends.
+	Grants() *backendgrant.Rule
 }
 
 // Finding is a warning or a note for the author of an Ingress.
@@ -60,6 +63,7 @@ type host struct {
 	findings []Finding
 	reported map[Finding]bool
 	services map[types.NamespacedName]serviceSettings
+	verdicts map[destination]verdict
 	// overflowing close the routes of the other Ingresses of their namespaces.
 	overflowing []*networkingv1.Ingress
 }
@@ -73,6 +77,7 @@ func Host(name, owner string, cluster Cluster) (*ingressconfig.Shard, []Finding)
 		regex:    map[string]bool{},
 		reported: map[Finding]bool{},
 		services: map[types.NamespacedName]serviceSettings{},
+		verdicts: map[destination]verdict{},
 	}
 	all := members(name, cluster)
 	if len(all) == 0 {

@@ -2,6 +2,7 @@ package traefik
 
 import (
 	"fmt"
+	"maps"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -53,11 +54,51 @@ func (r *Reader) unreadable() string {
 func (r *Reader) CheckServed(router *Router, isNew bool) {
 	switch problem := r.unreadable(); {
 	case problem == "":
+		r.checkUnknownEntryPoints(router, isNew)
 	case isNew || slices.Contains(r.Inherited, knownEntryPoint):
 		r.Reject(router.At, "%s", problem)
 	case len(r.proxies) == 0: // A project's own Traefik has a warning for each file.
 		r.Warn(router.At, "the router %s is served as before, without any login or HTTPS of Traefik's entry points, "+
 			"because the configuration in %s cannot be read", router.Name, r.Commit.Unknown)
+	}
+}
+
+// checkUnknownEntryPoints is CheckServed for a Traefik that the user can declare irrelevant.
+func (r *Reader) checkUnknownEntryPoints(router *Router, isNew bool) {
+	isUnread := func(p *proxy) bool { return p.isUnread || p.broken != nil }
+	var cause string
+	switch {
+	case slices.Contains(r.Skip, SkipEntryPoints) || router.OnlyRedirects():
+		return
+	case slices.ContainsFunc(r.proxies, isUnread):
+		cause = "Traefik's configuration cannot be read"
+	case router.hasOutsideProxy:
+		cause = "Traefik is not in this project"
+	default:
+		return
+	}
+	const advice = "copy any login or allow list of its entry points into the router's labels, and then add --skip " + SkipEntryPoints
+	if isNew {
+		r.Reject(router.At, "the router %s could be served without its protection, because %s; %s", router.Name, cause, advice)
+	} else {
+		r.Warn(router.At, "the router %s is served as before, with only the protection in its labels, because %s; %s", router.Name, cause, advice)
+	}
+}
+
+// misspelledMiddlewares matches a label that would give a router its middlewares, if its first word were traefik.
+var misspelledMiddlewares = pattern(`(?i)^[^.]+[.]http[.]routers[.][^.]+[.]middlewares$`)
+
+// checkSpelling rejects a label that Traefik would ignore, and without which a router lacks its middlewares.
+func (r *Reader) checkSpelling(s Service) {
+	labels := s.Labels
+	if s.Deploy != nil {
+		labels = maps.Collect(maps.All(labels))
+		maps.Copy(labels, s.Deploy.Labels)
+	}
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		if misspelledMiddlewares().MatchString(key) && !IsLabel(key) {
+			r.Reject(s.At.At("labels"), "the label %s does not begin with traefik, and the route would be served without its middlewares; correct it", key)
+		}
 	}
 }
 

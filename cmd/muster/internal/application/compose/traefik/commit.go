@@ -24,6 +24,8 @@ type Commit struct {
 	Servers map[string][]Server
 	// AuthPorts has the ports that forwardAuth middlewares name, by target and service.
 	AuthPorts map[string]map[string][]int32
+	// Routed has the namespaces of the stacks with labels, whose routers can use those middlewares.
+	Routed []string
 }
 
 // Definition is a stack's definition of a middleware, or of another named part of the configuration.
@@ -40,6 +42,9 @@ func Combine(stacks []Stack) Commit {
 	isPublic := false
 	for _, s := range stacks {
 		c.addDefinitions(s)
+		if s.HasLabels {
+			c.Routed = append(c.Routed, s.Namespace)
+		}
 		if s.IsUnread {
 			c.Unread = cmp.Or(c.Unread, s.Target)
 		}

@@ -66,7 +66,7 @@ func (b *builder) checkInherited(e entryPoint) {
 		if !slices.Contains(present, p) {
 			b.Reject(b.At, "the router %s would lose the %s of Traefik's entry point, which is no longer defined; "+
 				"restore that entry point, or add the %[2]s to the router's labels; "+
-				"to do without, first deploy a commit that removes it from the entry point", b.Name, p)
+				"to do without, first deploy a version that removes it from the entry point", b.Name, p)
 		}
 	}
 }

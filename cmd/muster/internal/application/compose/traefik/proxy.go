@@ -25,6 +25,8 @@ type proxy struct {
 	broken error
 	// isUnknown is true if the entry points could have other settings than static says.
 	isUnknown bool
+	// isUnread is true if Traefik has a configuration file, or a list of middlewares, that cannot be read.
+	isUnread bool
 	// guessed are the mounts of absolute paths from which a file of the repository was read.
 	guessed []mount
 }
@@ -58,7 +60,8 @@ func newProxy(s Service, config Config) *proxy {
 	// Flags that define the entry points show that the owner's Traefik finds no file in its default directories.
 	mayHaveFile := unread != nil && (named != "" || !p.static.enables("entrypoints"))
 	lacksSettings := !p.static.enables("entrypoints") && !p.static.enables("providers")
-	p.isUnknown = mayHaveFile || lacksSettings || (config.LacksVariables && p.hasEmptyMiddleware())
+	p.isUnread = mayHaveFile || (config.LacksVariables && p.hasEmptyMiddleware())
+	p.isUnknown = p.isUnread || lacksSettings
 	p.readDynamic(files)
 	return p
 }

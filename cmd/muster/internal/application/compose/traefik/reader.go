@@ -17,6 +17,8 @@ type Service struct {
 	DefaultPort int32
 	// IsProxy is true if the service runs Traefik, and HasDomain if the ingress serves it even without labels.
 	IsProxy, HasDomain bool
+	// IsShared is true if the service is on a network that other projects can join.
+	IsShared bool
 	// IsEnabled is false for a service of an inactive profile.
 	IsEnabled bool
 }
@@ -46,7 +48,8 @@ type Config struct {
 	Warn, Reject func(at project.Path, format string, args ...any)
 }
 
-// SkipEntryPoints is the value of --skip with which routers ignore the entry points of a Traefik in another target.
+// SkipEntryPoints is the value of --skip with which routers ignore the entry points of a Traefik that is in another project,
+// or whose configuration cannot be read.
 const SkipEntryPoints = "entrypoints@traefik"
 
 // IsSkippable reports whether a value of --skip names a part of Traefik's configuration. No service's name has an @.
@@ -106,6 +109,7 @@ func (r *Reader) Routers(s Service) (routers []Router) {
 	if !r.isExposed(labels) {
 		return nil
 	}
+	r.checkSpelling(s)
 	names := labels.section("http.routers").names()
 	for _, name := range names {
 		routers = append(routers, r.router(s, labels, name)...)

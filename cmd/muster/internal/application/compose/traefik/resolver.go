@@ -3,6 +3,8 @@ package traefik
 import (
 	"strconv"
 	"strings"
+
+	"github.com/musterhq/muster/internal/model/publicname"
 )
 
 // describeResolver returns all that matters about a certificate resolver's ACME options.
@@ -39,7 +41,7 @@ func (b *builder) issuer(resolver string) string {
 	}
 	// Without Traefik's configuration, only the name hints at the CA.
 	if isTrue(options["staging"]) || (options == nil && strings.Contains(resolver, "staging")) {
-		return "letsencrypt-staging"
+		return publicname.LetsEncryptStaging
 	}
-	return "letsencrypt"
+	return publicname.LetsEncrypt
 }

@@ -25,6 +25,8 @@ type Router struct {
 	// Compress is not among the Middlewares, so that routers that differ only in compression can share a path.
 	Compress bool
 	Middlewares
+	// hasOutsideProxy is true if the router seems to be written for a Traefik in another project.
+	hasOutsideProxy bool
 }
 
 // OnlyRedirects reports whether the router sends all its requests to another router for HTTPS.
@@ -52,6 +54,7 @@ func (r *Reader) router(s Service, labels settings, name string) (routers []Rout
 	for _, e := range r.entryPointsOf(options, at) {
 		b := &builder{Reader: r, service: s}
 		b.Router = Router{Name: name, At: at, Matches: slices.Clone(matches), Middlewares: newMiddlewares()}
+		b.hasOutsideProxy = len(r.proxies) == 0 && !e.isDefined && (s.IsShared || options.get("entrypoints") != "")
 		b.setTLS(options, e)
 		b.addMiddlewares(e.options, "http.middlewares", e.stack)
 		b.inherit(e, options)

@@ -12,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/traefik"
+	"github.com/musterhq/muster/internal/model/backendgrant"
+	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
 
 // authURL makes the address of a service resolvable and reachable for the ingress.
@@ -85,8 +87,8 @@ func (t *translator) authServiceName(s *service) string {
 	return hashedName(s.object+"-auth", t.project.Name, s.Name)
 }
 
-// addAuthServices lets the ingress reach the services that the commit's forwardAuth middlewares name. A deployed port
-// stays, because the routes of a failed target still use it.
+// addAuthServices lets the ingress reach the services that the commit's forwardAuth middlewares name, for the routes of
+// the commit's namespaces. A deployed port or grant stays, because the routes of a failed target still use it.
 func (t *translator) addAuthServices() {
 	stack := t.options.Stack
 	for _, s := range t.active {
@@ -99,6 +101,9 @@ func (t *translator) addAuthServices() {
 		}
 		s.routed = appendNew(s.routed, numbers...)
 		object := &corev1.Service{ObjectMeta: t.meta(name, s.pod)}
+		if grantees := backendgrant.Join(slices.Concat(stack.Commit.Routed, t.options.ServiceGrants[name])...); grantees != "" {
+			object.Annotations[ingressconfig.ShareBackendsKey] = grantees
+		}
 		object.Spec.Selector = t.selector(s.pod).MatchLabels
 		for _, number := range numbers {
 			object.Spec.Ports = append(object.Spec.Ports, servicePort(corev1.ProtocolTCP, number, number))

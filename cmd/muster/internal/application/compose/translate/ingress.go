@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/traefik"
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/publicname"
 )
 
 const nginx = "nginx.ingress.kubernetes.io/"
@@ -62,13 +63,19 @@ func (t *translator) addIngresses() {
 		default:
 			t.addIngress(r)
 			if !r.isDomain {
-				reader.CheckServed(&r.Router, t.options.Names.lacks("Ingress", t.ingressName(r)))
+				reader.CheckServed(&r.Router, t.isNew(r))
 			}
 			if !r.TLS && !reader.KnowsEntryPoints() {
 				t.warnOfPlainHTTP(r)
 			}
 		}
 	}
+}
+
+// isNew reports whether a route is not served yet. Without a cluster, only a source's later deployment can know that.
+func (t *translator) isNew(r *route) bool {
+	isConverted := t.options.Names.Project == "" && t.options.Stack.Root == ""
+	return isConverted || t.options.Names.lacks("Ingress", t.ingressName(r))
 }
 
 func httpsFirst(a, b *route) int {
@@ -139,15 +146,15 @@ func (t *translator) domainRoute(value string) (*route, error) {
 		At:      s.at,
 		Port:    candidates[0],
 		Matches: []traefik.Match{{Host: host, Path: "/"}},
-		TLS:     !isLocal(host),
-		Plain:   isLocal(host),
-		Issuer:  "letsencrypt",
+		TLS:     !isPlain(host),
+		Plain:   isPlain(host),
+		Issuer:  publicname.LetsEncrypt,
 	}
 	return &route{Router: router, service: s, isDomain: true}, nil
 }
 
-// isLocal reports whether no CA issues certificates for a hostname.
-func isLocal(host string) bool {
+// isPlain reports whether a domain is served over HTTP, because it is meant for the user's own machine.
+func isPlain(host string) bool {
 	return !strings.Contains(host, ".") || strings.HasSuffix(host, ".localhost")
 }
 
@@ -201,9 +208,13 @@ func (t *translator) addCertificates(r *route, hosts []string, ingress *networki
 	for _, host := range hosts {
 		secret := hashedName("tls-"+host, host)
 		ingress.Spec.TLS = append(ingress.Spec.TLS, networkingv1.IngressTLS{Hosts: []string{host}, SecretName: secret})
-		if issuer == "" || issuer == "none" {
+		hasIssuer := issuer != "" && issuer != "none"
+		switch {
+		case publicname.IsPrivate(host) && (!hasIssuer || publicname.IsPublicIssuer(issuer)):
+			t.warn(r.At, "%s", publicname.Notice(host, secret))
+		case !hasIssuer:
 			t.warn(r.At, "%s has the default certificate; set x-muster.issuer to letsencrypt, or create the TLS Secret %s", host, secret)
-		} else {
+		default:
 			ingress.Annotations[ingressconfig.CertificateKey] = issuer
 		}
 	}

@@ -65,6 +65,8 @@ type Options struct {
 	PodLabels map[string]map[string]string
 	// ServicePorts has the ports of the project's deployed Services, by their names.
 	ServicePorts map[string][]int32
+	// ServiceGrants has the namespaces with which the project's deployed Services are shared, by their names.
+	ServiceGrants map[string][]string
 	// Names has the objects of the projects in the namespace.
 	Names Names
 	// Secrets is nil without a cluster. The name of each Secret then has a digest of its content.

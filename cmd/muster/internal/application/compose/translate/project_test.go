@@ -103,7 +103,8 @@ func TestTraefik(t *testing.T) {
 			Ingress host:b.example
 			Ingress path:/api/?(.*)
 			Ingress rewrite-target:/$1`,
-		labels(rule, use, "middlewares.m.redirectscheme.scheme=https", "routers.b.rule=Host('a.example')", "routers.b.tls.certResolver=le"): `
+		labels("routers.a.rule=Host('a.example.com')", use, "middlewares.m.redirectscheme.scheme=https",
+			"routers.b.rule=Host('a.example.com')", "routers.b.tls.certResolver=le"): `
 			Ingress/web-b certificate:letsencrypt
 			Ingress !redirect
 			Ingress/web-a !web`,

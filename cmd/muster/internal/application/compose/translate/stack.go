@@ -17,10 +17,17 @@ func Contribution(p *project.Project, options Options) traefik.Stack {
 	stack.Namespace = Name(p.Name)
 	for _, s := range t.active {
 		server := traefik.Server{Service: s.Name, Object: t.authServiceName(s), Names: t.ownNames(s), Networks: t.networkNames(s)}
-		server.IsShared = slices.ContainsFunc(sortedKeys(s.Networks), func(key string) bool { return p.Networks[key].Name != p.Name+"_"+key })
+		server.IsShared = t.isOnSharedNetwork(s)
 		stack.Servers = append(stack.Servers, server)
 	}
 	return stack
+}
+
+// isOnSharedNetwork reports whether one of a service's networks is external, or has a custom name.
+func (t *translator) isOnSharedNetwork(s *service) bool {
+	return slices.ContainsFunc(sortedKeys(s.Networks), func(key string) bool {
+		return t.project.Networks[key].Name != t.project.Name+"_"+key
+	})
 }
 
 func (t *translator) networkNames(s *service) (names []string) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/traefik"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/publicname"
 )
 
 func isTraefikLabel(key string) bool { return traefik.IsLabel(key) }
@@ -44,6 +45,7 @@ func (t *translator) traefikService(s *service) traefik.Service {
 	described.HasDomain = slices.ContainsFunc(t.options.Domains, func(domain string) bool {
 		return strings.HasPrefix(domain, s.Name+":") || strings.HasPrefix(domain, s.Name+"=")
 	})
+	described.IsShared = t.isOnSharedNetwork(s)
 	described.DefaultPort = t.volumesOfImage(s).Port
 	if ports := tcpPorts(s); len(ports) > 0 {
 		described.DefaultPort = slices.Min(ports)
@@ -77,7 +79,7 @@ func (t *translator) awaitPort(r *route) {
 
 // warnOfPlainHTTP is for a route to which an unknown entry point may have given HTTPS.
 func (t *translator) warnOfPlainHTTP(r *route) {
-	needsHTTPS := func(m traefik.Match) bool { return m.Host == "" || !isLocal(m.Host) }
+	needsHTTPS := func(m traefik.Match) bool { return m.Host == "" || !publicname.IsPrivate(m.Host) }
 	if slices.ContainsFunc(r.Matches, needsHTTPS) {
 		t.warn(r.At, "the router %s has no HTTPS, and Traefik's entry points are unknown; "+
 			"for HTTPS, add the label traefik.http.routers.%[1]s.tls.certresolver=letsencrypt", r.Name)

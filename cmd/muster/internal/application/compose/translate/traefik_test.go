@@ -40,35 +40,35 @@ func TestTraefikEntryPoints(t *testing.T) {
 		flags     = `command: "--entrypoints.in.address=:80 --entryPoints.safe.address :443 --entrypoints.safe.http.tls.certResolver=le `
 		variables = `environment: [TRAEFIK_ENTRYPOINTS_SAFE_ADDRESS=:443, TRAEFIK_ENTRYPOINTS_SAFE_HTTP_TLS=true]`
 		mounted   = `volumes: [./conf:/etc/traefik]`
-		onlyHTTPS = "services https://a.example\nIngress !ssl-redirect\nwarnings !no HTTPS\n"
-		told      = "services http://a.example\nwarnings router a has no HTTPS\n"
+		onlyHTTPS = "services https://a.example.com\nIngress !ssl-redirect\nwarnings !no HTTPS\n"
+		told      = "services http://a.example.com\nwarnings router a has no HTTPS\n"
 	)
 	for _, c := range []struct{ proxy, option, want string }{
 		{flags + `"`, "", "Ingress certificate:letsencrypt\nIngress ssl-redirect:false"},
 		{flags + `--entrypoints.in.http.redirections.entrypoint.to=safe"`, "", onlyHTTPS},
 		{flags + `--entrypoints.safe.asDefault"`, "", onlyHTTPS},
 		{flags + `"`, "entrypoints=safe", onlyHTTPS + "Ingress certificate:letsencrypt"},
-		{flags + `"`, "entrypoints=in", "services http://a.example\nwarnings !HTTPS"},
+		{flags + `"`, "entrypoints=in", "services http://a.example.com\nwarnings !HTTPS"},
 		{flags + `--certificatesresolvers.le.acme.dnschallenge.provider=x"`, "", "warnings DNS challenge"},
 		{flags + `", ports: ["80:80", "10.0.0.1:443:443"]`, "entrypoints=safe", "error only on some addresses"},
 		{flags + `", ports: ["80:80", "8443:443"]`, "entrypoints=safe", "error entry point safe"},
-		{flags + `", ports: ["8080:80", "8443:443"]`, "", "services https://a.example"},
+		{flags + `", ports: ["8080:80", "8443:443"]`, "", "services https://a.example.com"},
 		{variables, "", onlyHTTPS + "warnings default certificate"},
 		{variables + ", command: [--providers.docker]", "", told + "warnings reads only its flags"},
 		{mounted, "", onlyHTTPS + "Ingress letsencrypt-staging\nIngress max-age=31536000\nwarnings router nas"},
-		{mounted, "entrypoints=in", "Ingress !a.example\nwarnings router a is not served"},
+		{mounted, "entrypoints=in", "Ingress !a.example.com\nwarnings router a is not served"},
 		{mounted, "middlewares=hsts", "error write hsts@file"},
 		{mounted, "tls.options=modern@file", "warnings TLS options modern"},
 		{mounted, "tls.options=mutual@file", "error client certificates"},
 		{`volumes: [./conf/other.toml:/traefik.toml]`, "", onlyHTTPS},
 		{`volumes: [./conf:/c], command: [--configFile=/c/other.toml]`, "", onlyHTTPS},
 		{`configs: [traefik.yaml]`, "", onlyHTTPS},
-		{`volumes: [/absent/conf:/etc/traefik]`, "", told + "warnings cannot be read"},
-		{`volumes: [./nginx.conf:/traefik.yml]`, "", told + "warnings cannot be read"},
+		{`volumes: [/absent/conf:/etc/traefik]`, "", "error cannot be read\nerror --skip entrypoints@traefik"},
+		{`volumes: [./nginx.conf:/traefik.yml]`, "", "error cannot be read\nerror --skip entrypoints@traefik"},
 		{`profiles: [elsewhere]`, "", told},
 		{`profiles: [elsewhere]`, "tls.certresolver=letsencrypt", onlyHTTPS},
 	} {
-		labels := `'traefik.http.routers.a.rule=Host("a.example")'`
+		labels := `'traefik.http.routers.a.rule=Host("a.example.com")'`
 		if c.option != "" {
 			labels += ", traefik.http.routers.a." + c.option
 		}
@@ -177,5 +177,39 @@ services:
     expose: [80]
     labels: ['traefik.http.routers.a.rule=Host("a.example")', traefik.http.routers.a.middlewares=m, 'traefik.http.middlewares.m.` + c.middleware + "']"
 		run(t, compose, c.options).expect(t, compose, c.want)
+	}
+}
+
+func TestRouterOfAnUnknownTraefikIsNotServed(t *testing.T) {
+	enterProject(t)
+	const rule = `'traefik.http.routers.a.rule=Host("a.example")'`
+	for _, rest := range []string{
+		`labels: [` + rule + `, traefik.http.routers.a.entrypoints=websecure]}}`,
+		`labels: [` + rule + `], networks: [proxy]}}, networks: {proxy: {external: true}}`,
+		`labels: [` + rule + `]}, proxy: {image: traefik, volumes: ["./nginx.conf:/traefik.yml"]}}`,
+	} {
+		compose := `{services: {web: {image: app, expose: [80], ` + rest + `}`
+		run(t, compose, translate.Options{}).expect(t, compose, "error could be served without its protection\nerror --skip entrypoints@traefik")
+		skipped := run(t, compose, translate.Options{Skip: []string{"entrypoints@traefik"}})
+		skipped.expect(t, compose, "Ingress a.example")
+		deployed := translate.Names{Project: "shop", Own: map[translate.Ref]bool{}}
+		for object := range skipped {
+			kind, name, _ := strings.Cut(object, "/")
+			deployed.Own[translate.Ref{Kind: kind, Name: name}] = true
+		}
+		run(t, compose, translate.Options{Names: deployed}).expect(t, compose, "Ingress a.example\nwarnings served as before")
+	}
+	checkWeb(t, map[string]string{`expose: [80], labels: [` + rule + `, treafik.http.routers.a.middlewares=m]`: "error does not begin with traefik"})
+}
+
+func TestPrivateNamesGetNoPublicIssuer(t *testing.T) {
+	enterProject(t)
+	for issuer, want := range map[string]string{
+		"":                    "Ingress !muster.io/certificate\nwarnings shop.lan is a private name\nservices https://shop.lan",
+		"letsencrypt-staging": "Ingress !muster.io/certificate\nwarnings default certificate",
+		"step":                "Ingress muster.io/certificate:step\nwarnings !private",
+	} {
+		compose := `{x-muster: {issuer: "` + issuer + `"}, services: {web: {image: app, expose: [80]}}}`
+		run(t, compose, translate.Options{Domains: []string{"web=shop.lan"}}).expect(t, compose, want)
 	}
 }

@@ -12,9 +12,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/publicname"
 	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/sdk"
 )
@@ -41,6 +43,34 @@ func (q *explainer) certificate(ctx context.Context, kind, namespace, name strin
 	if !slices.ContainsFunc(q.Certificates, func(o Certificate) bool { return reflect.DeepEqual(o, c) }) {
 		q.Certificates = append(q.Certificates, c)
 	}
+}
+
+// omitPrivateHosts returns the hosts of a TLS entry whose Secret needs a certificate. It adds those with the default certificate.
+func (q *explainer) omitPrivateHosts(ctx context.Context, ing *networkingv1.Ingress, entry networkingv1.IngressTLS) (others []string) {
+	isPrivate := func(host string) bool { return publicname.ExpectsDefault(ing, host) }
+	if !slices.ContainsFunc(entry.Hosts, isPrivate) {
+		return entry.Hosts
+	}
+	secret, err := sdk.Get[*corev1.Secret](ctx, q.client, ing.Namespace, entry.SecretName)
+	if err != nil && !apierrors.IsNotFound(err) {
+		return entry.Hosts // The caller's own read reports the error.
+	}
+	hasCertificate := func(host string) bool {
+		if err != nil {
+			return false
+		}
+		leaf, _ := usableCertificate(secret, nil)
+		return leaf == nil || isFor(leaf, host) // A broken certificate is a problem for every host.
+	}
+	for _, host := range entry.Hosts {
+		if !isPrivate(host) || hasCertificate(host) {
+			others = append(others, host)
+			continue
+		}
+		q.Certificates = append(q.Certificates, Certificate{Hosts: []string{host}, State: "is the default certificate"})
+		q.hintf("%s", publicname.Notice(host, entry.SecretName))
+	}
+	return others
 }
 
 // checkCertificate reports why clients reject a certificate, and returns its state. remedy is for an unusable certificate.

@@ -212,8 +212,8 @@ func (q *explainer) end(ctx context.Context, obj metav1.Object) (Explanation, er
 	q.read("events", err)
 	for _, e := range events {
 		q.Warnings = append(q.Warnings, Warning{e.Reason, e.Message, warning.Time(e)})
-		if onlyControllerSees(cause.OfEvent(e)) {
-			q.found(q.route.Rejected(e.Message), "")
+		if found := cause.OfEvent(e); onlyControllerSees(found) {
+			q.found(q.route.Warned(found, e.Message), "")
 		}
 	}
 	q.Works = len(q.Problems) == 0

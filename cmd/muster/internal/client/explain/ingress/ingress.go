@@ -158,8 +158,11 @@ func (q *explainer) ingressTLS(ctx context.Context, ing *networkingv1.Ingress) {
 		}
 		if t.SecretName == "" {
 			q.Certificates = append(q.Certificates, Certificate{Hosts: t.Hosts, State: "is not specified: a wildcard host's certificate or the default certificate is used"})
-		} else {
-			q.certificate(ctx, q.Kind, q.Namespace, t.SecretName, t.Hosts, ing.Annotations[request.Key] != "")
+			continue
+		}
+		hosts := q.omitPrivateHosts(ctx, ing, t)
+		if len(hosts) > 0 || len(t.Hosts) == 0 {
+			q.certificate(ctx, q.Kind, q.Namespace, t.SecretName, hosts, ing.Annotations[request.Key] != "")
 		}
 	}
 	if len(ing.Spec.TLS) > 0 && len(unlisted) > 0 {

@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/publicname"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/dns01"
 )
 
@@ -32,8 +33,8 @@ const defaultPerNamespace = 100
 
 // builtIn are the directories of the issuers that need no Secret.
 var builtIn = map[string]string{
-	"letsencrypt":         "https://acme-v02.api.letsencrypt.org/directory",
-	"letsencrypt-staging": "https://acme-staging-v02.api.letsencrypt.org/directory",
+	publicname.LetsEncrypt:        "https://acme-v02.api.letsencrypt.org/directory",
+	publicname.LetsEncryptStaging: "https://acme-staging-v02.api.letsencrypt.org/directory",
 }
 
 // Issuer is the configuration of an ACME server.
@@ -126,9 +127,14 @@ func (i *Issuer) Trusts(namespace string) bool {
 	return i.DNS != nil && slices.Contains(i.DNS.WildcardNamespaces, namespace)
 }
 
+// ErrPrivateName is why a public CA never gets an order for a private hostname.
+var ErrPrivateName = errors.New("no public CA certifies a private name: store a certificate in the Secret, or use an issuer with a private CA")
+
 // CheckHost returns why the issuer does not serve a host for a namespace, or nil.
 func (i *Issuer) CheckHost(namespace, host string) error {
 	switch wildcard := strings.HasPrefix(host, "*."); {
+	case publicname.IsPublicDirectory(i.Directory) && publicname.IsPrivate(host):
+		return ErrPrivateName
 	case i.DNS == nil && wildcard:
 		return fmt.Errorf("wildcard certificates require a DNS-01 challenge, and issuer %s uses HTTP-01: list each hostname, or use an issuer that has a dns-provider", i.Name)
 	case i.DNS != nil && !i.DNS.Serves(host):

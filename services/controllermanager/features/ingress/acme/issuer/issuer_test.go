@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -64,7 +65,7 @@ func TestDNSIssuersServeOnlyWhatTheyName(t *testing.T) {
 		{[]string{"namespaces", "shop", "wildcard-namespaces", "shop"}, "*.a.test", "<nil>"},
 		{[]string{"namespaces", "shop", "wildcard-namespaces", "shop"}, "*.test", "outside the zones"},
 	} {
-		i, err := For("shop", "letsencrypt", described(append(c.keys, "dns-provider", "cloudflare", "api-token", "t", "zones", "a.test")...))
+		i, err := For("shop", "letsencrypt", described(append(c.keys, "dns-provider", "cloudflare", "api-token", "t", "zones", "a.test", "directory", "https://ca.test")...))
 		if err == nil {
 			err = i.CheckHost("shop", c.host)
 		}
@@ -123,5 +124,25 @@ func TestResponsesAreLimitedAndNeedTLS(t *testing.T) {
 	resp, _ := tr.RoundTrip(httptest.NewRequest(http.MethodGet, "https://ca.test/", nil))
 	if body, err := io.ReadAll(resp.Body); err == nil {
 		t.Errorf("read %d bytes", len(body))
+	}
+}
+
+func TestOnlyPrivateCAsGetPrivateNames(t *testing.T) {
+	for directory, want := range map[string]error{
+		builtIn["letsencrypt"]:                       ErrPrivateName,
+		builtIn["letsencrypt-staging"]:               ErrPrivateName,
+		"https://acme.zerossl.com/v2/DV90":           ErrPrivateName,
+		"https://ca.example.com/acme/acme/directory": nil,
+	} {
+		i, err := For("shop", "any", described("directory", directory))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := i.CheckHost("shop", "nas.lan"); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", directory, err, want)
+		}
+		if err := i.CheckHost("shop", "shop.example.com"); err != nil {
+			t.Errorf("%s: %v", directory, err)
+		}
 	}
 }

@@ -6,9 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"pgregory.net/rapid"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/musterhq/muster/internal/model/backendgrant"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/gateway/translate"
@@ -216,4 +220,34 @@ func TestRuleWithoutWeightFailsItsRequests(t *testing.T) {
 	if routes := newWorld(t).route("HTTPRoute", "{backendRefs: [{name: web, port: 80, weight: 0}]}"); routes[0].Status != 500 {
 		t.Errorf("the routes are %+v", routes)
 	}
+}
+
+func TestEndpointsInAnotherNamespaceNeedAGrant(t *testing.T) {
+	for grant, want := range map[string]string{"": "ResolvedRefs=False/RefNotPermitted", "a": "ResolvedRefs=True/ResolvedRefs"} {
+		index := backendgrant.Index{}
+		index.Add(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "b", Annotations: map[string]string{ingressconfig.ShareBackendsKey: grant}}})
+		index.Add(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "b"}, Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: "10.244.0.5"}}}})
+		index.Add(&discoveryv1.EndpointSlice{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "a", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
+			Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{"10.244.0.5"}}},
+		})
+		w := newWorld(t)
+		w.grants = &backendgrant.Rule{Objects: index}
+		b := w.route("HTTPRoute", "{backendRefs: [{name: web, port: 80}]}")[0].Backends[0]
+		if isServed := b.Status == 0; isServed != (grant != "") {
+			t.Errorf("shared with %q: the backend is %+v", grant, b)
+		}
+		w.says("HTTPRoute a/r", want)
+	}
+}
+
+func TestAccessAnnotationOfAnIngressClosesARoute(t *testing.T) {
+	w := newWorld(t)
+	w.route("HTTPRoute", "{backendRefs: [{name: web, port: 80}]}")
+	w.objects["HTTPRoute a/r"].SetAnnotations(map[string]string{"nginx.ingress.kubernetes.io/auth-url": "http://login.a.svc"})
+	routes := w.settle()["HTTP"].Routes
+	if len(routes) != 1 || routes[0].Status != 500 {
+		t.Errorf("the routes are %+v", routes)
+	}
+	w.says("HTTPRoute a/r", "only on an Ingress")
 }

@@ -12,7 +12,9 @@ import (
 	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/musterhq/muster/internal/model/backendgrant"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 )
 
 // ruleset is the rules of a route as one Gateway serves them.
@@ -64,6 +66,9 @@ func (s *ruleset) note(index int, err error) {
 // addRule adds action for each of the matches. A rule that cannot be served still matches its requests and
 // fails them, because the unsupported filter could be an access restriction.
 func addRule[M any](s *ruleset, index int, matches []M, read func(M) (rule, error), action ingressconfig.Route, err error) {
+	if key := annotations.Misplaced(s.route.object.GetAnnotations()); key != "" {
+		err = fmt.Errorf("the annotation %s restricts access only on an Ingress: remove the annotation, or use an Ingress", key)
+	}
 	if err != nil {
 		action = ingressconfig.Route{Status: s.failure()}
 	} else if action.Filters.Redirect == nil && !slices.ContainsFunc(action.Backends, func(b ingressconfig.Backend) bool { return b.Weight > 0 }) {
@@ -134,6 +139,9 @@ func (s *ruleset) servicePort(to reference, number gatewayv1.PortNumber) (*corev
 	if service.Spec.Type == corev1.ServiceTypeExternalName {
 		return nil, nil, faultf(gatewayv1.RouteReasonInvalidKind, "%s has type ExternalName, which is not supported: use a Service without a selector and an EndpointSlice", to)
 	}
+	if f := s.permitEndpoints(service, to); f != nil {
+		return nil, nil, f
+	}
 	protocol := corev1.ProtocolTCP
 	if s.route.kind == "UDPRoute" {
 		protocol = corev1.ProtocolUDP
@@ -144,6 +152,20 @@ func (s *ruleset) servicePort(to reference, number gatewayv1.PortNumber) (*corev
 		}
 	}
 	return nil, nil, faultf(gatewayv1.RouteReasonBackendNotFound, "%s has no %s port %d", to, protocol, number)
+}
+
+// permitEndpoints covers what a ReferenceGrant cannot: a Service whose endpoints are in yet another namespace.
+func (s *ruleset) permitEndpoints(service *corev1.Service, to reference) *fault {
+	rule := s.translation.cluster.Grants
+	if rule == nil {
+		return nil
+	}
+	denials := rule.Endpoints(service, backendgrant.Use{Namespace: s.route.namespace})
+	if len(denials) == 0 {
+		return nil
+	}
+	return faultf(gatewayv1.RouteReasonRefNotPermitted, "%s points to %s, which is not shared with this namespace: to share the backend, run `%s`",
+		to, denials[0], denials[0].Command())
 }
 
 // httpBackend is backend for HTTP and gRPC routes.

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/musterhq/muster/internal/model/backendgrant"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
 
@@ -36,6 +37,8 @@ type Cluster struct {
 	Disabled bool
 	// Parsed is the cache of the previous translation, if any.
 	Parsed Parsed
+	// Grants is the rule for endpoints in other namespaces, or nil if routes may use all endpoints.
+	Grants *backendgrant.Rule
 	// These functions look up referenced objects, or return nil. Namespace is called with the namespace "".
 	Service   func(namespace, name string) *corev1.Service
 	Secret    func(namespace, name string) *corev1.Secret

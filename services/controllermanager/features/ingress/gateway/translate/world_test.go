@@ -18,6 +18,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/musterhq/muster/internal/model/backendgrant"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/gateway/translate"
 )
@@ -30,6 +31,7 @@ type world struct {
 	frontend translate.Frontend
 	disabled bool
 	parsed   translate.Parsed
+	grants   *backendgrant.Rule
 	// read are the Secrets that were looked at.
 	read []string
 }
@@ -89,7 +91,7 @@ func finder[T translate.Object](w *world, kind string) func(namespace, name stri
 
 func (w *world) translate() *translate.Translation {
 	t := translate.Translate(translate.Cluster{
-		Objects: slices.Collect(maps.Values(w.objects)), Releases: w.releases, Disabled: w.disabled, Parsed: w.parsed,
+		Objects: slices.Collect(maps.Values(w.objects)), Releases: w.releases, Disabled: w.disabled, Parsed: w.parsed, Grants: w.grants,
 		Service: finder[*corev1.Service](w, "Service"), Secret: finder[*corev1.Secret](w, "Secret"),
 		ConfigMap: finder[*corev1.ConfigMap](w, "ConfigMap"), Namespace: finder[*corev1.Namespace](w, "Namespace"),
 	})
