@@ -46,7 +46,7 @@ func TestPublishedDashboard(t *testing.T) {
 	for _, f := range findings {
 		reasons = append(reasons, f.Ingress.Name+":"+f.Reason)
 	}
-	const want = "other:HostTaken other:HostTaken muster-dashboard:InvalidCertificate muster-dashboard:NoCertificate" // until it is issued
+	const want = "other:HostTaken other:HostTaken muster-dashboard:DefaultCertificate" // The host is private.
 	if got := strings.Join(reasons, " "); got != want || shard.Owner != "kube-system" {
 		t.Fatalf("the owner is %s, and the findings are %s", shard.Owner, got)
 	}
