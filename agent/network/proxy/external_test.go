@@ -131,6 +131,10 @@ func TestSources(t *testing.T) {
 		s.Spec.LoadBalancerSourceRanges = ranges
 		return s
 	}
+	annotated := func(s *corev1.Service) *corev1.Service {
+		s.Annotations = map[string]string{corev1.AnnotationLoadBalancerSourceRangesKey: "172.16.0.0/12, 10.0.0.0/8"}
+		return s
+	}
 	for _, tc := range []struct {
 		name    string
 		service *corev1.Service
@@ -140,6 +144,8 @@ func TestSources(t *testing.T) {
 		{"some", from(" 198.51.100.7/24", "10.0.0.0/8", "10.0.0.0/8"), "203.0.113.9:80 [10.0.0.0/8 198.51.100.0/24]"},
 		{"the node among them, which calls from the address itself", from("192.0.2.0/24"), "203.0.113.9:80 [192.0.2.0/24 203.0.113.9/32]"},
 		{"all addresses of a family", from("10.0.0.0/8", "0.0.0.0/0"), ""},
+		{"the annotation of cloud load balancers", annotated(from()), "203.0.113.9:80 [10.0.0.0/8 172.16.0.0/12]"},
+		{"the field and the annotation", annotated(from("198.51.100.0/24")), "203.0.113.9:80 [198.51.100.0/24]"},
 		{"some of the other family", from("2001:db8::/32"), ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -3,9 +3,10 @@ package proxy
 import (
 	"net/netip"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/lbpool"
 )
 
 // Guard implements loadBalancerSourceRanges: it drops packets to a load balancer address unless they come
@@ -50,8 +51,8 @@ func guards(s *corev1.Service, node *Options) []Guard {
 // if the Service lists only ranges of the other family.
 func (o *Options) sources(s *corev1.Service) []netip.Prefix {
 	var out []netip.Prefix
-	for _, text := range s.Spec.LoadBalancerSourceRanges {
-		p, err := netip.ParsePrefix(strings.TrimSpace(text))
+	for _, text := range lbpool.SourceRanges(s) {
+		p, err := netip.ParsePrefix(text)
 		switch {
 		case err != nil || !o.has(p.Addr()):
 		case p.Bits() == 0:

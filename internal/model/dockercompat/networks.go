@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/musterhq/muster/internal/bounded"
+	"github.com/musterhq/muster/internal/model/lbpool"
 )
 
 // Annotations of Services that need feature level 5.
@@ -54,7 +55,7 @@ func checkPublished(service *corev1.Service) error {
 	if service.Spec.Type != corev1.ServiceTypeLoadBalancer && service.Spec.Type != corev1.ServiceTypeNodePort {
 		return errors.New("requires the type LoadBalancer or NodePort")
 	}
-	if len(service.Spec.LoadBalancerSourceRanges) > 0 || service.Annotations[corev1.AnnotationLoadBalancerSourceRangesKey] != "" {
+	if len(lbpool.SourceRanges(service)) > 0 {
 		return errSourceRanges
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
@@ -82,6 +83,18 @@ func validateSourceRanges(spec *corev1.ServiceSpec, path *field.Path) field.Erro
 	}
 	for i, text := range spec.LoadBalancerSourceRanges {
 		errs = append(errs, validation.IsValidCIDRForLegacyField(path.Index(i), strings.TrimSpace(text), true, nil)...)
+	}
+	return errs
+}
+
+// validateSourceRangesAnnotation checks the annotation where it applies. A node would skip an invalid CIDR.
+func validateSourceRangesAnnotation(obj *corev1.Service) (errs field.ErrorList) {
+	if !isLoadBalancer(obj) || len(obj.Spec.LoadBalancerSourceRanges) > 0 {
+		return nil
+	}
+	path := field.NewPath("metadata", "annotations").Key(corev1.AnnotationLoadBalancerSourceRangesKey)
+	for _, text := range lbpool.SourceRanges(obj) {
+		errs = append(errs, validation.IsValidCIDRForLegacyField(path, text, true, nil)...)
 	}
 	return errs
 }

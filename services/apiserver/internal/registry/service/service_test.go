@@ -299,3 +299,10 @@ func TestServiceNames(t *testing.T) {
 		}
 	}
 }
+
+func TestInvalidSourceRangesAnnotation(t *testing.T) {
+	service := newService(t, `{type: LoadBalancer, ports: [{port: 80}]}`)
+	service.Annotations = map[string]string{corev1.AnnotationLoadBalancerSourceRangesKey: "10.0.0.0/8, office"}
+	kindtest.WantErrors(t, kindtest.Validate(kindtest.Kind(t, "services"), service),
+		`metadata.annotations[service.beta.kubernetes.io/load-balancer-source-ranges]: Invalid value: "office": must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)`)
+}

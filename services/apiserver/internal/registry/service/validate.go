@@ -49,6 +49,7 @@ func validateSpec(obj *corev1.Service) field.ErrorList {
 	errs = append(errs, validateTrafficPolicies(spec, path)...)
 	errs = append(errs, validateHealthCheck(obj)...)
 	errs = append(errs, validateLoadBalancer(spec, path)...)
+	errs = append(errs, validateSourceRangesAnnotation(obj)...)
 	if d := spec.TrafficDistribution; d != nil {
 		errs = append(errs, validators.OneOf(path.Child("trafficDistribution"), *d, corev1.ServiceTrafficDistributionPreferClose,
 			corev1.ServiceTrafficDistributionPreferSameNode, corev1.ServiceTrafficDistributionPreferSameZone)...)

@@ -10,6 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
+
+	"github.com/musterhq/muster/internal/model/lbpool"
 )
 
 // serviceWarnings returns Kubernetes' warnings, followed by Muster's.
@@ -45,16 +47,9 @@ func serviceWarnings(obj *corev1.Service) []string {
 
 // sourceRangeWarnings reports source restrictions that leave a load balancer open to all clients.
 func sourceRangeWarnings(obj *corev1.Service) []string {
-	if !isLoadBalancer(obj) {
+	ranges := lbpool.SourceRanges(obj)
+	if !isLoadBalancer(obj) || len(ranges) == 0 {
 		return nil
-	}
-	ranges := obj.Spec.LoadBalancerSourceRanges
-	if len(ranges) == 0 {
-		if obj.Annotations[corev1.AnnotationLoadBalancerSourceRangesKey] == "" {
-			return nil
-		}
-		return []string{fmt.Sprintf("metadata.annotations[%s]: only cloud load balancers enforce this annotation, so the nodes accept all clients; use spec.loadBalancerSourceRanges",
-			corev1.AnnotationLoadBalancerSourceRangesKey)}
 	}
 	var out []string
 	for _, family := range obj.Spec.IPFamilies {

@@ -26,8 +26,8 @@ func TestWarnings(t *testing.T) {
 			`spec.externalName is ignored when spec.type is not "ExternalName"`}},
 		{"services", service + `{type: LoadBalancer, ports: [{port: 80}], ipFamilies: [IPv4], loadBalancerSourceRanges: ["fd77::/64"]}}`, []string{
 			"spec.loadBalancerSourceRanges: has no IPv4 CIDR, so all IPv4 clients may connect"}},
-		{"services", `{metadata: {name: web, annotations: {service.beta.kubernetes.io/load-balancer-source-ranges: 10.0.0.0/8}}, spec: {type: LoadBalancer, ports: [{port: 80}]}}`, []string{
-			"metadata.annotations[service.beta.kubernetes.io/load-balancer-source-ranges]: only cloud load balancers enforce this annotation, so the nodes accept all clients; use spec.loadBalancerSourceRanges"}},
+		{"services", `{metadata: {name: web, annotations: {service.beta.kubernetes.io/load-balancer-source-ranges: "fd77::/64"}}, spec: {type: LoadBalancer, ipFamilies: [IPv4], ports: [{port: 80}]}}`, []string{
+			"spec.loadBalancerSourceRanges: has no IPv4 CIDR, so all IPv4 clients may connect"}},
 		{"endpoints", `{metadata: {name: web}, subsets: [{addresses: [{ip: 192.0.2.1}], notReadyAddresses: [{ip: "FD00::2"}]}]}`,
 			[]string{`subsets[0].notReadyAddresses[0].ip: IPv6 address "FD00::2" should be in RFC 5952 canonical format ("fd00::2")`}},
 	} {

@@ -54,11 +54,9 @@ func ingressIPs(s *corev1.Service) (out []string) {
 
 // sourceRanges returns the Service's source CIDRs, plus the whole IP family for each family that has none.
 func sourceRanges(s *corev1.Service) (out []string) {
-	if len(s.Spec.LoadBalancerSourceRanges) == 0 {
+	out = lbpool.SourceRanges(s)
+	if len(out) == 0 {
 		return nil
-	}
-	for _, text := range s.Spec.LoadBalancerSourceRanges {
-		out = append(out, strings.TrimSpace(text))
 	}
 	whole := map[corev1.IPFamily]string{corev1.IPv4Protocol: "0.0.0.0/0", corev1.IPv6Protocol: "::/0"}
 	for _, family := range s.Spec.IPFamilies {
