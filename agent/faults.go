@@ -88,6 +88,7 @@ func (a *Agent) reportFaults(ctx context.Context, registrar *node.Registrar) err
 		if self, ok := a.nodes.Get("", a.cfg.NodeName); ok {
 			want := wantedFaults(self, a.host.fault(), a.network.Health())
 			want[nodefault.DiskFailed] = diskFault(a.disks)
+			want[nodefault.PodNetworkUnencrypted] = a.network.Unencrypted()
 			want[nodefault.DiskLow] = a.monitor.Warning()
 			err = registrar.SetFaults(ctx, self, want)
 		}

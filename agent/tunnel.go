@@ -17,6 +17,7 @@ import (
 
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/uplink"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/transport/tunnel"
@@ -29,7 +30,7 @@ const shortcutTimeout = 3 * time.Second
 func (a *Agent) newUplink() *uplink.Uplink {
 	c := &a.cfg
 	mode := c.Tunnel
-	if mode != nodelink.TunnelAlways && (c.Overlay != podnetwork.OverlayWireGuard || c.CNIDir != "") {
+	if mode != nodelink.TunnelAlways && (c.Overlay != clusternetwork.OverlayWireGuard || c.CNIDir != "") {
 		mode = nodelink.TunnelNever
 	}
 	return uplink.New(uplink.Config{

@@ -40,7 +40,7 @@ func (m *Manager) pluginNetwork(ctx context.Context, group *errgroup.Group) (pod
 		return nil, err
 	}
 	plugins, err := cni.New(cni.Config{
-		Dir: m.cfg.CNIDir, StateDir: pluginsDir(m.cfg.DataDir), Pod: m.podOf,
+		Dir: m.cfg.CNIDir, StateDir: pluginsDir(m.cfg.DataDir), Pod: m.cfg.podOf,
 		PodRanges: valid(m.podCIDR, m.secondaryCIDRs().PodCIDR), Logger: m.cfg.Logger.With("component", "network"),
 	})
 	if err != nil {
@@ -70,8 +70,8 @@ func (m *Manager) CNIError() error {
 }
 
 // podOf returns the pod with this UID, or nil if it is not on this node.
-func (m *Manager) podOf(uid string) *corev1.Pod {
-	for _, p := range m.cfg.Pods.List() {
+func (c *Config) podOf(uid string) *corev1.Pod {
+	for _, p := range c.Pods.List() {
 		if string(p.UID) == uid {
 			return p
 		}

@@ -20,7 +20,8 @@ const (
 )
 
 // confinement knows which namespaces enforce a Pod Security Standard. Their Services must not capture other workloads'
-// traffic through published ports or names on networks. Any other namespace can already do that with a privileged pod.
+// traffic through published ports or names on networks. In other namespaces, admission limits the names that
+// users without a cluster-wide permission can add.
 type confinement struct {
 	cfg        *Config
 	namespaces *informer.Informer[*corev1.Namespace]

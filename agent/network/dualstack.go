@@ -54,9 +54,9 @@ func dualStackObstacle(overlay string, kernel, address bool, path podnetwork.Pat
 	switch {
 	case !kernel:
 		return "IPv6 is disabled in the kernel: remove ipv6.disable from the kernel command line and reboot"
-	case overlay == podnetwork.OverlayRoutes && !address:
+	case overlay == clusternetwork.OverlayRoutes && !address:
 		return "the node's interface has an address of only one IP family, but --overlay routes needs both: add the address and restart the agent, or use vxlan on all nodes"
-	case overlay == podnetwork.OverlayRoutes:
+	case overlay == clusternetwork.OverlayRoutes:
 		return ""
 	case path.Room < podnetwork.LeastMTU:
 		return fmt.Sprintf("the MTU of %s is %d, which leaves %d for pods, and IPv6 needs %d", path.Device, path.MTU, path.Room, podnetwork.LeastMTU)

@@ -27,7 +27,7 @@ func TestSingleStackNodeInDualStackCluster(t *testing.T) {
 		t.Errorf("has IPv6 CIDRs: %v, want %v", got, want)
 	}
 	routed := config()
-	routed.Overlay = podnetwork.OverlayRoutes
+	routed.Overlay = clusternetwork.OverlayRoutes
 	routed.NodeIP = netip.MustParseAddr("127.0.0.1") // The loopback interface has no routable IPv6 address.
 	if got := secondaryCIDRs(routed); got != (podnetwork.Ranges{}) {
 		t.Errorf("plain routes without an address have %+v", got)
@@ -38,8 +38,8 @@ func TestDualStackObstacle(t *testing.T) {
 	lan, vpn := podnetwork.Path{Device: "eth0", MTU: 1500, Room: 1450}, podnetwork.Path{Device: "tailscale0", MTU: 1280, Room: 1230}
 	for _, tt := range []struct{ got, want string }{
 		{dualStackObstacle("", true, false, lan), ""},
-		{dualStackObstacle(podnetwork.OverlayRoutes, true, true, vpn), ""},
-		{dualStackObstacle(podnetwork.OverlayRoutes, true, false, lan), "has an address of only one IP family"},
+		{dualStackObstacle(clusternetwork.OverlayRoutes, true, true, vpn), ""},
+		{dualStackObstacle(clusternetwork.OverlayRoutes, true, false, lan), "has an address of only one IP family"},
 		{dualStackObstacle("", false, false, lan), "remove ipv6.disable"},
 		{dualStackObstacle("", true, true, vpn), "the MTU of tailscale0 is 1280, which leaves 1230 for pods"},
 	} {

@@ -35,10 +35,18 @@ type surroundings struct {
 	// networks are those that the machine has a route to, and taken its own and its gateways' addresses.
 	networks []clusternetwork.Network
 	taken    map[netip.Addr]string
+	// encrypted is true if the cluster accepts no peer without a key. fallback is the unencrypted overlay that this node
+	// accepts from peers with a key, or empty.
+	encrypted bool
+	fallback  string
 }
 
-func (m *Manager) updateEncryptedPeers(ctx context.Context, net *podnetwork.Network, nodes []*corev1.Node) (err error) {
+func (m *Manager) updateEncryptedPeers(ctx context.Context, net *podnetwork.Network, self *corev1.Node, nodes []*corev1.Node) (err error) {
 	here := surroundings{name: m.cfg.NodeName, podCIDR: m.podCIDR, plan: m.cfg.Plan.OrDefault(), serviceCIDRs: m.serviceCIDRs.additional()}
+	here.encrypted = m.cfg.traffic().Encrypted
+	if self != nil {
+		here.fallback = m.overlay.fallback(self, nodes)
+	}
 	if here.networks, err = podnetwork.Reached(); err != nil {
 		return err
 	}
@@ -65,7 +73,12 @@ func (m *Manager) updateEncryptedPeers(ctx context.Context, net *podnetwork.Netw
 		}
 	}
 	e.verdicts, e.blocked = verdicts, blocked
+	e.holdBack(ctx, peers, net.WireGuard())
 	err = net.SyncPeers(ctx, peers)
+	if settled := err == nil && !slices.ContainsFunc(peers, func(p podnetwork.Peer) bool { return p.Pending }); settled != e.settled {
+		e.settled = settled
+		e.changed() // The Node must say so.
+	}
 	e.paths.SetNodes(links)
 	m.repairs.network.links.Store(&links)
 	return err
@@ -103,8 +116,13 @@ func (s surroundings) selectPeers(nodes []*corev1.Node, verify func(keyClaim) (w
 		state := overlayOf(n)
 		if state.Key == "" {
 			p.Overlay = state.overlay
-			peers = append(peers, p)
+			if !s.encrypted {
+				peers = append(peers, p)
+			}
 			continue
+		}
+		if s.fallback != "" && state.overlay != "" {
+			p.Overlay = commonOverlay(s.fallback, state.overlay)
 		}
 		// A node with an invalid key gets no route, rather than an unencrypted one.
 		if p.Key, ok = verify(keyClaim{n.Name, state.Key, state.proof}); !ok || keys[p.Key] {

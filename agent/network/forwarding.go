@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/agent/network/ruleset"
 	"github.com/musterhq/muster/agent/network/watch"
 	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // keepForwarding maintains the rules that pass Docker's DROP policy. It needs no server. Call it before anything
@@ -23,7 +24,7 @@ import (
 func (m *Manager) keepForwarding(ctx context.Context, group *errgroup.Group) {
 	_, err := os.Stat(networkDir(m.cfg.DataDir))
 	f := forwarder{cfg: m.cfg, isNew: errors.Is(err, fs.ErrNotExist) && !HasPlugins(m.cfg.DataDir)}
-	isRouted := m.cfg.Overlay == podnetwork.OverlayRoutes || m.cfg.Overlay == podnetwork.OverlayWireGuard
+	isRouted := m.cfg.Overlay == clusternetwork.OverlayRoutes || m.cfg.Overlay == clusternetwork.OverlayWireGuard
 	changes := m.repairs.kernel.Subscribe(forward.NodeChain, func(e watch.Event) bool {
 		return watch.Tables("filter")(e) || isRouted && e.Kind == watch.RouteDeleted
 	})
@@ -94,7 +95,7 @@ func (f forwarder) scope(ctx context.Context) (forward.Scope, error) {
 
 // routedPeers returns the nodes that send to this node's pods without a tunnel. The kernel knows them while no server responds.
 func (f forwarder) routedPeers() (peers []netip.Prefix, err error) {
-	if f.cfg.Overlay != podnetwork.OverlayRoutes && f.cfg.Overlay != podnetwork.OverlayWireGuard {
+	if f.cfg.Overlay != clusternetwork.OverlayRoutes && f.cfg.Overlay != clusternetwork.OverlayWireGuard {
 		return nil, nil
 	}
 	addresses, err := podnetwork.RoutedPeers()
@@ -110,7 +111,7 @@ func (f forwarder) routedPeers() (peers []netip.Prefix, err error) {
 
 // routedAddresses returns the addresses of another node, if it is reached without a tunnel.
 func (f forwarder) routedAddresses(n *corev1.Node) []netip.Addr {
-	if n == nil || n.Name == f.cfg.NodeName || f.cfg.Overlay != podnetwork.OverlayRoutes && overlayOf(n).overlay != podnetwork.OverlayRoutes {
+	if n == nil || n.Name == f.cfg.NodeName || f.cfg.Overlay != clusternetwork.OverlayRoutes && overlayOf(n).overlay != clusternetwork.OverlayRoutes {
 		return nil
 	}
 	return slices.DeleteFunc([]netip.Addr{peerOf(n).NodeIP, secondaryIPOf(n)}, func(a netip.Addr) bool { return !a.IsGlobalUnicast() })

@@ -15,7 +15,15 @@ import (
 
 // nodeHealthServer returns the server that reports the service proxy's health to external load balancers.
 func (m *Manager) nodeHealthServer(runners []*proxy.Runner) *healthcheck.Node {
+	network := "tcp4" // The perimeter protects the port only in the families of the pod network.
+	switch {
+	case m.isDualStack():
+		network = "tcp"
+	case m.cfg.Plan.IsIPv6():
+		network = "tcp6"
+	}
 	return &healthcheck.Node{
+		HealthNetwork: network,
 		HealthAddress: healthcheck.HealthAddress, ModeAddress: healthcheck.ModeAddress,
 		Mode: m.primaryRules.Mode(), Logger: m.cfg.Logger.With("component", "health checks"),
 		Healthy: func() bool {

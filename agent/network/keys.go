@@ -10,9 +10,11 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/agent/network/switchover"
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/agent/network/wireguard/paths"
 	"github.com/musterhq/muster/agent/node"
+	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
@@ -32,7 +34,8 @@ const (
 type overlay struct {
 	cfg *Config
 	// encryption is nil unless the overlay is WireGuard. It is set before Manager.started is closed.
-	encryption *encryption
+	encryption  *encryption
+	unencrypted atomic.Pointer[nodefault.Fault]
 }
 
 func (o *overlay) privateKey() wgtypes.Key { return o.encryption.active.Private() }
@@ -47,6 +50,13 @@ type encryption struct {
 	verdicts map[keyClaim]verdict
 	// blocked has the peers with a blocked address that have been logged.
 	blocked map[string]bool
+	// started is when this process loaded the key.
+	started time.Time
+	// verifier is nil until the peers are known. It calls changed.
+	verifier *switchover.Verifier
+	changed  func()
+	// settled is true if the node sends to all peers with a key through WireGuard.
+	settled bool
 }
 
 func loadEncryption(dir, nodeName string) (*encryption, error) {
@@ -54,7 +64,7 @@ func loadEncryption(dir, nodeName string) (*encryption, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &encryption{active: key}
+	e := &encryption{active: key, started: time.Now()}
 	e.saved.Store(&key)
 	return e, nil
 }
@@ -62,13 +72,18 @@ func loadEncryption(dir, nodeName string) (*encryption, error) {
 // overlayState is what a Node says about its overlay.
 type overlayState struct {
 	nodelink.Link
-	proof, overlay string
-	rotate         bool
+	proof, overlay    string
+	rotate, switching bool
+	// addresses lists the addresses of the machine's other interfaces.
+	addresses string
 }
 
 func overlayOf(n *corev1.Node) overlayState {
 	_, rotate := n.Annotations[wireguard.RotateAnnotation]
-	return overlayState{nodelink.Of(n), n.Annotations[wireguard.ProofAnnotation], n.Annotations[wireguard.OverlayAnnotation], rotate}
+	return overlayState{
+		Link: nodelink.Of(n), proof: n.Annotations[wireguard.ProofAnnotation], overlay: n.Annotations[wireguard.OverlayAnnotation],
+		rotate: rotate, switching: n.Annotations[nodelink.SwitchingAnnotation] != "", addresses: n.Annotations[addressesAnnotation],
+	}
 }
 
 // InitialAnnotations returns the annotations with which the Node must be created, so that no other node takes it
@@ -93,32 +108,23 @@ func needsRotation(key wireguard.Key, own overlayState, nodes []*corev1.Node, no
 	return age >= keyLifetime && !slices.ContainsFunc(nodes, func(n *corev1.Node) bool { return nodelink.Of(n).Key != "" && !node.IsReady(n) })
 }
 
-// publish rotates the node's key when that is due, and keeps the Node's annotations current. It writes
-// nothing in a cluster that has never used WireGuard.
-func (o *overlay) publish(ctx context.Context) error {
-	self, ok := o.cfg.Nodes.Get("", o.cfg.NodeName)
-	if !ok {
-		return nil // The agent registers the Node again.
-	}
-	e, have, nodes := o.encryption, overlayOf(self), o.cfg.Nodes.List()
-	want := overlayState{Link: have.Link}
+// publish rotates the node's key when that is due, and keeps the Node's annotations current.
+func (o *overlay) publish(ctx context.Context, self *corev1.Node, nodes []*corev1.Node) error {
+	e, have := o.encryption, overlayOf(self)
+	want := overlayState{Link: have.Link, overlay: o.cfg.Overlay, addresses: o.cfg.otherAddresses(self)}
 	want.Key = ""
 	var key wireguard.Key
 	if e != nil {
-		if key = *e.saved.Load(); needsRotation(key, have, nodes, time.Now()) {
-			var err error
-			if key, err = wireguard.NewKey(networkDir(o.cfg.DataDir), o.cfg.NodeName); err != nil {
-				return err
-			}
-			e.saved.Store(&key)
-			o.cfg.Recorder.Event(self, corev1.EventTypeNormal, "WireGuardKeyRotated", "The node's WireGuard public key is now %s", key.Public())
+		var err error
+		if key, err = o.currentKey(self, nodes); err != nil {
+			return err
 		}
 		want.Key, want.proof = key.Public().String(), key.Proof()
-	} else if slices.ContainsFunc(nodes, func(n *corev1.Node) bool { return n != self && n.Annotations[nodelink.KeyAnnotation] != "" }) {
-		want.overlay = o.cfg.Overlay
+		want.overlay = o.fallback(self, nodes)
+		want.switching = want.overlay != "" && !e.settled
 	}
 	if want != have {
-		if err := o.patch(ctx, want); err != nil {
+		if err := o.patch(ctx, want, have); err != nil {
 			return err
 		}
 	}
@@ -128,10 +134,30 @@ func (o *overlay) publish(ctx context.Context) error {
 	return nil
 }
 
-func (o *overlay) patch(ctx context.Context, want overlayState) error {
-	annotations := map[string]any{wireguard.RotateAnnotation: nil}
-	for name, value := range map[string]string{nodelink.KeyAnnotation: want.Key, wireguard.ProofAnnotation: want.proof, wireguard.OverlayAnnotation: want.overlay} {
-		if annotations[name] = value; value == "" {
+// currentKey returns the saved key, after replacing it if a rotation is due.
+func (o *overlay) currentKey(self *corev1.Node, nodes []*corev1.Node) (wireguard.Key, error) {
+	if key := *o.encryption.saved.Load(); !needsRotation(key, overlayOf(self), nodes, time.Now()) {
+		return key, nil
+	}
+	key, err := wireguard.NewKey(networkDir(o.cfg.DataDir), o.cfg.NodeName)
+	if err != nil {
+		return key, err
+	}
+	o.encryption.saved.Store(&key)
+	o.cfg.Recorder.Event(self, corev1.EventTypeNormal, "WireGuardKeyRotated", "The node's WireGuard public key is now %s", key.Public())
+	return key, nil
+}
+
+func (o *overlay) patch(ctx context.Context, want, have overlayState) error {
+	annotations := map[string]any{
+		nodelink.KeyAnnotation: want.Key, wireguard.ProofAnnotation: want.proof, wireguard.OverlayAnnotation: want.overlay,
+		addressesAnnotation: want.addresses, wireguard.RotateAnnotation: "", nodelink.SwitchingAnnotation: "",
+	}
+	if want.switching {
+		annotations[nodelink.SwitchingAnnotation] = "true"
+	}
+	for name, value := range annotations {
+		if value == "" {
 			annotations[name] = nil
 		}
 	}
@@ -139,7 +165,7 @@ func (o *overlay) patch(ctx context.Context, want overlayState) error {
 	if err := o.annotate(ctx, annotations); err != nil {
 		return fmt.Errorf("publish the node's overlay: %w", err)
 	}
-	if want.Key == "" {
+	if want.Key == "" || want.Key == have.Key {
 		return nil
 	}
 	// The peers learn of the key now too, and two handshakes that cross both fail. So this node acts a round trip later.

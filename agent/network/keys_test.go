@@ -9,8 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/wireguard"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/events"
@@ -40,19 +40,18 @@ func TestPublishOverlay(t *testing.T) {
 		if _, err := sdk.Create(t.Context(), client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
 			t.Fatal(err)
 		}
-		return &overlay{cfg: &Config{NodeName: name, DataDir: t.TempDir(), Overlay: podnetwork.OverlayRoutes, Client: client, Nodes: nodes, Logger: logger,
+		return &overlay{cfg: &Config{NodeName: name, DataDir: t.TempDir(), Overlay: clusternetwork.OverlayRoutes, Client: client, Nodes: nodes, Logger: logger,
 			Recorder: events.New(events.Config{Client: client, Logger: logger})}}
 	}
 	publish := func(o *overlay) *corev1.Node {
-		current(o.cfg.NodeName)
-		if err := o.publish(t.Context()); err != nil {
+		if err := o.publish(t.Context(), current(o.cfg.NodeName), nodes.List()); err != nil {
 			t.Fatal(err)
 		}
 		return current(o.cfg.NodeName)
 	}
 	a, b := register("a"), register("b")
-	if before := current("b"); publish(b).ResourceVersion != before.ResourceVersion {
-		t.Error("a Node was written in a cluster without WireGuard")
+	if before := publish(b); publish(b).ResourceVersion != before.ResourceVersion {
+		t.Error("an unchanged Node was written")
 	}
 
 	a.encryption, _ = loadEncryption(networkDir(a.cfg.DataDir), "a")
@@ -60,7 +59,7 @@ func TestPublishOverlay(t *testing.T) {
 	if _, err := wireguard.Verify("a", first.Key, first.proof); err != nil {
 		t.Error(err)
 	}
-	if got := overlayOf(publish(b)).overlay; got != podnetwork.OverlayRoutes {
+	if got := overlayOf(publish(b)).overlay; got != clusternetwork.OverlayRoutes {
 		t.Errorf("the node without WireGuard published the overlay %q", got)
 	}
 
@@ -68,10 +67,9 @@ func TestPublishOverlay(t *testing.T) {
 	if _, err := sdk.MergePatch[*corev1.Node](t.Context(), client, "", "a", "", request); err != nil {
 		t.Fatal(err)
 	}
-	current("a")
 	unreachable, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := a.publish(unreachable); err == nil || a.encryption.active.Public().String() != first.Key {
+	if err := a.publish(unreachable, current("a"), nodes.List()); err == nil || a.encryption.active.Public().String() != first.Key {
 		t.Errorf("a key that was not published is in use (%v)", err)
 	}
 	second := overlayOf(publish(a))
@@ -81,9 +79,7 @@ func TestPublishOverlay(t *testing.T) {
 	}
 
 	a.encryption = nil
-	for _, o := range []*overlay{a, b} {
-		if left := publish(o).Annotations; len(left) > 0 {
-			t.Errorf("node %s keeps %v after the switch back", o.cfg.NodeName, left)
-		}
+	if left := publish(a).Annotations; len(left) != 1 || left[wireguard.OverlayAnnotation] != clusternetwork.OverlayRoutes {
+		t.Errorf("the node keeps %v after the switch back", left)
 	}
 }

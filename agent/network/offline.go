@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/agent/network/checkpoint"
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/pod"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -57,7 +58,7 @@ func (m *Manager) resume(ctx context.Context, group *errgroup.Group) (connect fu
 	if m.cfg.Connect != nil {
 		return func() (pod.Network, error) { return m.cfg.Connect(ctx, m.podCIDR) }, nil
 	}
-	if m.cfg.Overlay == podnetwork.OverlayWireGuard && m.cfg.CNIDir == "" {
+	if m.cfg.Overlay == clusternetwork.OverlayWireGuard && m.cfg.CNIDir == "" {
 		if m.overlay.encryption, err = loadEncryption(networkDir(m.cfg.DataDir), m.cfg.NodeName); err != nil {
 			return nil, err
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/agent/network/podnetwork"
-	"github.com/musterhq/muster/internal/model/nodelink"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/ports"
 	"github.com/musterhq/muster/internal/process/badflag"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -25,6 +25,12 @@ type Options struct {
 	PodMTU int
 	// NoForwardRules removes the rules that pass Docker's DROP policy.
 	NoForwardRules bool
+	// OverlayFlag is the node's own choice of an overlay, or empty.
+	OverlayFlag string
+	// Traffic returns what the servers have last said about pod traffic, and TrafficChanged is signalled after a change.
+	// Both may be nil.
+	Traffic        func() clusternetwork.Traffic
+	TrafficChanged <-chan struct{}
 }
 
 // VXLANPortAnnotation is the VXLAN port of a node, if that is not the default.
@@ -36,7 +42,7 @@ const minMTU, maxMTU = 576, 65535
 // Check returns an error that names the flag of an invalid option.
 func (o Options) Check() error {
 	port := o.VXLANPort
-	isReserved := ports.Owner(corev1.ProtocolUDP, int32(port)) != "" || port == nodelink.RelayPort || port == nodelink.WireGuardPort
+	isReserved := ports.Owner(corev1.ProtocolUDP, int32(port)) != ""
 	switch {
 	case o.PodMTU != 0 && (o.PodMTU < minMTU || o.PodMTU > maxMTU):
 		return badflag.Errorf("pod-mtu", "--pod-mtu must be between %d and %d, not %d", minMTU, maxMTU, o.PodMTU)
@@ -105,7 +111,7 @@ func (o *overlay) checkVXLANPorts(ctx context.Context) error {
 
 // vxlanPort returns the default for a node with direct routes, which has no port to disagree on.
 func (o *overlay) vxlanPort() string {
-	if o.cfg.Options.VXLANPort == 0 || o.cfg.Overlay == podnetwork.OverlayRoutes {
+	if o.cfg.Options.VXLANPort == 0 || o.cfg.Overlay == clusternetwork.OverlayRoutes {
 		return strconv.Itoa(podnetwork.VXLANPort)
 	}
 	return strconv.Itoa(o.cfg.Options.VXLANPort)

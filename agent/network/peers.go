@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +14,8 @@ import (
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/version"
@@ -34,10 +37,19 @@ func (m *Manager) syncPeers(ctx context.Context, net *podnetwork.Network, repair
 		return err
 	}
 	defer m.cfg.Nodes.OnChange(func(old, new *corev1.Node) {
-		if old == nil || new == nil || peerOf(old) != peerOf(new) || secondaryIPOf(old) != secondaryIPOf(new) || overlayOf(old) != overlayOf(new) {
+		if old == nil || new == nil || affectsPeers(old, new) {
 			notify()
 		}
 	})()
+	if e := m.overlay.encryption; e != nil {
+		e.changed = notify
+		defer time.AfterFunc(keylessGrace, notify).Stop()
+		defer e.awaitVerifier()
+	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	addresses := m.repairs.kernel.Subscribe("other addresses", changesNodeAddresses)
+	watching.Go(func() { addresses.Run(ctx, func() error { notify(); return nil }) })
 	resync := time.NewTicker(resyncInterval)
 	defer resync.Stop()
 	var helperExited <-chan struct{}
@@ -49,6 +61,7 @@ func (m *Manager) syncPeers(ctx context.Context, net *podnetwork.Network, repair
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+		case <-m.cfg.Options.TrafficChanged:
 		case <-resync.C:
 			repair()
 		case <-helperExited:
@@ -65,24 +78,47 @@ func (m *Manager) syncPeers(ctx context.Context, net *podnetwork.Network, repair
 	}
 }
 
+func affectsPeers(old, now *corev1.Node) bool {
+	moved := peerOf(old) != peerOf(now) || secondaryIPOf(old) != secondaryIPOf(now)
+	return moved || overlayOf(old) != overlayOf(now) || hasClientTunnel(old) != hasClientTunnel(now)
+}
+
+func hasClientTunnel(n *corev1.Node) bool { return nodefeatures.Level(n) >= level.NetworkSettings }
+
 func (m *Manager) updatePeers(ctx context.Context, net *podnetwork.Network) error {
-	publishErr := m.overlay.publish(ctx)
 	nodes := m.cfg.Nodes.List()
-	if m.overlay.encryption != nil {
-		return errors.Join(publishErr, m.updateEncryptedPeers(ctx, net, nodes))
+	self, isRegistered := m.cfg.Nodes.Get("", m.cfg.NodeName)
+	var errs []error
+	if isRegistered { // Otherwise the agent registers the Node again.
+		errs = append(errs, m.overlay.publish(ctx, self, nodes))
 	}
-	return errors.Join(publishErr, net.SyncPeers(ctx, plainPeers(nodes, m.cfg.NodeName, m.podCIDR, m.cfg.Plan)))
+	net.Trust(m.cfg.traffic().Trusted)
+	if m.overlay.encryption != nil {
+		errs = append(errs, m.updateEncryptedPeers(ctx, net, self, nodes))
+	} else {
+		errs = append(errs, net.SyncPeers(ctx, plainPeers(nodes, m.cfg.NodeName, m.podCIDR, m.cfg.Plan, m.cfg.Overlay)))
+	}
+	if fault := m.overlay.findUnencrypted(nodes); fault != m.overlay.Unencrypted() {
+		m.overlay.unencrypted.Store(&fault)
+		wait.Notify(m.monitor.healthChanged)
+	}
+	return errors.Join(errs...)
 }
 
 // plainPeers returns the peers of a node without encryption. A node can choose its pod CIDR when it registers, so it
 // gets no route for a CIDR that overlaps this node's or an older node's.
-func plainPeers(nodes []*corev1.Node, self string, own netip.Prefix, plan clusternetwork.Plan) (peers []podnetwork.Peer) {
+func plainPeers(nodes []*corev1.Node, self string, own netip.Prefix, plan clusternetwork.Plan, overlay string) (peers []podnetwork.Peer) {
 	cidrs := cidrClaims{}
 	cidrs.claim(own)
 	for _, n := range slices.SortedFunc(slices.Values(nodes), access.CompareSeniority) {
-		if p, ok := completePeer(n, plan); ok && n.Name != self && cidrs.claim(p.PodCIDR) {
-			peers = append(peers, p)
+		p, ok := completePeer(n, plan)
+		if !ok || n.Name == self || !cidrs.claim(p.PodCIDR) {
+			continue
 		}
+		if state := overlayOf(n); state.Key == "" { // A node with a key adapts to this one.
+			p.Overlay = commonOverlay(overlay, state.overlay)
+		}
+		peers = append(peers, p)
 	}
 	return peers
 }
@@ -112,13 +148,14 @@ func (c cidrClaims) claim(cidr netip.Prefix) bool {
 	return true
 }
 
-// completePeer adds the secondary IP family to peerOf. It returns false until the node can have pods.
+// completePeer adds the secondary IP family and the client tunnel to peerOf. It returns false until the node can have pods.
 func completePeer(n *corev1.Node, plan clusternetwork.Plan) (podnetwork.Peer, bool) {
 	p := peerOf(n)
 	if !p.NodeIP.IsValid() || !p.PodCIDR.IsValid() {
 		return p, false
 	}
 	p.Second, p.SecondIP = plan.SecondPart(p.PodCIDR), secondaryIPOf(n)
+	p.HasClientTunnel, p.OtherAddresses = hasClientTunnel(n), otherAddressesOf(n)
 	return p, true
 }
 

@@ -100,7 +100,7 @@ func TestANewerNodeCannotTakeAPodCIDR(t *testing.T) {
 		n.CreationTimestamp = metav1.Unix(int64(i+1), 0)
 		nodes = slices.Insert(nodes, 0, n)
 	}
-	peers := plainPeers(nodes, "n9", netip.MustParsePrefix("10.42.0.0/24"), clusternetwork.Plan{})
+	peers := plainPeers(nodes, "n9", netip.MustParsePrefix("10.42.0.0/24"), clusternetwork.Plan{}, clusternetwork.OverlayVXLAN)
 	if len(peers) != 2 || peers[0].Node != "n8" || peers[1].Node != "n3" {
 		t.Errorf("peers %v, want n8 and n3", peers)
 	}

@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/network/podnetwork"
@@ -65,7 +69,31 @@ func (c *Config) podNetwork(podCIDR netip.Prefix, second podnetwork.Ranges, ledg
 		PodCIDR: podCIDR, ClusterCIDR: c.ClusterCIDR, ServiceCIDR: c.ServiceCIDR, Second: second, NodeIP: c.NodeIP,
 		Overlay: c.Overlay, StateDir: networkDir(c.DataDir), Sysctls: sysctls(c.DataDir), Logger: c.Logger,
 		Port: c.Options.VXLANPort, MTU: c.Options.PodMTU, Ledger: ledger, PrivateKey: key,
+		Trusted: c.traffic().Trusted, IsRouter: c.isRouter,
 	}
+}
+
+// isRouter reports whether a pod of this node may configure its network, as a VPN or a router does. Such a pod exceeds the
+// Pod Security level baseline.
+func (c *Config) isRouter(podUID string) bool {
+	pod := c.podOf(podUID)
+	return pod != nil && slices.ContainsFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), administersNetwork)
+}
+
+func administersNetwork(container corev1.Container) bool {
+	security := container.SecurityContext
+	switch {
+	case security == nil:
+		return false
+	case ptr.Deref(security.Privileged, false):
+		return true
+	case security.Capabilities == nil:
+		return false
+	}
+	return slices.ContainsFunc(security.Capabilities.Add, func(capability corev1.Capability) bool {
+		name := strings.TrimPrefix(strings.ToUpper(string(capability)), "CAP_")
+		return name == "NET_ADMIN" || name == "ALL"
+	})
 }
 
 func (c *Config) newPaths(net *podnetwork.Network, metrics prometheus.Registerer) *paths.Manager {

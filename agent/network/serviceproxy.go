@@ -46,13 +46,16 @@ func (m *Manager) proxy(ctx context.Context, group *errgroup.Group) (*proxy.Runn
 
 // runProxy runs a runner, and notifies it when the node's addresses change.
 func (m *Manager) runProxy(ctx context.Context, runner *proxy.Runner) error {
-	addresses := m.repairs.kernel.Subscribe("node addresses", func(e watch.Event) bool {
-		return (e.Kind == watch.AddressAdded || e.Kind == watch.AddressDeleted) && !e.On(podnetwork.ServicesDevice) && !e.Address.IsLinkLocalUnicast()
-	})
+	addresses := m.repairs.kernel.Subscribe("node addresses", changesNodeAddresses)
 	var group errgroup.Group
 	group.Go(func() error { addresses.Run(ctx, func() error { runner.Notify(); return nil }); return nil })
 	group.Go(func() error { return runner.Run(ctx) })
 	return group.Wait()
+}
+
+func changesNodeAddresses(e watch.Event) bool {
+	isAddress := e.Kind == watch.AddressAdded || e.Kind == watch.AddressDeleted
+	return isAddress && !e.On(podnetwork.ServicesDevice) && !e.Address.IsLinkLocalUnicast()
 }
 
 // servicesAreStable reports whether the Service rules depend neither on the sockets of host processes nor on the
@@ -101,6 +104,7 @@ func (m *Manager) proxyOptions(addresses []netip.Addr) proxy.Options {
 		NodeName: m.cfg.NodeName, NodeAddresses: addresses, NodeIPs: m.NodeIPs(), ExternalIP: m.cfg.ExternalIP,
 		ClusterCIDR: m.cfg.ClusterCIDR, ServiceCIDR: m.cfg.ServiceCIDR, Further: m.serviceCIDRs.additional(),
 		SelfServed: []netip.Addr{m.cfg.ClusterDNS}, OtherNodes: map[netip.Addr]bool{}, Programs: m.programs.Listening(time.Now()),
+		HasClientTunnel: m.cfg.CNIDir == "",
 	}
 	for _, n := range m.cfg.Nodes.List() {
 		if n.Name == m.cfg.NodeName {

@@ -51,7 +51,8 @@ services:
     <<: *apiserver
     container_name: muster-apiserver1
     hostname: apiserver1
-    command: [apiserver, --cluster-name, muster-compose]
+    # The nodes have no TUN device for WireGuard, and their packets never leave this machine.
+    command: [apiserver, --cluster-name, muster-compose, --overlay, vxlan]
     volumes: ["apiserver1:/var/lib/muster"]
     ports: ["127.0.0.1:${MUSTER_DASHBOARD_PORT}:6441"]
     networks: {cluster: {ipv4_address: "${MUSTER_NETWORK}.11"}}

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/musterhq/muster/agent"
-	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/nodelink"
 )
 
@@ -18,7 +18,7 @@ func (n *Node) MoveBehindNAT(tunnelMode string) {
 	n.Stop()
 	n.cluster.Net.Cut(privateIP.String())
 	n.Configure = func(c *agent.Config) {
-		c.NodeIP, c.Overlay, c.Tunnel, c.Dialer = privateIP, podnetwork.OverlayWireGuard, tunnelMode, n.dialThroughNAT
+		c.NodeIP, c.Overlay, c.Tunnel, c.Dialer = privateIP, clusternetwork.OverlayWireGuard, tunnelMode, n.dialThroughNAT
 		if tunnelMode != nodelink.TunnelNever {
 			_ = c.GossipTransport.Shutdown() // The agent will not use it.
 		}

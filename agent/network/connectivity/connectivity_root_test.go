@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 type node struct {
@@ -75,7 +76,7 @@ func (n *node) countLinks(t *testing.T) (count int) {
 }
 
 func TestRun(t *testing.T) {
-	const vxlan, routes = podnetwork.OverlayVXLAN, podnetwork.OverlayRoutes
+	const vxlan, routes = clusternetwork.OverlayVXLAN, clusternetwork.OverlayRoutes
 	for name, tc := range map[string]struct {
 		overlay    string
 		onPeer     bool
@@ -130,7 +131,7 @@ func TestRun(t *testing.T) {
 }
 
 func TestPodsTakePrecedenceOverTestPods(t *testing.T) {
-	a, _ := cluster(t, podnetwork.OverlayVXLAN)
+	a, _ := cluster(t, clusternetwork.OverlayVXLAN)
 	var first, second *podnetwork.TestPod
 	for _, pod := range []**podnetwork.TestPod{&first, &second} {
 		a.Do(t, func() (err error) {

@@ -8,16 +8,13 @@ import (
 
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/wireguard"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/nodelink"
 )
 
-// A peer is tested at its own address in the pod network, with what agents of every version provide there.
-const (
-	// healthPort is a TCP port on which agents listen on all addresses.
-	healthPort = 10256
-	// peerDNSPort is where a node responds to the DNS queries of other nodes' pods.
-	peerDNSPort = 10053
-)
+// peerDNSPort is where a node responds to the DNS queries of other nodes' pods. A peer is tested at its own address in
+// the pod network, with this port and its health port.
+const peerDNSPort = 10053
 
 var (
 	// ErrNoPing is the result of a test that reached the peer, but not with ping.
@@ -55,12 +52,12 @@ func (p *probe) pathTo(peer podnetwork.Peer) (path, error) {
 	switch {
 	case err != nil:
 		return path{}, err
-	case overlay == podnetwork.OverlayVXLAN:
+	case overlay == clusternetwork.OverlayVXLAN:
 		remedy := fmt.Sprintf("allow UDP %d between the nodes, in both directions; across NAT, use overlay wireguard", port)
 		return path{pings, podnetwork.VXLANOverhead(peer.NodeIP), remedy}, nil
-	case overlay == podnetwork.OverlayRoutes:
+	case overlay == clusternetwork.OverlayRoutes:
 		return path{pings, 0, "overlay routes needs all nodes on one network segment that permits the pods' addresses"}, nil
-	case overlay == podnetwork.OverlayWireGuard:
+	case overlay == clusternetwork.OverlayWireGuard:
 		remedy := fmt.Sprintf("allow UDP %d between the nodes, or UDP %d from both nodes to the servers", nodelink.WireGuardPort, nodelink.RelayPort)
 		if p.AwaitHandshake {
 			return path{2 * wireGuardPings, wireguard.Overhead(peer.NodeIP), remedy}, nil
@@ -125,7 +122,7 @@ func (p *probe) explainSilence(ctx context.Context, to netip.Addr, path path) er
 	arrives := make(chan bool, 1)
 	go func() { arrives <- expiresAtPeer(p.client.Namespace, to.Next()) }()
 	overTCP := once(ctx, func(ctx context.Context) error {
-		return connect(ctx, p.client.Namespace, netip.AddrPortFrom(to, healthPort))
+		return connect(ctx, p.client.Namespace, netip.AddrPortFrom(to, podnetwork.HealthPort))
 	})
 	size, arrived := <-fromHost, <-arrives
 	switch {

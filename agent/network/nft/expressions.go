@@ -47,6 +47,26 @@ func DestPort(reg uint32) []expr.Any {
 	return []expr.Any{&expr.Payload{OperationType: expr.PayloadLoad, DestRegister: reg, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2}}
 }
 
+// ToPort matches the packets of a transport protocol that have a destination port.
+func ToPort(reg uint32, protocol byte, port uint16) []expr.Any {
+	return Exprs(Protocol(reg), Equal(reg, protocol), DestPort(reg), Equal(reg, binaryutil.BigEndian.PutUint16(port)...))
+}
+
+// Load loads bytes of one of the packet's headers.
+func Load(reg uint32, header expr.PayloadBase, offset, length uint32) []expr.Any {
+	return []expr.Any{&expr.Payload{OperationType: expr.PayloadLoad, DestRegister: reg, Base: header, Offset: offset, Len: length}}
+}
+
+// LoadNumber loads four bytes of a header in the host's byte order, which marks have.
+func LoadNumber(reg uint32, header expr.PayloadBase, offset uint32) []expr.Any {
+	return append(Load(reg, header, offset, 4), &expr.Byteorder{SourceRegister: reg, DestRegister: reg, Op: expr.ByteorderNtoh, Len: 4, Size: 4})
+}
+
+// HasBits matches if the bits of the number in reg that mask selects equal value.
+func HasBits(reg, mask, value uint32) []expr.Any {
+	return append([]expr.Any{bits(reg, mask, 0)}, Equal(reg, binaryutil.NativeEndian.PutUint32(value)...)...)
+}
+
 // Equal matches if the register begins with these bytes.
 func Equal(reg uint32, data ...byte) []expr.Any {
 	return []expr.Any{&expr.Cmp{Op: expr.CmpOpEq, Register: reg, Data: data}}
@@ -123,7 +143,13 @@ func ConnectionDest(reg uint32, reply bool) []expr.Any {
 	return []expr.Any{load}
 }
 
-// NewConnection matches the first packet of a connection.
+// FirstPacket matches the one packet of a connection that passes the NAT chains.
+func FirstPacket(reg uint32) []expr.Any {
+	const ipsConfirmed = 0x08
+	return append([]expr.Any{&expr.Ct{Key: expr.CtKeySTATUS, Register: reg}}, HasBits(reg, ipsConfirmed, 0)...)
+}
+
+// NewConnection matches the packets of a connection until the first reply.
 func NewConnection(reg uint32) []expr.Any {
 	return ctBits(reg, expr.CtKeySTATE, expr.CtStateBitNEW)
 }
@@ -188,6 +214,16 @@ func OutNot(reg uint32, device string) []expr.Any {
 // OutIs is the opposite of OutNot.
 func OutIs(reg uint32, device string) []expr.Any {
 	return compareDevice(reg, expr.MetaKeyOIFNAME, expr.CmpOpEq, device)
+}
+
+// InIs matches if the input interface is device.
+func InIs(reg uint32, device string) []expr.Any {
+	return compareDevice(reg, expr.MetaKeyIIFNAME, expr.CmpOpEq, device)
+}
+
+// IsEthernet matches if the input interface has Ethernet headers. nft needs this match to name the fields of such a header.
+func IsEthernet(reg uint32) []expr.Any {
+	return append([]expr.Any{&expr.Meta{Key: expr.MetaKeyIIFTYPE, Register: reg}}, Equal(reg, binaryutil.NativeEndian.PutUint16(unix.ARPHRD_ETHER)...)...)
 }
 
 // InNot matches if the input interface is not device.
@@ -258,6 +294,15 @@ func Carried(reg, spare uint32) []expr.Any {
 		&expr.Meta{Key: expr.MetaKeyPRIORITY, Register: spare, SourceRegister: true},
 	}
 }
+
+// Accept ends the rule, and lets the packet continue with the next base chain.
+func Accept() []expr.Any { return []expr.Any{&expr.Verdict{Kind: expr.VerdictAccept}} }
+
+// Drop ends the rule, and counts and drops the packet.
+func Drop() []expr.Any { return []expr.Any{&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}} }
+
+// Return ends the rule and its chain.
+func Return() []expr.Any { return []expr.Any{&expr.Verdict{Kind: expr.VerdictReturn}} }
 
 // Goto ends the rule in another chain.
 func Goto(chain string) []expr.Any {

@@ -43,6 +43,9 @@ func (n *Network) Attach(ctx context.Context, podUID, netnsPath string, sysctls 
 	if err := deleteLink(podLinkName(testPodUID(addr))); err != nil { // A TestPod may have borrowed the address.
 		return netip.Addr{}, fmt.Errorf("attach pod %s: %w", podUID, err)
 	}
+	if err := n.coverAddress(addr); err != nil {
+		return netip.Addr{}, fmt.Errorf("attach pod %s: %w", podUID, err)
+	}
 	if err := n.connect(podUID, netnsPath, addr, bridge, mtu); err != nil {
 		return netip.Addr{}, fmt.Errorf("attach pod %s: %w", podUID, err)
 	}
@@ -80,8 +83,15 @@ func (n *Network) connect(podUID, netnsPath string, addr netip.Addr, bridge, mtu
 			return err
 		}
 	}
+	host, err := netlink.LinkByName(podLinkName(podUID))
+	if err != nil {
+		return fmt.Errorf("find %s: %w", podLinkName(podUID), err)
+	}
+	if err := n.guard(podUID, host, addr); err != nil {
+		return err
+	}
 	// The pod may be older than a change of the overlay. The host's end decides, because a pod may set its own MTU.
-	if host, err := netlink.LinkByName(podLinkName(podUID)); err == nil && host.Attrs().MTU != mtu {
+	if host.Attrs().MTU != mtu {
 		if err := errors.Join(pod.LinkSetMTU(device, mtu), netlink.LinkSetMTU(host, mtu)); err != nil {
 			return fmt.Errorf("change the pod's MTU to %d: %w", mtu, err)
 		}

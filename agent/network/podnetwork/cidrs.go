@@ -1,13 +1,11 @@
 package podnetwork
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
@@ -39,15 +37,12 @@ func (r Ranges) validate(isIPv6 bool) error {
 	return nil
 }
 
-// ensureFamily enables forwarding for one family, assigns the bridge and tunnel addresses, and adds the route
+// ensureFamily enables forwarding for one family, assigns the bridge's address, and adds the route
 // to the Service CIDR. That route gives the node's own connections a source address that every node can
 // reach.
 func (n *Network) ensureFamily(r Ranges, underlay netlink.Link) error {
 	forward := n.forward4
 	if r.PodCIDR.Addr().Is6() {
-		if !HasIPv6() {
-			return errors.New("the cluster's pods use IPv6, but IPv6 is disabled on this machine: enable it (check the kernel parameter ipv6.disable)")
-		}
 		forward = n.forward6
 	}
 	if err := forward(underlay); err != nil {
@@ -56,18 +51,25 @@ func (n *Network) ensureFamily(r Ranges, underlay netlink.Link) error {
 	if err := ensureAddress(n.cfg.Bridge, netip.PrefixFrom(gatewayOf(r.PodCIDR), r.PodCIDR.Bits())); err != nil {
 		return err
 	}
-	if tunnel := n.tunnelDevice(); tunnel != "" {
-		// Masquerading uses the address of the output interface, so peers must route that address back here.
-		if err := ensureAddress(tunnel, hostPrefix(tunnelOf(r.PodCIDR))); err != nil {
-			return err
-		}
-	}
 	return n.routeToServices(r.ServiceCIDR)
 }
 
-// tunnelDevice returns the overlay's interface, or "" with direct routes.
-func (n *Network) tunnelDevice() string {
-	return map[string]string{OverlayVXLAN: vxlanDevice, OverlayWireGuard: wireguard.Interface}[n.cfg.Overlay]
+// configureTunnel gives the interface of an overlay its settings and addresses.
+func (n *Network) configureTunnel(device string) error {
+	for _, r := range n.ranges() {
+		settings := ownSettings4(device)
+		if r.PodCIDR.Addr().Is6() {
+			settings = ownSettings6(device)
+		}
+		if err := n.cfg.Sysctls.Set(settings...); err != nil {
+			return err
+		}
+		// Masquerading uses the address of the output interface, so peers must route that address back here.
+		if err := ensureAddress(device, hostPrefix(tunnelOf(r.PodCIDR))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func ensureAddress(device string, address netip.Prefix) error {
@@ -79,8 +81,15 @@ func ensureAddress(device string, address netip.Prefix) error {
 }
 
 func (n *Network) forward4(netlink.Link) error {
-	return n.cfg.Sysctls.Set(forwarding+"=1", "net/ipv4/conf/all/rp_filter=2", "net/ipv4/conf/all/send_redirects=0",
-		"net/ipv4/conf/"+n.cfg.Bridge+"/send_redirects=0")
+	bridge := "net/ipv4/conf/" + n.cfg.Bridge
+	settings := []string{forwarding + "=1", "net/ipv4/conf/all/send_redirects=0", bridge + "/send_redirects=0", bridge + "/route_localnet=1"}
+	return n.cfg.Sysctls.Set(append(settings, ownSettings4(n.cfg.Bridge)...)...)
+}
+
+// ownSettings4 lets one of the agent's interfaces forward. A reply may arrive on another interface than its request
+// took, so the reverse path filter is loose. The host's own interfaces keep their filter.
+func ownSettings4(device string) []string {
+	return []string{"net/ipv4/conf/" + device + "/forwarding=1", "net/ipv4/conf/" + device + "/rp_filter=2"}
 }
 
 // gatewayOf returns the node's address on the bridge, which is the pods' gateway.

@@ -81,11 +81,7 @@ func (n *Network) forward6(underlay netlink.Link) error {
 			}
 		}
 	}
-	settings := append([]string{forwarding6 + "=1"}, ownSettings6(n.cfg.Bridge)...)
-	if tunnel := n.tunnelDevice(); tunnel != "" {
-		settings = append(settings, ownSettings6(tunnel)...)
-	}
-	return n.cfg.Sysctls.Set(settings...)
+	return n.cfg.Sysctls.Set(append([]string{forwarding6 + "=1"}, ownSettings6(n.cfg.Bridge)...)...)
 }
 
 // ownSettings6 enables IPv6 on one of the agent's interfaces. Its addresses are unique, and duplicate address

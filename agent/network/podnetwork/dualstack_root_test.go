@@ -12,14 +12,16 @@ import (
 	"time"
 
 	"github.com/google/nftables"
+	"github.com/vishvananda/netlink"
+
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/network/podnetwork"
-	"github.com/vishvananda/netlink"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // In a cluster that has IPv6 alone, machines reach each other by it, too.
 func TestPodsReachEachOtherByIPv6Alone(t *testing.T) {
-	for _, overlay := range []string{podnetwork.OverlayVXLAN, podnetwork.OverlayRoutes} {
+	for _, overlay := range []string{clusternetwork.OverlayVXLAN, clusternetwork.OverlayRoutes} {
 		t.Run(overlay, func(t *testing.T) {
 			outside := nettest.New(t, "outside")
 			members := map[*nettest.Namespace]netip.Prefix{outside: netip.MustParsePrefix("fd77::9/64")}
@@ -84,7 +86,7 @@ func TestPodsReachEachOtherByIPv6Alone(t *testing.T) {
 			}
 			reach(t, pods["node1-2"], netip.MustParseAddr("fd77::9"), peers[0].NodeIP)
 			reach(t, pods["node1-2"], addrs["node2-1"], addrs["node1-2"])
-			if overlay == podnetwork.OverlayVXLAN {
+			if overlay == clusternetwork.OverlayVXLAN {
 				addIPv4(t, nodes, peers, pods)
 			}
 			a.sync(t, peers[0]) // the other node is gone
@@ -116,7 +118,7 @@ func addIPv4(t *testing.T, nodes []*node, peers []podnetwork.Peer, pods map[stri
 
 // Plain routes carry both families between machines that have both.
 func TestRoutesOfBothFamilies(t *testing.T) {
-	a, b, _, peers := cluster(t, podnetwork.OverlayRoutes)
+	a, b, _, peers := cluster(t, clusternetwork.OverlayRoutes)
 	for i, n := range []*node{a, b} {
 		peers[i].SecondIP = netip.MustParseAddr(fmt.Sprintf("fd77::%d", i+1))
 		peers[i].Second = netip.MustParsePrefix(fmt.Sprintf("fd00:10:244:%d::/64", i+1))
@@ -145,7 +147,7 @@ func TestRoutesOfBothFamilies(t *testing.T) {
 
 // In a cluster with both families, the machines of which have IPv4 only.
 func TestPodsReachEachOtherByIPv6(t *testing.T) {
-	a, b, outside, peers := cluster(t, podnetwork.OverlayVXLAN)
+	a, b, outside, peers := cluster(t, clusternetwork.OverlayVXLAN)
 	for i, n := range []*node{a, b} {
 		peers[i].Second = netip.MustParsePrefix(fmt.Sprintf("fd00:10:244:%d::/64", i+1))
 		n.cfg.Second = podnetwork.Ranges{PodCIDR: peers[i].Second,

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/internal/linux/netlist"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // Pod traffic to other nodes' own addresses gets nodeMark, and a rule sends it to the routing table nodeTable.
@@ -25,7 +25,7 @@ const (
 // fallbackMetric is the metric of the route that rejects pod traffic for which there is no other route.
 const fallbackMetric = 1 << 20
 
-func (n *Network) isEncrypted() bool { return n.cfg.Overlay == OverlayWireGuard }
+func (n *Network) isEncrypted() bool { return n.cfg.Overlay == clusternetwork.OverlayWireGuard }
 
 // WireGuard returns the node's WireGuard interface after Setup, or nil with another overlay.
 func (n *Network) WireGuard() *wireguard.Device { return n.wireGuard }
@@ -53,7 +53,10 @@ func (n *Network) ensureWireGuard() (err error) {
 			return err
 		}
 	}
-	return n.wireGuard.Ensure(n.mtu)
+	if err := n.wireGuard.Ensure(n.mtu); err != nil {
+		return err
+	}
+	return n.configureTunnel(wireguard.Interface)
 }
 
 // ensureNodeRule adds the rule with the protocol "kernel", because systemd-networkd deletes other rules when it
@@ -81,45 +84,58 @@ func nodeRule(family int) *netlink.Rule {
 	return rule
 }
 
-// syncWireGuard routes to the peers that have a key, and to their own addresses.
-func (n *Network) syncWireGuard(peers []Peer) error {
+// syncWireGuard accepts the peers that have a key. It routes to them and to their own addresses, unless they are pending.
+func (n *Network) syncWireGuard() error {
 	link, err := netlink.LinkByName(wireguard.Interface)
 	if err != nil {
 		return fmt.Errorf("find %s: %w", wireguard.Interface, err)
 	}
 	var members []wireguard.Peer
+	var routed []netip.Prefix
 	nodes := map[netip.Addr]bool{}
-	for _, p := range peers {
-		member := wireguard.Peer{Key: p.Key, AllowedIPs: []netip.Prefix{p.PodCIDR}}
-		if p.Second.IsValid() {
-			member.AllowedIPs = append(member.AllowedIPs, p.Second.Masked())
+	for _, p := range n.peers {
+		if p.Key == (wgtypes.Key{}) {
+			continue
 		}
-		for _, a := range p.Carried {
-			if a.IsValid() && n.gatewayFor(hostPrefix(a)).IsValid() {
-				member.AllowedIPs, nodes[a] = append(member.AllowedIPs, hostPrefix(a)), true
-			}
+		member := wireguard.Peer{Key: p.Key, AllowedIPs: n.allowedIPs(p)}
+		members = append(members, member)
+		if p.Pending {
+			continue
 		}
+		routed = append(routed, member.AllowedIPs...)
 		for _, a := range p.Blocked {
 			if a.IsValid() { // The address is selected for WireGuard, but belongs to no peer.
 				nodes[a] = true
 			}
 		}
-		members = append(members, member)
 	}
 	// After a failure the interface drops packets, which is better than another route.
 	errs := []error{n.wireGuard.Sync(n.privateKey, members)}
-	for _, member := range members {
-		for _, to := range member.AllowedIPs {
-			route := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNet(to), Protocol: routeProtocol}
-			if to.IsSingleIP() {
-				route.Table = nodeTable
-			}
-			if err := netlink.RouteReplace(route); err != nil {
-				errs = append(errs, fmt.Errorf("route to %s: %w", to, err))
-			}
+	for _, to := range routed {
+		route := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNet(to), Protocol: routeProtocol}
+		if to.IsSingleIP() {
+			route.Table = nodeTable
+			nodes[to.Addr()] = true
+		}
+		if err := netlink.RouteReplace(route); err != nil {
+			errs = append(errs, fmt.Errorf("route to %s: %w", to, err))
 		}
 	}
 	return errors.Join(append(errs, n.applyEncryptionRules(nodes), removeNodeRoutes(nodes))...)
+}
+
+// allowedIPs returns a peer's pod CIDRs, and its carried addresses.
+func (n *Network) allowedIPs(p Peer) []netip.Prefix {
+	allowed := []netip.Prefix{p.PodCIDR}
+	if p.Second.IsValid() {
+		allowed = append(allowed, p.Second.Masked())
+	}
+	for _, a := range p.Carried {
+		if a.IsValid() && n.gatewayFor(hostPrefix(a)).IsValid() {
+			allowed = append(allowed, hostPrefix(a))
+		}
+	}
+	return allowed
 }
 
 func removeNodeRoutes(keep map[netip.Addr]bool) error {
@@ -131,53 +147,6 @@ func removeNodeRoutes(keep map[netip.Addr]bool) error {
 		}
 	}
 	return err
-}
-
-// syncMixed serves a WireGuard node, whose peers may use any overlay. The node has a VXLAN interface only while a
-// peer needs it.
-func (n *Network) syncMixed(peers []Peer) error {
-	by := map[string][]Peer{}
-	for _, p := range peers {
-		by[p.Overlay] = append(by[p.Overlay], p)
-	}
-	errs := []error{n.syncWireGuard(by[OverlayWireGuard]), n.syncRoutes(by[OverlayRoutes])}
-	if len(by[OverlayVXLAN]) == 0 {
-		return errors.Join(append(errs, deleteLink(vxlanDevice))...)
-	}
-	underlay, err := deviceOf(n.cfg.NodeIP)
-	if err == nil {
-		err = n.ensureVXLAN(underlay)
-	}
-	if err == nil && n.hasIPv6() {
-		err = n.cfg.Sysctls.Set(ownSettings6(vxlanDevice)...)
-	}
-	for _, r := range n.ranges() {
-		if err == nil {
-			err = ensureAddress(vxlanDevice, hostPrefix(tunnelOf(r.PodCIDR)))
-		}
-	}
-	if err == nil {
-		err = n.syncVXLAN(by[OverlayVXLAN])
-	}
-	return errors.Join(append(errs, err)...)
-}
-
-// overlayTo returns how this node reaches a peer.
-func (n *Network) overlayTo(p Peer) string {
-	switch {
-	case !n.isEncrypted():
-		return n.cfg.Overlay
-	case p.Key != wgtypes.Key{}:
-		return OverlayWireGuard
-	case p.Overlay == OverlayRoutes || p.Overlay == OverlayVXLAN || !p.PodCIDR.IsValid():
-		return p.Overlay
-	}
-	// The peer has not published its overlay yet, or has an older version.
-	routes, _ := netlink.RouteGet(p.Gateway().AsSlice())
-	if slices.ContainsFunc(routes, func(r netlink.Route) bool { return addrOf(r.Gw) == p.NodeIP }) {
-		return OverlayRoutes
-	}
-	return OverlayVXLAN
 }
 
 // removeWireGuard removes what the overlay wireguard created, except the unreachable routes.

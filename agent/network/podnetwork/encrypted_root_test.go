@@ -35,6 +35,7 @@ import (
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/agent/network/wireguard/paths"
 	"github.com/musterhq/muster/agent/network/wireguard/userspace"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
@@ -83,6 +84,7 @@ func newMesh(t testing.TB, userspace bool, overlay string, size int) (m mesh, ou
 			Second: podnetwork.Ranges{PodCIDR: n.peer.Second, ClusterCIDR: netip.MustParsePrefix("fd00:10:244::/56"), ServiceCIDR: netip.MustParsePrefix("fd00:10:96::/112")},
 			NodeIP: n.peer.NodeIP, StateDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler),
 			PrivateKey: func() wgtypes.Key { return n.key.Private() }, Userspace: userspace,
+			IsRouter: func(podUID string) bool { return podUID == "router" },
 		}
 		n.rotate(t)
 		t.Cleanup(func() {
@@ -140,7 +142,8 @@ func (m mesh) sync(t testing.TB) {
 	links := map[string]nodelink.Link{}
 	for _, n := range m {
 		p := n.peer
-		if p.Overlay = n.cfg.Overlay; p.Overlay == podnetwork.OverlayWireGuard {
+		p.HasClientTunnel = true
+		if p.Overlay = n.cfg.Overlay; p.Overlay == clusternetwork.OverlayWireGuard {
 			p.Key, p.Carried = n.key.Public(), [2]netip.Addr{p.NodeIP, p.SecondIP}
 			links[n.Name] = nodelink.Link{InternalIP: p.NodeIP, Key: p.Key.String()}
 		}
@@ -148,7 +151,7 @@ func (m mesh) sync(t testing.TB) {
 	}
 	for _, n := range m {
 		n.node.sync(t, peers...)
-		if n.cfg.Overlay == podnetwork.OverlayWireGuard {
+		if n.cfg.Overlay == clusternetwork.OverlayWireGuard {
 			n.paths.SetNodes(links)
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -224,7 +227,7 @@ func mtuOf(t *testing.T, in *nettest.Namespace, device string) (mtu int) {
 
 func TestWireGuardCarriesAllPodTraffic(t *testing.T) {
 	eachImplementation(t, func(t *testing.T, userspace bool) {
-		m, outside := newMesh(t, userspace, podnetwork.OverlayWireGuard, 3)
+		m, outside := newMesh(t, userspace, clusternetwork.OverlayWireGuard, 3)
 		a, b, c := m[0], m[1], m[2]
 		for _, n := range []*member{b, c} {
 			n.Serve(t, netip.AddrPortFrom(n.peer.NodeIP, port))
@@ -295,7 +298,7 @@ func wantServices(t *testing.T, m mesh, outside *nettest.Namespace) {
 
 func TestSwitchToWireGuardAndBack(t *testing.T) {
 	eachImplementation(t, func(t *testing.T, userspace bool) {
-		for before, mtu := range map[string]int{podnetwork.OverlayVXLAN: 1450, podnetwork.OverlayRoutes: 1500} {
+		for before, mtu := range map[string]int{clusternetwork.OverlayVXLAN: 1450, clusternetwork.OverlayRoutes: 1500} {
 			t.Run(before, func(t *testing.T) {
 				t.Parallel()
 				m, _ := newMesh(t, userspace, before, 3)
@@ -308,7 +311,7 @@ func TestSwitchToWireGuardAndBack(t *testing.T) {
 				for _, step := range []struct {
 					overlay string
 					mtu     int
-				}{{podnetwork.OverlayWireGuard, 1340}, {before, mtu}} {
+				}{{clusternetwork.OverlayWireGuard, 1340}, {before, mtu}} {
 					for _, n := range m {
 						n.restart(t, step.overlay)
 						m.sync(t)
@@ -320,7 +323,7 @@ func TestSwitchToWireGuardAndBack(t *testing.T) {
 							t.Errorf("with %s the running pod's MTU is %d, want %d", step.overlay, got, step.mtu)
 						}
 					}
-					if vxlan, wg := mtuOf(t, a.Namespace, "muster-vxlan") > 0, mtuOf(t, a.Namespace, wireguard.Interface) > 0; vxlan != (step.overlay == podnetwork.OverlayVXLAN) || wg != (step.overlay == podnetwork.OverlayWireGuard) {
+					if vxlan, wg := mtuOf(t, a.Namespace, "muster-vxlan") > 0, mtuOf(t, a.Namespace, wireguard.Interface) > 0; vxlan != (step.overlay == clusternetwork.OverlayVXLAN) || wg != (step.overlay == clusternetwork.OverlayWireGuard) {
 						t.Errorf("with %s the interfaces are %v", step.overlay, a.links(t))
 					}
 				}
@@ -331,7 +334,7 @@ func TestSwitchToWireGuardAndBack(t *testing.T) {
 
 func TestWireGuardSurvives(t *testing.T) {
 	eachImplementation(t, func(t *testing.T, userspace bool) {
-		m, _ := newMesh(t, userspace, podnetwork.OverlayWireGuard, 2)
+		m, _ := newMesh(t, userspace, clusternetwork.OverlayWireGuard, 2)
 		a, b := m[0], m[1]
 		m.allowOnlyWireGuard(t)
 		check := openEcho(t, a.pod, b.podIP)
@@ -343,7 +346,7 @@ func TestWireGuardSurvives(t *testing.T) {
 
 		a.stop() // the agent
 		check()
-		a.restart(t, podnetwork.OverlayWireGuard)
+		a.restart(t, clusternetwork.OverlayWireGuard)
 		m.sync(t)
 		check()
 
@@ -397,7 +400,7 @@ func wantUpgrade(t *testing.T, m mesh) {
 		t.Fatal(err)
 	}
 	current := helperOf(t, a)
-	a.restart(t, podnetwork.OverlayWireGuard)
+	a.restart(t, clusternetwork.OverlayWireGuard)
 	if pid := helperOf(t, a); pid != current {
 		t.Fatalf("an agent of the same version replaced helper %d with %d", current, pid)
 	}
@@ -413,7 +416,7 @@ func wantUpgrade(t *testing.T, m mesh) {
 		}
 		return err
 	})
-	a.restart(t, podnetwork.OverlayWireGuard)
+	a.restart(t, clusternetwork.OverlayWireGuard)
 	if helperOf(t, a) == previous.Process.Pid {
 		t.Fatal("the previous version's helper still runs")
 	}
@@ -449,10 +452,10 @@ func helperOf(t *testing.T, n *member) int {
 
 func TestWireGuardPortInUse(t *testing.T) {
 	eachImplementation(t, func(t *testing.T, userspace bool) {
-		m, _ := newMesh(t, userspace, podnetwork.OverlayVXLAN, 1)
+		m, _ := newMesh(t, userspace, clusternetwork.OverlayVXLAN, 1)
 		a := m[0]
 		a.Serve(t, netip.AddrPortFrom(netip.IPv4Unspecified(), nodelink.WireGuardPort))
-		a.cfg.Overlay = podnetwork.OverlayWireGuard
+		a.cfg.Overlay = clusternetwork.OverlayWireGuard
 		n, err := podnetwork.New(a.cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -466,7 +469,7 @@ func TestWireGuardPortInUse(t *testing.T) {
 
 func TestUnencryptedPodTrafficIsDropped(t *testing.T) {
 	eachImplementation(t, func(t *testing.T, userspace bool) {
-		m, _ := newMesh(t, userspace, podnetwork.OverlayWireGuard, 2)
+		m, _ := newMesh(t, userspace, clusternetwork.OverlayWireGuard, 2)
 		a, b := m[0], m[1]
 		var server net.PacketConn
 		b.pod.Do(t, func() (err error) {
@@ -498,7 +501,7 @@ func TestUnencryptedPodTrafficIsDropped(t *testing.T) {
 
 func TestWireGuardRules(t *testing.T) {
 	eachImplementation(t, func(t *testing.T, userspace bool) {
-		m, outside := newMesh(t, userspace, podnetwork.OverlayWireGuard, 2)
+		m, outside := newMesh(t, userspace, clusternetwork.OverlayWireGuard, 2)
 		a, b, other := m[0], m[1], netip.MustParseAddr("192.168.77.9")
 		for _, joining := range []*nettest.Namespace{outside, a.Namespace} {
 			joining.Do(t, func() error { return podnetwork.ClampServerConnections(other, a.cfg.Logger) })
@@ -540,7 +543,7 @@ func TestWireGuardRules(t *testing.T) {
 
 func TestWireGuardCleanup(t *testing.T) {
 	eachImplementation(t, func(t *testing.T, userspace bool) {
-		m, _ := newMesh(t, userspace, podnetwork.OverlayWireGuard, 2)
+		m, _ := newMesh(t, userspace, clusternetwork.OverlayWireGuard, 2)
 		a := m[0]
 		if userspace {
 			pid := helperOf(t, a)
@@ -579,7 +582,7 @@ func BenchmarkWireGuard(b *testing.B) {
 			if !userspace && !hasKernelWireGuard(b) {
 				b.Skip("this kernel has no WireGuard")
 			}
-			m, _ := newMesh(b, userspace, podnetwork.OverlayWireGuard, 2)
+			m, _ := newMesh(b, userspace, clusternetwork.OverlayWireGuard, 2)
 			ways := []way{{m[0].pod, m[1].pod, netip.AddrPortFrom(m[1].podIP, port+1)}, plainTunnel(b, userspace, 1340), plainTunnel(b, userspace, 1420)}
 			var bytes [3]float64
 			for b.Loop() {

@@ -2,9 +2,9 @@ package podnetwork
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
-	"strconv"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
@@ -45,11 +45,8 @@ func (n *Network) applyEncryptionRules(nodes map[netip.Addr]bool) error {
 				elements[nft.AddrKey(a)] = ""
 			}
 		}
-		mss := n.mtu - 40 // IPv4 and TCP headers
-		if r.PodCIDR.Addr().Is6() {
-			mss -= 20
-		}
-		content := nft.Content{Key: strconv.Itoa(mss), Chains: n.encryptionChains(t, r, uint16(mss)), Elements: map[string]nft.Elements{setNodes: elements}}
+		mss := mssOf(n.mtu, r.PodCIDR)
+		content := nft.Content{Key: fmt.Sprint(mss), Chains: n.encryptionChains(t, r, mss), Elements: map[string]nft.Elements{setNodes: elements}}
 		if err := t.Apply(content); err != nil {
 			return err
 		}
@@ -57,30 +54,29 @@ func (n *Network) applyEncryptionRules(nodes map[netip.Addr]bool) error {
 	return nil
 }
 
-func (n *Network) encryptionChains(t *nft.Table, r Ranges, mss uint16) map[string]nft.Chain {
-	out := serverChains()
-	add := func(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority *nftables.ChainPriority, rules ...[]expr.Any) {
-		out[name] = nft.Chain{Chain: &nftables.Chain{Name: name, Type: kind, Hooknum: hook, Priority: priority}, Rules: rules}
+// mssOf returns the largest TCP segment that fits into an MTU, in the IP family of a CIDR.
+func mssOf(mtu int, like netip.Prefix) uint16 {
+	const headers4, headers6 = 40, 60
+	if like.Addr().Is6() {
+		return uint16(mtu - headers6)
 	}
+	return uint16(mtu - headers4)
+}
+
+func (n *Network) encryptionChains(t *nft.Table, r Ranges, mss uint16) chains {
+	out := serverChains()
 	f, reg := nft.FamilyOf(r.PodCIDR.Addr()), nft.Reg(0)
-	drop := []expr.Any{&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}}
-	accept := []expr.Any{&expr.Verdict{Kind: expr.VerdictAccept}}
+	drop, accept := nft.Drop(), nft.Accept()
 	from := func(p netip.Prefix) []expr.Any { return nft.Exprs(f.SourceAddr(reg), nft.In(reg, p)) }
 	notFromOwnPods := nft.Exprs(f.SourceAddr(reg), nft.NotIn(reg, r.PodCIDR))
 	toNode := nft.Exprs(f.DestAddr(reg), nft.Member(reg, t.Set(setNodes)))
 	toWireGuard := nft.OutIs(reg, wireguard.Interface)
 
-	// A pod's packet must arrive on the interface that routes to the pod, so only nodes without WireGuard can send
-	// unencrypted pod traffic.
-	wrongInterface := nft.Exprs([]expr.Any{&expr.Fib{Register: reg, FlagSADDR: true, FlagIIF: true, ResultOIF: true}}, nft.Equal(reg, 0, 0, 0, 0))
-	add("unencrypted", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw,
-		nft.Exprs(nft.InNot(reg, wireguard.Interface), nft.InNot(reg, n.cfg.Bridge), nft.InNot(reg, "lo"), from(r.ClusterCIDR), wrongInterface, drop))
-
 	// Select pod and Service traffic, and not the host's. IPVS forwards through the output hook.
-	add("prerouting", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, afterDNAT, nft.Exprs(toNode, nft.Goto(chainSelect)))
-	add(chainSelect, "", nil, nil, nft.Exprs(from(r.PodCIDR), nft.Goto(chainMark)), nft.Exprs(nft.Translated(reg), nft.Goto(chainMark)))
+	out.hook("prerouting", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, afterDNAT, nft.Exprs(toNode, nft.Goto(chainSelect)))
+	out.add(chainSelect, nft.Exprs(from(r.PodCIDR), nft.Goto(chainMark)), nft.Exprs(nft.Translated(reg), nft.Goto(chainMark)))
 	// IPVS does not set the status "dnat", but the proxy marks the host's packets to Services for masquerading.
-	add("output", nftables.ChainTypeRoute, nftables.ChainHookOutput, afterDNAT,
+	out.hook("output", nftables.ChainTypeRoute, nftables.ChainHookOutput, afterDNAT,
 		nft.Exprs(toNode, nft.Original(reg), nft.Translated(reg), nft.Goto(chainMark)),
 		nft.Exprs(toNode, nft.Original(reg), nft.HasMark(reg), nft.Goto(chainMark)),
 		nft.Exprs(toNode, notFromOwnPods, nft.SourceLocal(reg), accept), nft.Exprs(toNode, nft.Goto(chainMark)))
@@ -92,16 +88,16 @@ func (n *Network) encryptionChains(t *nft.Table, r Ranges, mss uint16) map[strin
 		// This connection is older than the switch to WireGuard. The kernel would drop it on another interface.
 		mark = append(mark, nft.Exprs(nft.Original(reg), nft.ConnectionDest(reg, true), nft.Equal(reg, n.cfg.NodeIP.AsSlice()...), accept))
 	}
-	add(chainMark, "", nil, nil, append(mark, nft.SetMarkBits(reg, nodeMark))...)
+	out.add(chainMark, append(mark, nft.SetMarkBits(reg, nodeMark))...)
 
 	// Peers accept only this node's pod CIDR as a source. And a pod on a third node must reply through this node.
-	add("nat-postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
+	out.hook("nat-postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
 		nft.Exprs(toWireGuard, notFromOwnPods, nft.ClearMark(reg), nft.Masquerade()),
 		nft.Exprs(from(r.ClusterCIDR), notFromOwnPods, nft.OutNot(reg, n.cfg.Bridge), nft.ClearMark(reg), nft.Masquerade()))
 
 	// A peer controls its endpoint. If the endpoint is routed into WireGuard, each packet is encrypted endlessly.
 	encrypted := nft.Exprs(nft.Protocol(reg), nft.Equal(reg, unix.IPPROTO_UDP), nft.SourcePort(reg), nft.Equal(reg, binaryutil.BigEndian.PutUint16(nodelink.WireGuardPort)...), nft.SourceLocal(reg))
-	add("postrouting", nftables.ChainTypeFilter, nftables.ChainHookPostrouting, nftables.ChainPriorityMangle,
+	out.hook("postrouting", nftables.ChainTypeFilter, nftables.ChainHookPostrouting, nftables.ChainPriorityMangle,
 		nft.Exprs(toWireGuard, encrypted, drop),
 		nft.Exprs(toWireGuard, nft.ClampMSS(reg, mss)),
 		nft.Exprs(nft.HasMarkBits(reg, nodeMark), nft.OutNot(reg, wireguard.Interface), toNode, drop)) // The route is missing.
@@ -110,25 +106,21 @@ func (n *Network) encryptionChains(t *nft.Table, r Ranges, mss uint16) map[strin
 
 // serverChains clamp the MSS of connections to the servers, in both directions. They take the same paths as
 // WireGuard, on which path MTU discovery may fail.
-func serverChains() map[string]nft.Chain {
+func serverChains() chains {
 	reg, port := nft.Reg(0), binaryutil.BigEndian.PutUint16
 	inRange := []expr.Any{&expr.Range{Op: expr.CmpOpEq, Register: reg, FromData: port(firstServerPort), ToData: port(lastServerPort)}}
-	out := map[string]nft.Chain{}
+	out := chains{}
 	add := func(name string, hook *nftables.ChainHook, notLoopback []expr.Any) {
-		out[name] = nft.Chain{
-			Chain: &nftables.Chain{Name: name, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: nftables.ChainPriorityMangle},
-			Rules: [][]expr.Any{
-				nft.Exprs(nft.SourcePort(reg), inRange, notLoopback, nft.ClampMSS(reg, serverMSS)),
-				nft.Exprs(nft.DestPort(reg), inRange, notLoopback, nft.ClampMSS(reg, serverMSS)),
-			},
-		}
+		out.hook(name, nftables.ChainTypeFilter, hook, nftables.ChainPriorityMangle,
+			nft.Exprs(nft.SourcePort(reg), inRange, notLoopback, nft.ClampMSS(reg, serverMSS)),
+			nft.Exprs(nft.DestPort(reg), inRange, notLoopback, nft.ClampMSS(reg, serverMSS)))
 	}
 	add("servers-input", nftables.ChainHookInput, nft.InNot(reg, "lo"))
 	add("servers-output", nftables.ChainHookOutput, nft.OutNot(reg, "lo"))
 	return out
 }
 
-// ClampServerConnections prepares a node with OverlayWireGuard for its first connection to a server, which precedes
+// ClampServerConnections prepares a node with clusternetwork.OverlayWireGuard for its first connection to a server, which precedes
 // Setup. It does nothing if the node's rules exist.
 func ClampServerConnections(nodeIP netip.Addr, logger *slog.Logger) error {
 	f := nft.FamilyOf(nodeIP)

@@ -18,7 +18,7 @@ import (
 const minPrefixBits = 8
 
 // ownDevices are the interfaces that an agent creates.
-var ownDevices = []string{DefaultBridge, vxlanDevice, wireguard.Interface, DNSDevice, ServicesDevice}
+var ownDevices = []string{DefaultBridge, vxlanDevice, wireguard.Interface, ClientsDevice, DNSDevice, ServicesDevice}
 
 // Reached lists this machine's addresses, subnets and routed networks, except those that an agent created for
 // pods and Services.

@@ -9,15 +9,16 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/vishvananda/netlink"
+
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
-	"github.com/vishvananda/netlink"
 )
 
 // What an agent has made on an earlier start is not in the way of the next one.
 func TestReachedOmitsAgentNetworks(t *testing.T) {
-	nodes, _, _, peers := cluster(t, podnetwork.OverlayVXLAN)
+	nodes, _, _, peers := cluster(t, clusternetwork.OverlayVXLAN)
 	nodes.sync(t, peers...)
 	pod := nettest.New(t, "pod")
 	nodes.attach(t, pod)

@@ -11,12 +11,13 @@ import (
 
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // By link-local addresses pods of a node would reach each other and the node, whatever their
 // NetworkPolicies say.
 func TestPodsHaveNoLinkLocalAddress(t *testing.T) {
-	a, _, _, _ := cluster(t, podnetwork.OverlayVXLAN)
+	a, _, _, _ := cluster(t, clusternetwork.OverlayVXLAN)
 	pod := nettest.New(t, "pod")
 	a.attach(t, pod)
 	wantNoLinkLocal(t, pod, "with IPv4 alone")

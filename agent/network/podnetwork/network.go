@@ -18,26 +18,21 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/google/nftables"
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
 	"github.com/musterhq/muster/agent/network/flows"
 	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/network/sysctl"
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/internal/linux/netlist"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
-	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
-)
-
-// The backends that carry packets between nodes.
-const (
-	OverlayVXLAN     = "vxlan"
-	OverlayWireGuard = "wireguard"
-	OverlayRoutes    = "routes" // all nodes are on one L2 network
 )
 
 // DefaultBridge connects a node's pods. VXLANPort is the UDP port for pod traffic between nodes.
@@ -70,10 +65,14 @@ type Config struct {
 	NodeIP   netip.Addr // of the primary family
 	MTU      int        // of pods; if zero, derived from the interface that has NodeIP
 	StateDir string     // addresses are recorded in files here
-	Overlay  string     // OverlayVXLAN if empty
+	Overlay  string     // clusternetwork.OverlayVXLAN if empty
 	VNI      int        // 1 if zero
 	Port     int        // VXLANPort if zero
-	// PrivateKey returns the node's current key, for OverlayWireGuard. SyncPeers calls it.
+	// Trusted lists the networks outside the cluster that may connect to pod IPs and cluster IPs. See Network.Trust.
+	Trusted []netip.Prefix
+	// IsRouter reports whether a pod may send packets from other addresses than its own. It may be nil.
+	IsRouter func(podUID string) bool
+	// PrivateKey returns the node's current key, for clusternetwork.OverlayWireGuard. SyncPeers calls it.
 	PrivateKey func() wgtypes.Key
 	// Userspace selects wireguard-go even if the kernel has WireGuard.
 	Userspace bool
@@ -102,6 +101,11 @@ type Network struct {
 	extraServiceCIDRs []netip.Prefix // in addition to those in cfg
 	wireGuard         *wireguard.Device
 	tables            map[nftables.Table]*nft.Table
+	trusted           []netip.Prefix
+	// guardedBlocks are the blocks of pod IPs that the source filter covers. It is nil until the filter is written.
+	guardedBlocks []netip.Prefix
+	// lacksBridgeFilter is true if the kernel cannot filter on a bridge.
+	lacksBridgeFilter bool
 	// peers and privateKey are those of the last SyncPeers. peers is nil before that.
 	peers      []Peer
 	privateKey wgtypes.Key
@@ -112,7 +116,7 @@ type Network struct {
 // New checks the configuration and reads the addresses in use.
 func New(cfg Config) (*Network, error) {
 	cfg.Bridge = cmp.Or(cfg.Bridge, DefaultBridge)
-	cfg.Overlay = cmp.Or(cfg.Overlay, OverlayVXLAN)
+	cfg.Overlay = cmp.Or(cfg.Overlay, clusternetwork.OverlayVXLAN)
 	cfg.VNI = cmp.Or(cfg.VNI, 1)
 	cfg.Port = cmp.Or(cfg.Port, VXLANPort)
 	if err := cfg.validate(); err != nil {
@@ -123,7 +127,7 @@ func New(cfg Config) (*Network, error) {
 	if err != nil {
 		return nil, fmt.Errorf("new network: %w", err)
 	}
-	return &Network{cfg: cfg, gateway: gatewayOf(cfg.PodCIDR), addresses: a, logger: cfg.Logger.With("component", "network")}, nil
+	return &Network{cfg: cfg, gateway: gatewayOf(cfg.PodCIDR), addresses: a, trusted: cfg.Trusted, logger: cfg.Logger.With("component", "network")}, nil
 }
 
 func (c *Config) validate() error {
@@ -136,9 +140,9 @@ func (c *Config) validate() error {
 		return fmt.Errorf("pod CIDR %s is too small for any pod", c.PodCIDR)
 	case !c.NodeIP.IsValid() || c.NodeIP.Is6() != isIPv6:
 		return fmt.Errorf("node address %q is not in the same IP family as pod CIDR %s", c.NodeIP, c.PodCIDR)
-	case c.Overlay != OverlayVXLAN && c.Overlay != OverlayWireGuard && c.Overlay != OverlayRoutes:
+	case !slices.Contains(clusternetwork.Overlays(), c.Overlay):
 		return fmt.Errorf("overlay %q: must be vxlan, wireguard or routes", c.Overlay)
-	case c.Overlay == OverlayWireGuard && c.PrivateKey == nil:
+	case c.Overlay == clusternetwork.OverlayWireGuard && c.PrivateKey == nil:
 		return errors.New("overlay wireguard requires a private key")
 	case c.StateDir == "" || c.Logger == nil:
 		return errors.New("state directory and logger are required")
@@ -148,17 +152,17 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// Setup prepares the node for pods: sysctls, bridge, tunnel interface, Service routes and masquerading. It
+// Setup prepares the node for pods: packet filters, sysctls, bridge, tunnel interface and Service routes. It
 // keeps what already exists, so running pods stay connected.
 func (n *Network) Setup(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if err := n.ensureRules(); err != nil { // The node must not forward packets before it filters them.
+		return fmt.Errorf("set up packet filters: %w", err)
+	}
 	if err := n.ensureDevices(); err != nil {
 		return fmt.Errorf("set up network: %w", err)
-	}
-	if err := n.ensureMasquerade(); err != nil {
-		return fmt.Errorf("set up masquerade: %w", err)
 	}
 	return nil
 }
@@ -179,12 +183,15 @@ func (n *Network) ensureDevices() error {
 	if n.hasIPv6() && n.mtu < LeastMTU {
 		return fmt.Errorf("the MTU of %s leaves %d bytes for pods, but IPv6 needs %d: raise the MTU by %d", underlay.Attrs().Name, n.mtu, LeastMTU, LeastMTU-n.mtu)
 	}
+	if n.hasIPv6() && !HasIPv6() {
+		return errors.New("the cluster's pods use IPv6, but IPv6 is disabled on this machine: enable it (check the kernel parameter ipv6.disable)")
+	}
 	if err := n.ensureBridge(); err != nil {
 		return fmt.Errorf("set up bridge %s: %w", n.cfg.Bridge, err)
 	}
-	if n.cfg.Overlay == OverlayVXLAN {
-		if err := n.ensureVXLAN(underlay); err != nil {
-			return fmt.Errorf("set up %s: %w", vxlanDevice, err)
+	if n.cfg.Overlay == clusternetwork.OverlayVXLAN {
+		if _, err := n.ensureVXLAN(underlay); err != nil {
+			return err
 		}
 	}
 	if n.isEncrypted() {
@@ -193,7 +200,7 @@ func (n *Network) ensureDevices() error {
 		}
 	}
 	for _, r := range n.ranges() {
-		if err := errors.Join(n.ensureFamily(r, underlay), n.ensureDefaults(r)); err != nil {
+		if err := errors.Join(n.ensureFamily(r, underlay), n.ensureBridgeRoute(r)); err != nil {
 			return fmt.Errorf("set up %s: %w", familyName(r.PodCIDR.Addr()), err)
 		}
 	}
@@ -209,11 +216,11 @@ func (n *Network) mtuOf(overlay string, underlay netlink.Link) int {
 func (n *Network) maxMTU(overlay string, underlay netlink.Link) int {
 	mtu := underlay.Attrs().MTU
 	switch {
-	case overlay == OverlayVXLAN:
+	case overlay == clusternetwork.OverlayVXLAN:
 		return mtu - overheadOf(n.cfg.NodeIP)
-	case overlay == OverlayWireGuard && n.hasIPv6(): // The node fragments encrypted packets that are too large.
+	case overlay == clusternetwork.OverlayWireGuard && n.hasIPv6(): // The node fragments encrypted packets that are too large.
 		return max(wireguard.MTU(mtu, n.cfg.NodeIP), LeastMTU)
-	case overlay == OverlayWireGuard:
+	case overlay == clusternetwork.OverlayWireGuard:
 		return wireguard.MTU(mtu, n.cfg.NodeIP)
 	}
 	return mtu

@@ -22,6 +22,7 @@ import (
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/wireguard/userspace"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -99,7 +100,7 @@ func reach(t *testing.T, from *nettest.Namespace, to, client netip.Addr) {
 }
 
 func TestPodsReachEachOther(t *testing.T) {
-	for _, overlay := range []string{podnetwork.OverlayVXLAN, podnetwork.OverlayRoutes} {
+	for _, overlay := range []string{clusternetwork.OverlayVXLAN, clusternetwork.OverlayRoutes} {
 		t.Run(overlay, func(t *testing.T) {
 			a, b, outside, peers := cluster(t, overlay)
 			pods := map[string]*nettest.Namespace{}
@@ -116,7 +117,7 @@ func TestPodsReachEachOther(t *testing.T) {
 			}
 			gateway := netip.MustParseAddr("10.244.1.1")
 			reach(t, a.Namespace, addrs["a1"], gateway)
-			if overlay == podnetwork.OverlayVXLAN {
+			if overlay == clusternetwork.OverlayVXLAN {
 				reach(t, a.Namespace, addrs["b1"], netip.MustParseAddr("10.244.1.0"))
 			}
 			outside.Serve(t, netip.MustParseAddrPort("192.168.77.9:8080"))
@@ -136,7 +137,7 @@ func TestPodsReachEachOther(t *testing.T) {
 // A machine that has its default route from the network keeps it when it becomes a router,
 // whatever device it comes by. Pods can tell it of none.
 func TestRoutesFromTheNetwork(t *testing.T) {
-	a, _, outside, _ := cluster(t, podnetwork.OverlayVXLAN)
+	a, _, outside, _ := cluster(t, clusternetwork.OverlayVXLAN)
 	for _, name := range []string{"wan0", "lan0"} {
 		nettest.Veth(t, a.Namespace, name, outside, name)
 	}
@@ -168,7 +169,7 @@ func TestRoutesFromTheNetwork(t *testing.T) {
 // A firewall that is loaded anew (nft -f /etc/nftables.conf) deletes all tables, and a network
 // manager that restarts what it does not know.
 func TestRepair(t *testing.T) {
-	a, b, outside, peers := cluster(t, podnetwork.OverlayVXLAN)
+	a, b, outside, peers := cluster(t, clusternetwork.OverlayVXLAN)
 	pod, other := nettest.New(t, "pod"), nettest.New(t, "other")
 	own, far := a.attach(t, pod), b.attach(t, other)
 	other.Serve(t, netip.AddrPortFrom(far, port))
@@ -195,7 +196,7 @@ func TestRepair(t *testing.T) {
 
 // The version before deletes the table that it knows, and makes it without a guard.
 func TestLoopbackStaysGuardedByOlderVersions(t *testing.T) {
-	a, _, _, _ := cluster(t, podnetwork.OverlayVXLAN)
+	a, _, _, _ := cluster(t, clusternetwork.OverlayVXLAN)
 	a.Do(t, func() error {
 		conn, err := nftables.New()
 		if err != nil {
@@ -215,7 +216,7 @@ func TestLoopbackStaysGuardedByOlderVersions(t *testing.T) {
 }
 
 func TestAttachCanBeRepeatedAndSurvivesRestart(t *testing.T) {
-	a, _, _, _ := cluster(t, podnetwork.OverlayVXLAN)
+	a, _, _, _ := cluster(t, clusternetwork.OverlayVXLAN)
 	one, two := nettest.New(t, "one"), nettest.New(t, "two")
 	first := a.attach(t, one)
 	one.Serve(t, netip.AddrPortFrom(first, port))
@@ -265,7 +266,7 @@ func (n *node) links(t *testing.T) []string {
 }
 
 func TestCleanup(t *testing.T) {
-	for _, overlay := range []string{podnetwork.OverlayVXLAN, podnetwork.OverlayRoutes} {
+	for _, overlay := range []string{clusternetwork.OverlayVXLAN, clusternetwork.OverlayRoutes} {
 		t.Run(overlay, func(t *testing.T) {
 			a, _, _, _ := cluster(t, overlay)
 			a.attach(t, nettest.New(t, "pod"))
@@ -308,7 +309,7 @@ func TestCleanup(t *testing.T) {
 }
 
 func TestFindPath(t *testing.T) {
-	a, _, outside, _ := cluster(t, podnetwork.OverlayVXLAN)
+	a, _, outside, _ := cluster(t, clusternetwork.OverlayVXLAN)
 	for _, test := range []struct {
 		in *nettest.Namespace
 		ip netip.Addr
@@ -330,7 +331,7 @@ func TestFindPath(t *testing.T) {
 
 // The device of a pod has the settings that the pod asks for, from its first attachment on.
 func TestSysctlsOfThePodsDevice(t *testing.T) {
-	a, _, _, _ := cluster(t, podnetwork.OverlayRoutes)
+	a, _, _, _ := cluster(t, clusternetwork.OverlayRoutes)
 	pod := nettest.New(t, "pod")
 	set := func(value string) error {
 		return a.Try(func() error {

@@ -75,7 +75,7 @@ func Remove(bridge, stateDir string) error {
 		return fmt.Errorf("list links: %w", err)
 	}
 	index := slices.IndexFunc(links, func(l netlink.Link) bool { return l.Attrs().Name == bridge && l.Type() == "bridge" })
-	errs := []error{removeWireGuard(stateDir), removeRoutes(nil), removeMasquerade()}
+	errs := []error{removeWireGuard(stateDir), removeRoutes(nil), removeClientTunnel(), removeRules()}
 	for _, link := range links {
 		// A veth with such a name on another bridge is not ours.
 		master := link.Attrs().MasterIndex

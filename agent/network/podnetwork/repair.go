@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/agent/network/watch"
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/internal/linux/netlist"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // Repair restores everything that Setup, ServeRanges and SyncPeers have written, and reconnects the tracked pods.
@@ -22,7 +23,7 @@ func (n *Network) Repair(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := errors.Join(n.ensureDevices(), n.ensureMasquerade(), n.restorePeers(), n.reconnectPods()); err != nil {
+	if err := errors.Join(n.ensureRules(), n.ensureDevices(), n.restorePeers(), n.reconnectPods()); err != nil {
 		return fmt.Errorf("repair network: %w", err)
 	}
 	return nil
@@ -39,16 +40,16 @@ func (n *Network) restorePeers() error {
 
 // Affected selects the events after which Repair is due. It takes no lock.
 func (n *Network) Affected(e watch.Event) bool {
-	own := e.On(n.cfg.Bridge, vxlanDevice, wireguard.Interface)
+	own := e.On(n.cfg.Bridge, vxlanDevice, wireguard.Interface, ClientsDevice)
 	underlay := int(n.underlay.Load())
 	onUnderlay := underlay != 0 && (e.Link.Index == underlay || e.Before.Index == underlay)
 	switch e.Kind {
 	case watch.TableChanged:
-		return e.Table == masqueradeTable || e.Table == loopbackTable || e.Table == encryptionTable
+		return slices.Contains([]string{networkTable, loopbackTable, sourceTable, encryptionTable}, e.Table)
 	case watch.LinkChanged:
 		return own || onUnderlay || n.disconnects(e)
 	case watch.AddressAdded: // The routes through the underlay were deleted with its address.
-		return e.Address == n.cfg.NodeIP || onUnderlay && n.cfg.Overlay == OverlayRoutes
+		return e.Address == n.cfg.NodeIP || onUnderlay && n.cfg.Overlay == clusternetwork.OverlayRoutes
 	case watch.AddressDeleted:
 		return own
 	case watch.RouteDeleted:
@@ -58,31 +59,26 @@ func (n *Network) Affected(e watch.Event) bool {
 			return r.ClusterCIDR.Contains(e.Address) || r.ServiceCIDR.Contains(e.Address)
 		})
 	case watch.RuleDeleted:
-		return n.isEncrypted()
+		return true
 	case watch.NeighbourDeleted:
-		return e.On(vxlanDevice)
+		return e.On(vxlanDevice, ClientsDevice)
 	case watch.SettingChanged:
 		return own || e.Link.Name == ""
 	}
 	return false
 }
 
-// ensureDefaults restores what the kernel sets up for the bridge and the tunnel interface: forwarding, and the
-// route to the node's pod CIDR.
-func (n *Network) ensureDefaults(r Ranges) error {
+// ensureBridgeRoute restores the route to the node's pod CIDR, which the kernel adds with the bridge's address.
+func (n *Network) ensureBridgeRoute(r Ranges) error {
 	const metric6 = 256
 	route := &netlink.Route{LinkIndex: n.bridge, Dst: ipNet(r.PodCIDR), Protocol: unix.RTPROT_KERNEL, Priority: metric6}
-	var errs []error
 	if r.PodCIDR.Addr().Is4() {
 		route.Priority, route.Scope, route.Src = 0, netlink.SCOPE_LINK, gatewayOf(r.PodCIDR).AsSlice()
-		for _, device := range slices.DeleteFunc([]string{n.cfg.Bridge, n.tunnelDevice()}, func(name string) bool { return name == "" }) {
-			errs = append(errs, n.cfg.Sysctls.Set("net/ipv4/conf/"+device+"/forwarding=1"))
-		}
 	}
 	if err := netlink.RouteAdd(route); err != nil && !errors.Is(err, unix.EEXIST) {
-		errs = append(errs, fmt.Errorf("add route to pod CIDR %s: %w", r.PodCIDR, err))
+		return fmt.Errorf("add route to pod CIDR %s: %w", r.PodCIDR, err)
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // State is what a later process needs to repair the network. The agent's checkpoint holds it as JSON.
@@ -125,7 +121,7 @@ func (n *Network) Resume(s State) (damaged bool) {
 	for _, p := range s.Peers {
 		wanted = append(wanted, p.PodCIDR)
 	}
-	return !hasRoutes(wanted) || !nft.FamilyOf(n.cfg.NodeIP).HasRules(masqueradeTable)
+	return !hasRoutes(wanted) || !nft.FamilyOf(n.cfg.NodeIP).HasRules(networkTable)
 }
 
 // hasRoutes reports whether the main table has a route to each of the CIDRs, which are of one family.

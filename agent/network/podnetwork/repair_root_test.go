@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/agent/network/nft"
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/watch"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/testing/poll"
 )
 
@@ -34,12 +35,12 @@ func TestRepairAfterEvents(t *testing.T) {
 		"ip link set eth0 down; ip link set eth0 up; ip address add fd77::1/64 dev eth0 nodad",
 	}
 	for overlay, scripts := range map[string][]string{
-		podnetwork.OverlayRoutes: common,
-		podnetwork.OverlayVXLAN: append([]string{
+		clusternetwork.OverlayRoutes: common,
+		clusternetwork.OverlayVXLAN: append([]string{
 			"ip link del muster-vxlan", "ip link set muster-vxlan down", "ip neighbour flush dev muster-vxlan nud permanent",
 			"bridge fdb del 0e:58:c0:a8:4d:02 dev muster-vxlan",
 		}, common...),
-		podnetwork.OverlayWireGuard: {
+		clusternetwork.OverlayWireGuard: {
 			"nft flush ruleset", "nft flush set ip muster-wireguard nodes", "ip rule del priority 90", "ip route flush table 6448",
 			"ip link set muster-wg down", "ip route flush proto 77",
 		},
@@ -105,7 +106,7 @@ func configuration(t *testing.T, n *nettest.Namespace) string {
 
 // The kernel caches a path MTU for a node when a pod there gets a smaller MTU, as in the switch to WireGuard.
 func TestWireGuardSurvivesASmallPathMTU(t *testing.T) {
-	m, _ := newMesh(t, true, podnetwork.OverlayWireGuard, 2)
+	m, _ := newMesh(t, true, clusternetwork.OverlayWireGuard, 2)
 	m[0].Shell(t, "ip route add 192.168.77.2 dev eth0 mtu 1340")
 	reach(t, m[0].pod, m[1].podIP, m[0].podIP)
 	sink := netip.AddrPortFrom(m[1].podIP, port+1)

@@ -8,6 +8,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/musterhq/muster/agent/network/wireguard"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // RoutedOverlay returns the overlay that the kernel uses for a peer's pods, or "" if it has no route to them.
@@ -21,11 +22,11 @@ func RoutedOverlay(peer Peer) string {
 	case err != nil:
 		return ""
 	case link.Name == wireguard.Interface:
-		return OverlayWireGuard
+		return clusternetwork.OverlayWireGuard
 	case link.Name == vxlanDevice:
-		return OverlayVXLAN
+		return clusternetwork.OverlayVXLAN
 	case addrOf(routes[0].Gw) == peer.NodeIP:
-		return OverlayRoutes
+		return clusternetwork.OverlayRoutes
 	}
 	return ""
 }

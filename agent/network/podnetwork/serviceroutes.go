@@ -2,6 +2,7 @@ package podnetwork
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -18,7 +19,7 @@ func (n *Network) ServeRanges(ctx context.Context, ranges []netip.Prefix) error 
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.extraServiceCIDRs = slices.DeleteFunc(slices.Clone(ranges), func(p netip.Prefix) bool { return !n.gatewayFor(p).IsValid() })
-	return n.routeToServices(n.extraServiceCIDRs...)
+	return errors.Join(n.applyNetworkRules(), n.routeToServices(n.extraServiceCIDRs...))
 }
 
 // routeToServices gives connections to Services a source address that every node can reach. The service

@@ -10,16 +10,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/musterhq/muster/agent/network/nettest"
-	"github.com/musterhq/muster/agent/network/podnetwork"
+	"github.com/prometheus/procfs"
 	"github.com/vishvananda/netlink"
+
+	"github.com/musterhq/muster/agent/network/nettest"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // BenchmarkBetweenNodes sends from a pod to one of another node, and from node to node over
 // the bare link, in turns. A link as fast as memory shows what the processor has to do, one
 // of 1 Gbit/s what of that a user notices. Run it with -benchtime 10x.
 func BenchmarkBetweenNodes(b *testing.B) {
-	for _, overlay := range []string{podnetwork.OverlayVXLAN, podnetwork.OverlayRoutes} {
+	for _, overlay := range []string{clusternetwork.OverlayVXLAN, clusternetwork.OverlayRoutes} {
 		for link, rate := range map[string]uint64{"memory": 0, "1Gbit": 1e9 / 8} {
 			b.Run(overlay+"/link="+link, func(b *testing.B) { betweenNodes(b, overlay, rate) })
 		}
@@ -129,4 +131,46 @@ func (w way) roundTrips(b *testing.B, d time.Duration) float64 {
 		b.Fatal(err)
 	}
 	return float64(n)
+}
+
+// BenchmarkOverlays sends one TCP stream between pods on two nodes, through each overlay that the kernel has. The CPU time is
+// the whole machine's, and so includes both nodes, the sender and the receiver. Run it on an idle machine with -benchtime 10x.
+func BenchmarkOverlays(b *testing.B) {
+	for _, c := range []struct {
+		name, overlay string
+		userspace     bool
+	}{
+		{"vxlan", clusternetwork.OverlayVXLAN, false},
+		{"wireguard-go", clusternetwork.OverlayWireGuard, true},
+		{"wireguard-kernel", clusternetwork.OverlayWireGuard, false},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			if c.overlay == clusternetwork.OverlayWireGuard && !c.userspace && !hasKernelWireGuard(b) {
+				b.Skip("this kernel has no WireGuard")
+			}
+			m, _ := newMesh(b, c.userspace, c.overlay, 2)
+			pods := way{m[0].pod, m[1].pod, netip.AddrPortFrom(m[1].podIP, port+1)}
+			before := busySeconds(b)
+			var bytes float64
+			for b.Loop() {
+				bytes += pods.stream(b, time.Second)
+			}
+			b.ReportMetric(bytes*8/1e6/b.Elapsed().Seconds(), "Mbit/s")
+			b.ReportMetric((busySeconds(b)-before)/(bytes/1e9), "CPU-s/GB")
+		})
+	}
+}
+
+// busySeconds returns the CPU time that the machine has used since it started.
+func busySeconds(b *testing.B) float64 {
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		b.Fatal(err)
+	}
+	stat, err := proc.Stat()
+	if err != nil {
+		b.Fatal(err)
+	}
+	cpu := stat.CPUTotal
+	return cpu.User + cpu.Nice + cpu.System + cpu.IRQ + cpu.SoftIRQ
 }

@@ -96,7 +96,9 @@ func existingNetwork(stateDir string, isIPv6 bool) (*Network, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list addresses of %s: %w", DefaultBridge, err)
 	}
-	n := &Network{cfg: Config{Bridge: DefaultBridge, StateDir: stateDir}, bridge: bridge.Attrs().Index, mtu: bridge.Attrs().MTU}
+	// The source filter may not cover a borrowed address, and only Muster's own code sends from a test pod.
+	cfg := Config{Bridge: DefaultBridge, StateDir: stateDir, IsRouter: func(string) bool { return true }}
+	n := &Network{cfg: cfg, bridge: bridge.Attrs().Index, mtu: bridge.Attrs().MTU}
 	for _, a := range present {
 		bits, _ := a.Mask.Size()
 		switch cidr := netip.PrefixFrom(addrOf(a.IP), bits).Masked(); {

@@ -30,7 +30,7 @@ func HostPorts(pods []*corev1.Pod, node Options) (rules Rules, without []*corev1
 		}
 		for _, p := range hostPorts(pod) {
 			protocol, ok := protocolOf(p.Protocol)
-			if !ok {
+			if !ok || ports.Owner(p.Protocol, p.HostPort) != "" { // The pod may be older than the reservation.
 				continue
 			}
 			s := Service{Name: "pod " + pod.Namespace + "/" + pod.Name + ":" + p.Name, Protocol: protocol,

@@ -30,6 +30,8 @@ type Options struct {
 	OtherNodes map[netip.Addr]bool
 	// Programs is where host processes listen, as returned by Programs.Listening.
 	Programs map[Frontend]bool
+	// HasClientTunnel is true if the pod network can forward a connection to another node with its client's address.
+	HasClientTunnel bool
 }
 
 // has reports whether an address is of the options' family.

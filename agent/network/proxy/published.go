@@ -21,8 +21,9 @@ type PortConflict struct {
 	Confined bool
 }
 
-// WithPublished adds the Services that have dockercompat.Published and an endpoint on this node to the rules for host
-// ports. Those rules precede the Service rules, which still serve the port whenever the endpoints are elsewhere.
+// WithPublished adds the Services that have dockercompat.Published to the rules for host ports, which precede the Service
+// rules. A node with an endpoint serves the port on all its addresses. Any other node serves the addresses that the cluster
+// has allocated, through the client tunnel. The endpoint sees the client's address in both cases.
 //
 // A published port takes no address from Muster, a host process, a host port or another Service. Services with pool
 // addresses can have the same port: then the oldest gets the node's addresses. A confined namespace, which may not use
@@ -69,7 +70,7 @@ func comparePublished(a, b *corev1.Service) int {
 func holdersOf(hostPorts Rules, services []*corev1.Service, node *Options) map[Frontend]string {
 	var external []*corev1.Service
 	for _, s := range services {
-		if HasExternalAddresses(s) {
+		if HasExternalAddresses(s) || dockercompat.IsPublished(s) {
 			external = append(external, s)
 		}
 	}
@@ -108,7 +109,11 @@ func (p *publisher) publish(s *corev1.Service, port *corev1.ServicePort, endpoin
 	all, local := endpointsOf(port, endpointSlices, p.node)
 	endpoints := local.choose()
 	hasMoved := len(local.ready) == 0 && len(all.ready) > 0
-	if !isSupported || number == 0 || len(endpoints) == 0 || hasMoved {
+	isElsewhere := len(endpoints) == 0 || hasMoved
+	if isElsewhere {
+		endpoints = all.choose()
+	}
+	if !isSupported || number == 0 || len(endpoints) == 0 {
 		return
 	}
 	service := Service{
@@ -122,13 +127,18 @@ func (p *publisher) publish(s *corev1.Service, port *corev1.ServicePort, endpoin
 	if protocol != TCP {
 		service.Draining = all.draining(endpoints)
 	}
+	addresses := slices.Concat(p.node.NodeAddresses, balancerAddresses(s, port, p.node))
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	addresses = slices.Compact(addresses)
+	if isElsewhere {
+		p.forward(s, service, addresses)
+		return
+	}
 	inNodePortRange := number >= ports.NodePortFirst && number <= ports.NodePortLast
 	isReserved := ports.Owner(port.Protocol, number) != "" || (inNodePortRange && number != port.NodePort)
 	isConfined := s.Spec.Type != corev1.ServiceTypeNodePort && p.confined(s.Namespace)
 	onNode := &corev1.ServicePort{Protocol: port.Protocol, Port: number}
-	addresses := slices.Concat(p.node.NodeAddresses, balancerAddresses(s, port, p.node))
-	slices.SortFunc(addresses, netip.Addr.Compare)
-	for _, a := range slices.Compact(addresses) {
+	for _, a := range addresses {
 		front := Frontend{Protocol: protocol, Address: netip.AddrPortFrom(a, service.Port)}
 		isFree := p.holders[front] == "" && !isReserved && !p.node.listens(onNode, a)
 		if (isConfined || !isFree) && p.holders[front] != service.Name {
@@ -137,6 +147,22 @@ func (p *publisher) publish(s *corev1.Service, port *corev1.ServicePort, endpoin
 		}
 		p.holders[front] = service.Name
 		service.External = append(service.External, a)
+	}
+	if len(service.External) > 0 {
+		p.services = append(p.services, service)
+	}
+}
+
+// forward serves a port whose endpoints are on other nodes, on the addresses that the Service holds already.
+func (p *publisher) forward(s *corev1.Service, service Service, addresses []netip.Addr) {
+	if !p.node.HasClientTunnel || s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal {
+		return
+	}
+	for _, a := range addresses {
+		front := Frontend{Protocol: service.Protocol, Address: netip.AddrPortFrom(a, service.Port)}
+		if p.holders[front] == service.Name && !a.IsLoopback() {
+			service.External = append(service.External, a)
+		}
 	}
 	if len(service.External) > 0 {
 		p.services = append(p.services, service)

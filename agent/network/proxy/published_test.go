@@ -106,3 +106,28 @@ func TestPublished(t *testing.T) {
 		}
 	}
 }
+
+// A node without the pod must never serve a published port from the rules that masquerade.
+func TestPublishedOnANodeWithoutThePod(t *testing.T) {
+	web := pooled("")
+	web.Status = balanced([]corev1.PortStatus{{Port: 80}}, "192.0.2.1", "192.0.2.2").Status
+	services, endpoints := []*corev1.Service{web}, []*discoveryv1.EndpointSlice{slice(ready("10.244.2.2", "n2"))}
+	node := proxy.Options{NodeName: "n1", NodeAddresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}
+	for _, s := range proxy.Compute(services, endpoints, node).Services {
+		if !s.Inside && len(s.External) > 0 && len(s.Endpoints) > 0 {
+			t.Errorf("the Service rules forward outside clients: %+v", s)
+		}
+	}
+	node.NodeAddresses = append(node.NodeAddresses, netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("172.17.0.1"))
+	for hasTunnel, want := range map[bool]string{true: "[192.0.2.1] to [10.244.2.2:8000], preserved: true", false: ""} {
+		node.HasClientTunnel = hasTunnel
+		rules, _ := proxy.WithPublished(proxy.Rules{}, services, endpoints, node, func(string) bool { return false })
+		got := ""
+		for _, s := range rules.Services {
+			got += fmt.Sprintf("%v to %v, preserved: %t", s.External, s.Endpoints, s.PreserveSource)
+		}
+		if got != want {
+			t.Errorf("with a client tunnel: %t: got %q, want %q", hasTunnel, got, want)
+		}
+	}
+}

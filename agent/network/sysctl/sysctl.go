@@ -74,6 +74,16 @@ func (j Journal) Set(settings ...string) error {
 	return nil
 }
 
+// Original returns the value that a setting had before Set changed it, or "" if the setting cannot be read.
+func (j Journal) Original(name string) string {
+	r, _ := j.load() // The zero Journal has no changes.
+	if c, ok := r.Changes[name]; ok {
+		return c.Was
+	}
+	present, _ := read(name)
+	return present
+}
+
 // Restore restores the original values and deletes the journal. It skips the settings in keep, and those that
 // another program has changed since.
 func (j Journal) Restore(keep ...string) error {

@@ -6,6 +6,6 @@ const (
 	ProofAnnotation = "muster.io/wireguard-key-proof"
 	// RotateAnnotation, with any value, requests a new key. An administrator sets it, and the agent removes it.
 	RotateAnnotation = "muster.io/rotate-wireguard-key"
-	// OverlayAnnotation is the overlay of a node that does not use WireGuard, while other nodes do.
+	// OverlayAnnotation is the unencrypted overlay that a node accepts. A node with a key has one only during a switch.
 	OverlayAnnotation = "muster.io/overlay"
 )

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -41,6 +42,21 @@ func Overhead(nodeIP netip.Addr) int {
 
 // MTU returns the MTU of the WireGuard interface, given the MTU of the interface that has nodeIP.
 func MTU(underlay int, nodeIP netip.Addr) int { return min(underlay, maxPacket) - Overhead(nodeIP) }
+
+const unavailableRemedy = "load the module wireguard, or make /dev/net/tun available. " +
+	"To do without encryption, set `overlay: vxlan` in the first server's muster.yaml, or run `muster settings set overlay=vxlan`"
+
+// CheckAvailable returns an error if the machine can run neither the kernel's WireGuard nor wireguard-go.
+func CheckAvailable() error {
+	if _, err := netlink.GenlFamilyGet("wireguard"); err == nil { // The request loads the module.
+		return nil
+	}
+	tun, err := os.OpenFile("/dev/net/tun", os.O_RDWR, 0)
+	if err != nil {
+		return fmt.Errorf("the kernel provides neither WireGuard nor TUN (%w): %s", err, unavailableRemedy)
+	}
+	return tun.Close()
+}
 
 // Config configures a Device.
 type Config struct {
@@ -136,7 +152,7 @@ func (d *Device) create() (netlink.Link, error) {
 		// The interface is persistent, so its addresses and routes survive the helper.
 		tun := &netlink.Tuntap{LinkAttrs: attrs, Mode: netlink.TUNTAP_MODE_TUN, Flags: netlink.TUNTAP_NO_PI | netlink.TUNTAP_VNET_HDR}
 		if err := netlink.LinkAdd(tun); err != nil {
-			return nil, fmt.Errorf("the kernel provides neither WireGuard (%w) nor TUN (%w): load the module wireguard, or make /dev/net/tun available", kernelErr, err)
+			return nil, fmt.Errorf("the kernel provides neither WireGuard (%w) nor TUN (%w): %s", kernelErr, err, unavailableRemedy)
 		}
 		d.cfg.Logger.Info("using wireguard-go instead of the kernel's WireGuard", "reason", kernelErr)
 	}
@@ -159,6 +175,31 @@ func (d *Device) Configure(change wgtypes.Config) error {
 		return d.client.ConfigureDevice(Interface, change)
 	}
 	return err
+}
+
+// Greet reports whether the interface has a session with a peer, and otherwise starts a handshake. It is safe for concurrent use.
+func (d *Device) Greet(key wgtypes.Key) (hasSession bool, err error) {
+	const sessionLifetime = 2 * time.Minute // WireGuard's Rekey-After-Time
+	d.Peers.Lock()
+	defer d.Peers.Unlock()
+	state, err := d.Get()
+	if err != nil {
+		return false, err
+	}
+	i := slices.IndexFunc(state.Peers, func(p wgtypes.Peer) bool { return p.PublicKey == key })
+	if i < 0 || state.Peers[i].Endpoint == nil {
+		return false, nil
+	}
+	peer := state.Peers[i]
+	if time.Since(peer.LastHandshakeTime) < sessionLifetime {
+		return true, nil
+	}
+	var steps []wgtypes.PeerConfig
+	// WireGuard sends a keepalive when the interval changes from zero, and needs a session for that.
+	for _, interval := range []time.Duration{0, sessionLifetime, peer.PersistentKeepaliveInterval} {
+		steps = append(steps, wgtypes.PeerConfig{PublicKey: key, UpdateOnly: true, PersistentKeepaliveInterval: &interval})
+	}
+	return false, d.Configure(wgtypes.Config{Peers: steps})
 }
 
 // Peer is a node to which the interface sends traffic.

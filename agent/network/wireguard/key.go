@@ -112,3 +112,9 @@ func toX25519(edwards []byte) (out wgtypes.Key) {
 	}
 	return out
 }
+
+// HasKey reports whether a key is saved in a directory.
+func HasKey(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, keyFile))
+	return err == nil
+}

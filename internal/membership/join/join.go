@@ -194,12 +194,16 @@ func granted(r Request, keyPEM []byte, response *clusterv1.JoinResponse) (*Grant
 	if err != nil {
 		return nil, fmt.Errorf("join: %w", err)
 	}
+	traffic, err := clusternetwork.TrafficFrom(response.GetTraffic())
+	if err != nil {
+		return nil, fmt.Errorf("join: %w", err)
+	}
 	out := &Granted{
 		KeyPair: pair,
 		Membership: Membership{
 			Name: r.Name, ClusterID: response.GetClusterId(), Epoch: response.GetEpoch(), GossipKey: response.GetGossipKey(),
 			GossipAddresses: response.GetGossipAddresses(), APIAddresses: response.GetApiAddresses(),
-			Networking: plan, RestoredFrom: response.GetRestoredFrom(),
+			Networking: plan, Traffic: traffic, RestoredFrom: response.GetRestoredFrom(),
 		},
 		ServiceAccountKeyPEM: response.GetServiceAccountKeyPem(),
 	}

@@ -64,6 +64,8 @@ type Membership struct {
 	Networking clusternetwork.Plan `json:"networking,omitzero"`
 	// NoSeccompDefault is true if the servers have turned off the default seccomp profile.
 	NoSeccompDefault bool `json:"noSeccompDefault,omitempty"`
+	// Traffic is what the servers have last said about pod traffic.
+	Traffic clusternetwork.Traffic `json:"traffic,omitzero"`
 }
 
 // Continues reports whether m's cluster is old's cluster, was restored from a backup of it, or was

@@ -82,8 +82,8 @@ func KeepServers(ctx context.Context, logger *slog.Logger, dataDir, own string, 
 
 var errNetworking = errors.New("this member started with pod and Service CIDRs that differ from the cluster's, and has now saved the cluster's: restart it")
 
-// restartInterval is long enough for a server to notice a change, exit, and serve again.
-const restartInterval = refreshInterval + 10*time.Second
+// RestartInterval is long enough for every member to notice a change, and for a server to exit and serve again.
+const RestartInterval = refreshInterval + 10*time.Second
 
 // restartDelay is how long a member waits for the servers before its own to restart.
 func restartDelay(own string, servers []string) time.Duration {
@@ -91,11 +91,10 @@ func restartDelay(own string, servers []string) time.Duration {
 		host, _, err := net.SplitHostPort(s)
 		return err == nil && host == own
 	})
-	return time.Duration(max(at, 0)) * restartInterval
+	return time.Duration(max(at, 0)) * RestartInterval
 }
 
-// refreshed returns the membership with the current servers, network configuration and seccomp default, and
-// whether they changed.
+// refreshed returns the membership with the current servers and settings for nodes, and whether they changed.
 func (m Membership) refreshed(ctx context.Context, lister Lister) (Membership, bool) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
@@ -110,7 +109,11 @@ func (m Membership) refreshed(ctx context.Context, lister Lister) (Membership, b
 	}
 	next, moved := m.withServers(response.GetMembers())
 	next.NoSeccompDefault = response.GetNoSeccompDefault()
-	return next, moved || next.NoSeccompDefault != m.NoSeccompDefault
+	// During an upgrade, an older server's silence must not undo what the other servers say.
+	if traffic, err := clusternetwork.TrafficFrom(response.GetTraffic()); err == nil && response.GetTraffic() != nil {
+		next.Traffic = traffic
+	}
+	return next, moved || next.NoSeccompDefault != m.NoSeccompDefault || !next.Traffic.Equal(m.Traffic)
 }
 
 // withServers returns the membership with the servers' addresses, and whether they changed.

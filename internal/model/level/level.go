@@ -143,7 +143,7 @@ func Features() []Feature {
 		{Operations, "[invitations](access-control.md#invitations-and-passwords)"},
 		{Operations, "[incidents](alerts.md#incidents) in `muster status`"},
 		{NetworkSettings, "The settings `overlay` and `trusted-networks`, and [WireGuard as the default](../how-to/encrypt-pod-network.md)"},
-		{NamespaceBoundary, "the [limits of a namespace's users](access-control.md)"},
-		{Revocations, "[revocations that outlast a restore](backups.md)"},
+		{NamespaceBoundary, "the [limits of a namespace's users](access-control.md#limits-of-a-namespaces-users)"},
+		{Revocations, "[revocations that outlast a restore](restores.md#revocations)"},
 	}
 }

@@ -18,6 +18,15 @@ const (
 	HostProblem corev1.NodeConditionType = "HostProblem"
 	// PodNetworkProblem means that a test pod's packets are lost.
 	PodNetworkProblem corev1.NodeConditionType = "PodNetworkProblem"
+	// PodNetworkUnencrypted means that the cluster's overlay is WireGuard, but the node sends some pod traffic without it.
+	PodNetworkUnencrypted corev1.NodeConditionType = "PodNetworkUnencrypted"
+)
+
+// The reasons of PodNetworkUnencrypted.
+const (
+	WireGuardBlocked     = "WireGuardBlocked"
+	WireGuardUnavailable = "WireGuardUnavailable"
+	PeerWithoutKey       = "PeerWithoutKey"
 )
 
 // The reasons of PodNetworkProblem. For the first two, see IsLocal.

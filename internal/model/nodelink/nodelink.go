@@ -15,12 +15,17 @@ const (
 	RelayPort = 6447
 	// WireGuardPort differs from WireGuard's customary port, which a VPN on the machine may use.
 	WireGuardPort = 6448
+	// ClientTunnelPort is where a node receives, within the pod network, the connections that other nodes forward with
+	// their clients' addresses.
+	ClientTunnelPort = 6449
 )
 
 // The annotations of a Node.
 const (
 	// KeyAnnotation is the node's WireGuard public key, in base64. Only nodes that use WireGuard have it.
 	KeyAnnotation = "muster.io/wireguard-key"
+	// SwitchingAnnotation is "true" while a node with a key still sends unencrypted traffic to another node.
+	SwitchingAnnotation = "muster.io/wireguard-switching"
 	// TunnelAnnotation is "true" if servers reach the agent only through the connections that it opens.
 	TunnelAnnotation = "muster.io/tunnel"
 	// ObservedIPAnnotation is the source address at which the servers see a tunnelled node.

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/nodefault"
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 )
 
 // TrimPeer reduces a Node to the fields that the agents of other nodes use. Servers send agents only these fields,
@@ -29,6 +30,6 @@ func TrimPeer(n *corev1.Node) {
 	n.Spec = corev1.NodeSpec{PodCIDR: n.Spec.PodCIDR, PodCIDRs: n.Spec.PodCIDRs}
 	n.Status = corev1.NodeStatus{
 		Addresses: n.Status.Addresses, DaemonEndpoints: n.Status.DaemonEndpoints, Conditions: conditions,
-		NodeInfo: corev1.NodeSystemInfo{KubeletVersion: n.Status.NodeInfo.KubeletVersion},
+		NodeInfo: corev1.NodeSystemInfo{KubeletVersion: n.Status.NodeInfo.KubeletVersion}, DeclaredFeatures: nodefeatures.ForPeers(n.Status.DeclaredFeatures),
 	}
 }

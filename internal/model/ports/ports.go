@@ -30,6 +30,9 @@ var owners = map[corev1.Protocol]map[int32]string{
 		10256: "the agent",
 	},
 	corev1.ProtocolUDP: {
+		6447: "the relay of WireGuard packets",
+		6448: "WireGuard",
+		6449: "the network between pods",
 		7946: "gossip",
 		7947: "gossip",
 		8472: "the network between pods",

@@ -9,10 +9,18 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/musterhq/muster/internal/model/level"
 )
 
 // BackupTo is the key of the backup destination. The keys backup-s3-* apply only together with it.
 const BackupTo = "backup-to"
+
+// The keys of the pod network. All servers must tell the nodes the same, so see Stored.ChooseOverlay and Stored.ChooseTrustedNetworks.
+const (
+	Overlay         = "overlay"
+	TrustedNetworks = "trusted-networks"
+)
 
 // Values maps the names of settings to their values. A list is separated by commas. The value of a key that names a
 // file is the file's content.
@@ -29,9 +37,14 @@ type Key struct {
 	MayDiffer bool
 	// With is the key whose source also supplies this key, or empty.
 	With string
+	// Level is the feature level from which the cluster stores the key, if that is above level.Operations.
+	Level uint32
 
 	parse func(o *Overrides, value string) error
 }
+
+// Check returns an error if a value is invalid for the key.
+func (k Key) Check(value string) error { return k.parse(new(Overrides), value) }
 
 // Keys returns all settings, in the order of their names.
 func Keys() []Key {
@@ -62,6 +75,8 @@ func backupKeys() []Key {
 func clusterKeys() []Key {
 	return []Key{
 		{Name: "load-balancer-pool", parse: into(parsePool, func(o *Overrides) **pool { return &o.LoadBalancerPool })},
+		{Name: Overlay, Level: level.NetworkSettings, parse: into(parseOverlay, func(o *Overrides) **string { return &o.Overlay })},
+		{Name: TrustedNetworks, Level: level.NetworkSettings, parse: into(parseTrusted, func(o *Overrides) **networks { return &o.TrustedNetworks })},
 		{Name: "disable", parse: into(parseComponents, func(o *Overrides) **[]string { return &o.Disable })},
 		{Name: "terminated-pod-gc-threshold", parse: into(parseCount, func(o *Overrides) **int { return &o.TerminatedPodThreshold })},
 		{Name: "default-unreachable-toleration-seconds", parse: into(parseSeconds, func(o *Overrides) **int64 { return &o.UnreachableSeconds })},

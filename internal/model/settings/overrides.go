@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"net/netip"
 	"time"
 
 	"github.com/musterhq/muster/internal/model/lbpool"
@@ -10,6 +11,7 @@ import (
 type (
 	duration = time.Duration
 	pool     = lbpool.Pool
+	networks = []netip.Prefix
 )
 
 // Overrides are the values from the cluster that replace a process's flags. A nil field means that the flag applies.
@@ -22,6 +24,8 @@ type Overrides struct {
 	BackupVolumes     *bool
 
 	LoadBalancerPool       *lbpool.Pool
+	Overlay                *string
+	TrustedNetworks        *[]netip.Prefix
 	Disable                *[]string
 	TerminatedPodThreshold *int
 	UnreachableSeconds     *int64

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/lbpool"
 )
 
@@ -115,4 +116,19 @@ func parsePool(text string) (lbpool.Pool, error) {
 		return lbpool.Pool{}, err
 	}
 	return lbpool.ParsePool(entries)
+}
+
+func parseOverlay(text string) (string, error) {
+	if !slices.Contains(clusternetwork.Overlays(), text) {
+		return "", errors.New("must be wireguard, vxlan or routes")
+	}
+	return text, nil
+}
+
+func parseTrusted(text string) (networks, error) {
+	entries, err := parseList(text)
+	if err != nil {
+		return nil, err
+	}
+	return clusternetwork.ParseTrusted(entries)
 }

@@ -3,6 +3,8 @@ package settings
 import (
 	"maps"
 	"slices"
+
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 )
 
 // Defaults returns the default of each flag whose default is not empty. An unset backup-keep means more than a number.
@@ -14,6 +16,7 @@ func Defaults() Values {
 		"dashboard-issuer":                     "letsencrypt",
 		"dashboard-port":                       "6441",
 		"default-not-ready-toleration-seconds": "300",
+		Overlay:                                clusternetwork.OverlayWireGuard,
 		"raise-level-after":                    "24h",
 		"remove-dead-after":                    "10m",
 		"seccomp-default":                      "true",

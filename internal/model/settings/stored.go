@@ -29,13 +29,29 @@ const (
 // serverPrefix begins the key of a server's record in the ConfigMap FilesName.
 const serverPrefix = "server."
 
-// CheckLevel returns an error if a cluster at a feature level has no settings.
-func CheckLevel(current uint32) error {
-	if current >= level.Operations {
-		return nil
+// CheckLevel returns an error if a cluster at a feature level has no settings, or cannot store one of the values.
+func CheckLevel(current uint32, values Values) error {
+	const remedy = "upgrade all servers, and run `muster upgrade confirm`"
+	if current < level.Operations {
+		return fmt.Errorf("cluster settings need feature level %d, but the cluster is at level %d: %s", level.Operations, max(current, level.First), remedy)
 	}
-	return fmt.Errorf("cluster settings need feature level %d, but the cluster is at level %d: upgrade all servers, and run `muster upgrade confirm`",
-		level.Operations, max(current, level.First))
+	for _, key := range Keys() {
+		if key.Level > current && values.Has(key.Name) {
+			return fmt.Errorf("the setting %s needs feature level %d, but the cluster is at level %d: %s", key.Name, key.Level, current, remedy)
+		}
+	}
+	return nil
+}
+
+// At returns the values that a cluster at a feature level can store.
+func (v Values) At(current uint32) Values {
+	storable := maps.Clone(v)
+	for _, key := range Keys() {
+		if key.Level > current {
+			delete(storable, key.Name)
+		}
+	}
+	return storable
 }
 
 // Stored is what the cluster stores about its settings.

@@ -33,6 +33,7 @@ func (r *rig) publish(hostPorts proxy.Applier, server int, node string) {
 	}
 	services, endpoints := []*corev1.Service{service}, []*discoveryv1.EndpointSlice{slice}
 	options := proxy.Options{NodeName: "node", NodeAddresses: []netip.Addr{r.nodeIP}, ClusterCIDR: r.clusterCIDR, ServiceCIDR: r.serviceCIDR}
+	options.HasClientTunnel = true
 	r.sync(proxy.Compute(services, endpoints, options))
 	options.NodeAddresses = append(options.NodeAddresses, r.localhost)
 	rules, _ := proxy.HostPorts(nil, options)
@@ -76,7 +77,7 @@ func (r *rig) expectPublished(network string, server *nettest.Namespace, isLocal
 			if answer.Server != server.Name {
 				r.t.Errorf("%s from %s to %s: %s responded, want %s", network, from.Name, to, answer.Server, server.Name)
 			}
-			if isLocal && from == r.outside && answer.Client.Addr() != r.outsideIP {
+			if from == r.outside && answer.Client.Addr() != r.outsideIP {
 				r.t.Errorf("%s to %s: the server saw %s, want %s", network, to, answer.Client, r.outsideIP)
 			}
 		}

@@ -54,7 +54,7 @@ func newRig(t *testing.T, suite Suite) *rig {
 	var peers []podnetwork.Peer
 	for i, at := range []*nettest.Namespace{r.node, r.other} {
 		cidr := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 244, byte(i + 1), 0}), 24)
-		peer := podnetwork.Peer{Node: at.Name, NodeIP: firstNodes[i], PodCIDR: cidr}
+		peer := podnetwork.Peer{Node: at.Name, NodeIP: firstNodes[i], PodCIDR: cidr, HasClientTunnel: true}
 		if suite.IPv6 {
 			peer.Second = netip.MustParsePrefix(fmt.Sprintf("fd00:10:244:%d::/64", i+1))
 		}

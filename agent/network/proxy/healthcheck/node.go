@@ -1,6 +1,7 @@
 package healthcheck
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"log/slog"
@@ -31,6 +32,8 @@ const removed = "ToBeDeletedByClusterAutoscaler"
 // externalTrafficPolicy Cluster.
 type Node struct {
 	HealthAddress, ModeAddress string
+	// HealthNetwork is tcp4 or tcp6 to serve HealthAddress in one IP family.
+	HealthNetwork string
 	// Mode is the proxy mode.
 	Mode string
 	// Healthy reports whether the node's Service rules are up to date.
@@ -51,16 +54,16 @@ func (n *Node) Run(ctx context.Context) error {
 	mode.HandleFunc("/proxyMode", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(n.Mode)) })
 	mode.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok")) })
 	var group errgroup.Group
-	group.Go(func() error { n.serve(ctx, n.HealthAddress, health); return nil })
-	group.Go(func() error { n.serve(ctx, n.ModeAddress, mode); return nil })
+	group.Go(func() error { n.serve(ctx, cmp.Or(n.HealthNetwork, "tcp"), n.HealthAddress, health); return nil })
+	group.Go(func() error { n.serve(ctx, "tcp", n.ModeAddress, mode); return nil })
 	return group.Wait()
 }
 
 // serve keeps retrying if the address is in use, since the node works without these endpoints.
-func (n *Node) serve(ctx context.Context, address string, handler http.Handler) {
+func (n *Node) serve(ctx context.Context, network, address string, handler http.Handler) {
 	var config net.ListenConfig
 	for logged := false; ctx.Err() == nil; {
-		listener, err := config.Listen(ctx, "tcp", address)
+		listener, err := config.Listen(ctx, network, address)
 		if err == nil {
 			server := newServer(handler, n.Logger)
 			stop := context.AfterFunc(ctx, func() { _ = server.Close() })

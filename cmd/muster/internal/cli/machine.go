@@ -40,8 +40,8 @@ func newMachineInit() *cobra.Command {
 		Long: `Install Muster over SSH, create a cluster on the first machine, and join the others.
 The cluster is added to your kubeconfig, and becomes the current context.
 
-The pod network uses WireGuard if the machines have public addresses or are in several
-subnets. Otherwise, use --set overlay=wireguard if you will add nodes behind NAT.` + aboutMachines,
+The pod network is encrypted with WireGuard. On a network that you trust, --set
+overlay=vxlan needs less CPU time.` + aboutMachines,
 		Example: `  muster machine init root@203.0.113.5 --from build/packages
 
   # Three servers and a node

@@ -34,7 +34,7 @@ func (m *machineFlags) add(c *cobra.Command, defaultRole machine.Role) {
 	f.StringVar(&m.role, "role", "", "`ROLE` of the machines: server, node, or both (default: "+string(defaultRole)+"; a member keeps its role)")
 	f.StringSliceVar(&m.names, "name", nil, "`NAMES` of the machines in the cluster, one for each machine (default: the hostnames)")
 	f.StringSliceVar(&m.addresses, "address", nil, "IP `ADDRESSES` at which the machines reach each other, one for each machine (default: detected)")
-	f.StringArrayVar(&m.settings, "set", nil, "`KEY=VALUE` for /etc/muster/muster.yaml on every machine, such as overlay=wireguard, or for the cluster if muster settings has the key; can be repeated")
+	f.StringArrayVar(&m.settings, "set", nil, "`KEY=VALUE` for /etc/muster/muster.yaml on every machine, such as max-pods=200, or for the cluster if muster settings has the key; can be repeated")
 	f.BoolVar(&m.config.Firewall.Allowed, "firewall", false, "run muster firewall on the machines without asking for confirmation")
 	f.StringSliceVar(&m.config.Firewall.From, "firewall-from", nil, "`CIDRS` or addresses of future machines to allow in the firewalls; implies --firewall")
 	f.StringSliceVar(&m.config.Firewall.TunnelFrom, "tunnel-from", nil, "`CIDRS` from which the firewalls accept nodes behind NAT, such as 0.0.0.0/0; implies --firewall")

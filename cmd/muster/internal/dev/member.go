@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/internal/linux/cgroup"
 	"github.com/musterhq/muster/internal/linux/safedir"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/lbpool"
 )
 
@@ -49,6 +50,7 @@ func (c *Cluster) specs(m *Member, p nsPaths) []spec {
 		server := at(serverProcess)
 		server.args = []string{"server", "--name", m.Name, "--data-dir", c.memberDir(m), "--advertise-address", m.IP.String(),
 			"--manifests-dir="} // The default directory belongs to the host's own cluster.
+		server.args = append(server.args, "--overlay", clusternetwork.OverlayVXLAN) // The nodes' packets never leave this machine.
 		if c.Pool {
 			server.args = append(server.args, "--"+lbpool.PoolFlag, c.subnet().pool())
 		}

@@ -12,7 +12,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/nodestate"
+	"github.com/musterhq/muster/internal/model/settings"
 )
 
 // maxClockOffset is how far certificates are backdated at least.
@@ -80,6 +82,11 @@ func (c clusterState) checkVersion(version string) error {
 type plan struct {
 	cluster  clusterState
 	machines []*machine
+	// hasOverlaySetting is true if the cluster tells its nodes the overlay. setOverlay is the value that --set stores, or empty.
+	hasOverlaySetting bool
+	setOverlay        string
+	// overlay is the overlay that the new nodes will use.
+	overlay string
 	// server is the first server.
 	server   peer
 	warnings []string
@@ -92,12 +99,11 @@ func (p *plan) decide() error {
 	if err := each(p.machines, p.identify); err != nil {
 		return err
 	}
-	overlay, err := p.chooseOverlay()
-	if err != nil {
+	if err := p.chooseOverlay(); err != nil {
 		return err
 	}
 	return each(p.machines, func(m *machine) error {
-		m.configure(overlay, p.server)
+		m.configure(p.overlayForFiles(), p.server)
 		if m.running && !m.restarts && len(m.Settings) > 0 {
 			p.warnings = append(p.warnings, m.Name+" is already running, so a changed setting applies only after you restart its service")
 		}
@@ -165,30 +171,36 @@ func (p *plan) isRemote(m *machine) bool {
 	return !m.subnet.Contains(p.server.address) && !onVPN
 }
 
-// chooseOverlay returns the overlay of all nodes, or "" for Muster's default.
-func (p *plan) chooseOverlay() (string, error) {
-	overlay := ""
+// chooseOverlay sets p.overlay.
+func (p *plan) chooseOverlay() error {
+	chosen := p.setOverlay
 	for _, m := range p.machines {
-		own := m.Settings[overlayKey]
-		overlay = cmp.Or(overlay, own)
-		if own != "" && (own != overlay || !slices.Contains([]string{"vxlan", wireGuard, "routes"}, own)) {
-			return "", fmt.Errorf("overlay %q: choose vxlan, wireguard or routes, and the same for all machines", own)
+		own := m.Settings[settings.Overlay]
+		chosen = cmp.Or(chosen, own)
+		if own != "" && (own != chosen || !slices.Contains(clusternetwork.Overlays(), own)) {
+			return fmt.Errorf("overlay %q: choose wireguard, vxlan or routes, and the same for all machines", own)
 		}
 	}
-	wantsWireGuard := slices.ContainsFunc(p.machines, func(m *machine) bool {
-		spansNetworks := isPublic(m.subnet.Addr()) || p.server.external.IsValid() || p.isRemote(m)
-		return spansNetworks && m.Settings["cni-conf-dir"] == ""
-	})
-	if p.cluster.hasNodes {
-		wantsWireGuard = p.cluster.wireGuard
-		if overlay != "" && (overlay == wireGuard) != wantsWireGuard {
-			return "", fmt.Errorf("the cluster's nodes do not use the overlay %s: omit the setting, or switch those nodes first", overlay)
-		}
+	inUse := clusternetwork.OverlayWireGuard
+	if p.cluster.hasNodes && !p.cluster.wireGuard {
+		inUse = "" // It is not encrypted.
 	}
-	if overlay == "" && wantsWireGuard {
-		return wireGuard, nil
+	p.overlay = cmp.Or(chosen, inUse)
+	if p.cluster.hasNodes && p.setOverlay == "" && p.isEncrypted() != p.cluster.wireGuard {
+		return fmt.Errorf("the cluster's nodes do not use the overlay %s: omit the setting, or run `muster settings set overlay=%[1]s` first", chosen)
 	}
-	return overlay, nil
+	return nil
+}
+
+func (p *plan) isEncrypted() bool { return p.overlay == clusternetwork.OverlayWireGuard }
+
+// overlayForFiles returns the overlay for the machines' configuration files, or "" if the cluster's setting suffices.
+func (p *plan) overlayForFiles() string {
+	isChosen := slices.ContainsFunc(p.machines, func(m *machine) bool { return m.Settings[settings.Overlay] != "" })
+	if p.hasOverlaySetting && !isChosen {
+		return ""
+	}
+	return p.overlay
 }
 
 // configure adds the plan to a machine's settings. A member gets only what the user has chosen.
@@ -199,7 +211,7 @@ func (m *machine) configure(overlay string, server peer) {
 		addressKey = "node-ip"
 	case Server:
 		overlay = ""
-		delete(m.Settings, overlayKey)
+		delete(m.Settings, settings.Overlay)
 	}
 	if m.Address.IsValid() {
 		m.setDefault(addressKey, m.Address.String())
@@ -208,8 +220,8 @@ func (m *machine) configure(overlay string, server peer) {
 		return
 	}
 	m.Settings["name"] = m.Name
-	if overlay != "" {
-		m.Settings[overlayKey] = overlay
+	if overlay != "" && m.Settings["cni-conf-dir"] == "" {
+		m.Settings[settings.Overlay] = overlay
 	}
 	if !m.detectsAddress(server) {
 		m.setDefault(addressKey, m.subnet.Addr().String())
@@ -236,7 +248,7 @@ func (p *plan) checkUnique(m *machine) error {
 		}
 	}
 	// Nodes behind different NATs may have the same private address.
-	mayShare := m.Role == Node && m.Settings[overlayKey] == wireGuard && p.isRemote(m)
+	mayShare := m.Role == Node && p.isEncrypted() && p.isRemote(m)
 	for _, other := range others {
 		if other.name == m.Name {
 			return fmt.Errorf("another machine is also named %s: choose a name with --name, or write %s,name=NAME. "+
@@ -256,14 +268,14 @@ func (p *plan) checkUnique(m *machine) error {
 }
 
 func (p *plan) checkNetwork(m *machine) error {
-	const remedy = "set `overlay: wireguard` on all nodes first; see docs/how-to/nodes-behind-nat.md"
+	const remedy = "run `muster settings set overlay=wireguard` first; see docs/how-to/nodes-behind-nat.md"
 	address := m.subnet.Addr()
 	crossesNAT := isPublic(address) != isPublic(p.server.address)
 	switch {
 	case m.Role != Node && crossesNAT && !m.Address.IsValid():
 		return fmt.Errorf("servers must reach each other directly, but only one of %s and %s is public: write %s,role=node, or confirm a routed address with --address",
 			address, p.server.address, m.Destination)
-	case m.Role == Server || m.Settings[overlayKey] == wireGuard || m.Settings["cni-conf-dir"] != "":
+	case m.Role == Server || p.isEncrypted() || m.Settings["cni-conf-dir"] != "":
 	case crossesNAT && !m.Address.IsValid():
 		return fmt.Errorf("NAT seems to separate %s from the server %s, which needs WireGuard: confirm a routed address with --address, or %s",
 			address, p.server.address, remedy)

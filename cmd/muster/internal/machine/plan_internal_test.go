@@ -40,6 +40,8 @@ func TestPlan(t *testing.T) {
 		cluster  clusterState
 		machines string
 		change   func(*machine)
+		// isOld is true for a release or a feature level without the setting overlay.
+		isOld bool
 		// want is part of the error, or of the last machine's settings and the warnings.
 		want string
 	}{
@@ -49,33 +51,37 @@ func TestPlan(t *testing.T) {
 		"chosen address": {machines: "a,address=10.0.0.1 10.0.0.1/24", want: "[advertise-address=10.0.0.1 name=a] []"},
 		"default route": {machines: "a 10.0.0.1/24 10.1.0.1/24", want: "[name=a] []",
 			change: func(m *machine) { m.defaultSource = netip.MustParseAddr("10.0.0.1") }},
-		"two in one subnet":           {machines: "a 10.0.0.1/24; b,role=node 10.0.0.2/24 10.0.0.3/24", want: "[name=b node-ip=10.0.0.2]"},
-		"list":                        {machines: "a,tls-san=[x,y],name=c 10.0.0.1/24", want: "name=c tls-san=[x,y]]"},
-		"Vagrant":                     {machines: "a 10.0.2.15/24 192.168.56.1/24", want: "[advertise-address=192.168.56.1 name=a]"},
-		"shared address":              {machines: "a 10.9.0.1/24 10.0.0.1/24; b,role=node 10.9.0.1/24 10.0.0.2/24", want: "[name=b] []"},
-		"VPN":                         {machines: "a 100.64.0.1/32; b 10.0.0.2/24 100.64.0.2/32", want: "[advertise-address=100.64.0.2 name=b] []"},
-		"public":                      {machines: "a 2001:db8::1/64 203.0.113.1/24", want: "[name=a overlay=wireguard]"},
-		"only a server":               {machines: "a,role=server,overlay=wireguard 10.0.0.1/24", want: "name=a] []"},
-		"same name":                   {machines: "a 10.0.0.1/24; a 10.0.0.2/24", want: "also named a"},
-		"same address":                {machines: "a 10.0.0.1/24; b 10.0.0.1/24", want: "also has the address"},
-		"invalid name":                {machines: "a_b 10.0.0.1/24", want: "not a valid name"},
-		"foreign address":             {machines: "a,address=203.0.113.1 10.0.0.1/24", want: "a,external-ip=203.0.113.1"},
-		"server behind NAT":           {machines: "a 203.0.113.1/24; b 192.168.1.2/24", want: "b,role=node"},
-		"name in use":                 {cluster: plain, machines: "first 203.0.113.2/24", want: "also named first"},
-		"address of a failed machine": {cluster: failed, machines: "new 203.0.113.2/24", want: "muster machine remove old"},
-		"unencrypted":                 {cluster: plain, machines: "b 203.0.113.2/24", want: "crosses a public network"},
-		"NAT with VXLAN":              {cluster: plain, machines: "b,role=node 192.168.1.2/24", want: "needs WireGuard"},
-		"other overlay":               {cluster: plain, machines: "b,overlay=wireguard 203.0.113.2/24", want: "do not use the overlay"},
-		"two NATs":                    {cluster: encrypted, machines: "b,role=node 192.168.1.2/24; c,role=node 192.168.1.2/24", want: "[name=c overlay=wireguard] []"},
-		"clock":                       {machines: "a 10.0.0.1/24", change: func(m *machine) { m.clockOffset = -time.Hour }, want: "clock differs"},
-		"cloud": {machines: "a 10.0.0.1/24", want: "external-ip=203.0.113.1 name=a overlay=wireguard]",
+		"two in one subnet":                  {machines: "a 10.0.0.1/24; b,role=node 10.0.0.2/24 10.0.0.3/24", want: "[name=b node-ip=10.0.0.2]"},
+		"list":                               {machines: "a,tls-san=[x,y],name=c 10.0.0.1/24", want: "name=c tls-san=[x,y]]"},
+		"Vagrant":                            {machines: "a 10.0.2.15/24 192.168.56.1/24", want: "[advertise-address=192.168.56.1 name=a]"},
+		"shared address":                     {machines: "a 10.9.0.1/24 10.0.0.1/24; b,role=node 10.9.0.1/24 10.0.0.2/24", want: "[name=b] []"},
+		"VPN":                                {machines: "a 100.64.0.1/32; b 10.0.0.2/24 100.64.0.2/32", want: "[advertise-address=100.64.0.2 name=b] []"},
+		"public":                             {machines: "a 2001:db8::1/64 203.0.113.1/24", want: "[name=a] []"},
+		"release without the setting":        {machines: "a 10.0.0.1/24", isOld: true, want: "[name=a overlay=wireguard]"},
+		"unconfirmed upgrade":                {cluster: encrypted, machines: "b 203.0.113.2/24", isOld: true, want: "[name=b overlay=wireguard]"},
+		"chosen overlay":                     {machines: "a,overlay=vxlan 10.0.0.1/24; b 10.0.0.2/24", want: "[name=b overlay=vxlan]"},
+		"plain node in an encrypted cluster": {cluster: encrypted, machines: "b,overlay=vxlan 203.0.113.2/24", want: "muster settings set overlay=vxlan"},
+		"only a server":                      {machines: "a,role=server,overlay=wireguard 10.0.0.1/24", want: "name=a] []"},
+		"same name":                          {machines: "a 10.0.0.1/24; a 10.0.0.2/24", want: "also named a"},
+		"same address":                       {machines: "a 10.0.0.1/24; b 10.0.0.1/24", want: "also has the address"},
+		"invalid name":                       {machines: "a_b 10.0.0.1/24", want: "not a valid name"},
+		"foreign address":                    {machines: "a,address=203.0.113.1 10.0.0.1/24", want: "a,external-ip=203.0.113.1"},
+		"server behind NAT":                  {machines: "a 203.0.113.1/24; b 192.168.1.2/24", want: "b,role=node"},
+		"name in use":                        {cluster: plain, machines: "first 203.0.113.2/24", want: "also named first"},
+		"address of a failed machine":        {cluster: failed, machines: "new 203.0.113.2/24", want: "muster machine remove old"},
+		"unencrypted":                        {cluster: plain, machines: "b 203.0.113.2/24", want: "crosses a public network"},
+		"NAT with VXLAN":                     {cluster: plain, machines: "b,role=node 192.168.1.2/24", want: "needs WireGuard"},
+		"other overlay":                      {cluster: plain, machines: "b,overlay=wireguard 203.0.113.2/24", want: "do not use the overlay"},
+		"two NATs":                           {cluster: encrypted, machines: "b,role=node 192.168.1.2/24; c,role=node 192.168.1.2/24", want: "[name=c] []"},
+		"clock":                              {machines: "a 10.0.0.1/24", change: func(m *machine) { m.clockOffset = -time.Hour }, want: "clock differs"},
+		"cloud": {machines: "a 10.0.0.1/24", want: "external-ip=203.0.113.1 name=a]",
 			change: func(m *machine) { m.translated = netip.MustParseAddr("203.0.113.1") }},
 		"member": {cluster: plain, machines: "a 203.0.113.1/24", want: "[] []",
 			change: func(m *machine) { m.member = &join.Membership{Name: "first", ClusterID: "own"} }},
 		"other cluster": {cluster: plain, machines: "a 203.0.113.2/24", want: "another cluster. After a restore, keep its data",
 			change: func(m *machine) { m.member = &join.Membership{Name: "a", ClusterID: "other"} }},
 	} {
-		p := plan{cluster: test.cluster, machines: inspected(t, test.machines)}
+		p := plan{cluster: test.cluster, machines: inspected(t, test.machines), hasOverlaySetting: !test.isOld}
 		last := p.machines[len(p.machines)-1]
 		if test.change != nil {
 			test.change(last)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/version"
 )
 
@@ -125,6 +127,7 @@ func (r *run) decide(ctx context.Context) error {
 		return err
 	}
 	p := plan{cluster: r.cluster.withoutPredecessors(r.machines), machines: r.machines}
+	p.hasOverlaySetting, p.setOverlay = r.settingsLevel() >= level.NetworkSettings, r.shared[settings.Overlay]
 	if err := p.decide(); err != nil {
 		return err
 	}

@@ -65,34 +65,37 @@ func flagValue(text string) string {
 
 // takeSharedSettings moves the cluster settings of --set from the machines to the run.
 func (r *run) takeSharedSettings() (err error) {
-	if !r.repairs || !r.storesSettings() {
+	if !r.repairs || r.settingsLevel() < level.Operations {
 		return nil
 	}
 	r.shared, err = sharedSettings(r.Set)
+	r.shared = r.shared.At(r.settingsLevel())
 	for _, m := range r.machines {
 		maps.DeleteFunc(m.Settings, func(key, value string) bool {
 			_, isShared := r.shared[key]
-			// The first server creates the default StorageClass before the cluster can store a setting.
-			neededAtStart := r.client == nil && key == "disable" && strings.Contains(value, settings.LocalStorage)
+			// The first machine creates the default StorageClass and its pod network before the cluster can store a setting.
+			skipsStorage := key == "disable" && strings.Contains(value, settings.LocalStorage)
+			neededAtStart := r.client == nil && (skipsStorage || key == settings.Overlay)
 			return isShared && !neededAtStart && slices.Contains(r.Set, key+"="+value)
 		})
 	}
 	return err
 }
 
-// storesSettings reports whether the cluster has settings. A new cluster has the feature level of its version, which
-// this binary knows only for its own version.
-func (r *run) storesSettings() bool {
-	switch {
-	case r.client != nil:
-		return r.cluster.level >= level.Operations
-	case r.first.member != nil:
-		return false
-	case r.Build:
-		return r.checkoutVersion == version.Version
+// settingsLevel returns the cluster's feature level, or 0 if that is unknown. A new cluster has the feature level of its
+// version, which this binary knows only for its own version.
+func (r *run) settingsLevel() uint32 {
+	if r.client != nil {
+		return r.cluster.level
 	}
-	_, packaged, _ := r.release.find(r.first.facts) // loadPackages reports a missing package.
-	return packaged == version.Version
+	installed := r.checkoutVersion
+	if !r.Build {
+		_, installed, _ = r.release.find(r.first.facts) // loadPackages reports a missing package.
+	}
+	if r.first.member != nil || installed != version.Version {
+		return 0
+	}
+	return level.Max
 }
 
 func (r *run) storeSharedSettings(ctx context.Context) error {

@@ -26,9 +26,7 @@ func (r Role) service() string {
 }
 
 const (
-	overlayKey    = "overlay"
 	externalIPKey = "external-ip"
-	wireGuard     = "wireguard"
 )
 
 // Target is what the user has chosen for one machine. Only Destination is required.

@@ -408,7 +408,9 @@ type JoinResponse struct {
 	Networking *Networking `protobuf:"bytes,10,opt,name=networking,proto3" json:"networking,omitempty"`
 	// restored_from lists the IDs of the clusters from whose backups this cluster was restored. Their
 	// nodes can join with their existing data.
-	RestoredFrom  []string `protobuf:"bytes,11,rep,name=restored_from,json=restoredFrom,proto3" json:"restored_from,omitempty"`
+	RestoredFrom []string `protobuf:"bytes,11,rep,name=restored_from,json=restoredFrom,proto3" json:"restored_from,omitempty"`
+	// traffic says how the node must carry and protect pod traffic.
+	Traffic       *PodTraffic `protobuf:"bytes,12,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -520,6 +522,86 @@ func (x *JoinResponse) GetRestoredFrom() []string {
 	return nil
 }
 
+func (x *JoinResponse) GetTraffic() *PodTraffic {
+	if x != nil {
+		return x.Traffic
+	}
+	return nil
+}
+
+// PodTraffic says how nodes carry pod traffic, and which other machines may take part in it.
+type PodTraffic struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// overlay is vxlan, wireguard or routes. It is empty below feature level 7.
+	Overlay string `protobuf:"bytes,1,opt,name=overlay,proto3" json:"overlay,omitempty"`
+	// overrides is true if an administrator has set the overlay, so that it wins over a node's own flag.
+	Overrides bool `protobuf:"varint,2,opt,name=overrides,proto3" json:"overrides,omitempty"`
+	// encrypted is true once all nodes use WireGuard. From then on, nodes accept no unencrypted peer.
+	Encrypted bool `protobuf:"varint,3,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	// trusted_networks are the CIDRs whose hosts may connect to pod IPs and cluster IPs.
+	TrustedNetworks []string `protobuf:"bytes,4,rep,name=trusted_networks,json=trustedNetworks,proto3" json:"trusted_networks,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *PodTraffic) Reset() {
+	*x = PodTraffic{}
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PodTraffic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PodTraffic) ProtoMessage() {}
+
+func (x *PodTraffic) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PodTraffic.ProtoReflect.Descriptor instead.
+func (*PodTraffic) Descriptor() ([]byte, []int) {
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *PodTraffic) GetOverlay() string {
+	if x != nil {
+		return x.Overlay
+	}
+	return ""
+}
+
+func (x *PodTraffic) GetOverrides() bool {
+	if x != nil {
+		return x.Overrides
+	}
+	return false
+}
+
+func (x *PodTraffic) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
+}
+
+func (x *PodTraffic) GetTrustedNetworks() []string {
+	if x != nil {
+		return x.TrustedNetworks
+	}
+	return nil
+}
+
 // Networking is the network configuration chosen when the cluster was created.
 type Networking struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -540,7 +622,7 @@ type Networking struct {
 
 func (x *Networking) Reset() {
 	*x = Networking{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[3]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -552,7 +634,7 @@ func (x *Networking) String() string {
 func (*Networking) ProtoMessage() {}
 
 func (x *Networking) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[3]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -565,7 +647,7 @@ func (x *Networking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Networking.ProtoReflect.Descriptor instead.
 func (*Networking) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Networking) GetPodCidr() string {
@@ -618,7 +700,7 @@ type AddressRanges struct {
 
 func (x *AddressRanges) Reset() {
 	*x = AddressRanges{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[4]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +712,7 @@ func (x *AddressRanges) String() string {
 func (*AddressRanges) ProtoMessage() {}
 
 func (x *AddressRanges) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[4]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +725,7 @@ func (x *AddressRanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRanges.ProtoReflect.Descriptor instead.
 func (*AddressRanges) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AddressRanges) GetPodCidr() string {
@@ -678,7 +760,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -690,7 +772,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -703,7 +785,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RenewRequest) GetCsrDer() []byte {
@@ -724,7 +806,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +818,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +831,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RenewResponse) GetCertificatePem() []byte {
@@ -775,7 +857,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[7]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +869,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[7]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +882,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CreateTokenRequest) GetRoles() []CertificateRole {
@@ -837,7 +919,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +931,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +944,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -894,7 +976,7 @@ type CreateUserTokenRequest struct {
 
 func (x *CreateUserTokenRequest) Reset() {
 	*x = CreateUserTokenRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[9]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -906,7 +988,7 @@ func (x *CreateUserTokenRequest) String() string {
 func (*CreateUserTokenRequest) ProtoMessage() {}
 
 func (x *CreateUserTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[9]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -919,7 +1001,7 @@ func (x *CreateUserTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUserTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateUserTokenRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CreateUserTokenRequest) GetUser() string {
@@ -956,7 +1038,7 @@ type CreateUserTokenResponse struct {
 
 func (x *CreateUserTokenResponse) Reset() {
 	*x = CreateUserTokenResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[10]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +1050,7 @@ func (x *CreateUserTokenResponse) String() string {
 func (*CreateUserTokenResponse) ProtoMessage() {}
 
 func (x *CreateUserTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[10]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +1063,7 @@ func (x *CreateUserTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUserTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateUserTokenResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CreateUserTokenResponse) GetToken() string {
@@ -1014,7 +1096,7 @@ type AddServerRequest struct {
 
 func (x *AddServerRequest) Reset() {
 	*x = AddServerRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[11]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1026,7 +1108,7 @@ func (x *AddServerRequest) String() string {
 func (*AddServerRequest) ProtoMessage() {}
 
 func (x *AddServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[11]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1039,7 +1121,7 @@ func (x *AddServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddServerRequest.ProtoReflect.Descriptor instead.
 func (*AddServerRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AddServerRequest) GetId() string {
@@ -1072,7 +1154,7 @@ type AddServerResponse struct {
 
 func (x *AddServerResponse) Reset() {
 	*x = AddServerResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[12]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1084,7 +1166,7 @@ func (x *AddServerResponse) String() string {
 func (*AddServerResponse) ProtoMessage() {}
 
 func (x *AddServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[12]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1097,7 +1179,7 @@ func (x *AddServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddServerResponse.ProtoReflect.Descriptor instead.
 func (*AddServerResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 // PromoteServerRequest names the server.
@@ -1111,7 +1193,7 @@ type PromoteServerRequest struct {
 
 func (x *PromoteServerRequest) Reset() {
 	*x = PromoteServerRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[13]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1123,7 +1205,7 @@ func (x *PromoteServerRequest) String() string {
 func (*PromoteServerRequest) ProtoMessage() {}
 
 func (x *PromoteServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[13]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1136,7 +1218,7 @@ func (x *PromoteServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteServerRequest.ProtoReflect.Descriptor instead.
 func (*PromoteServerRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PromoteServerRequest) GetId() string {
@@ -1155,7 +1237,7 @@ type PromoteServerResponse struct {
 
 func (x *PromoteServerResponse) Reset() {
 	*x = PromoteServerResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1249,7 @@ func (x *PromoteServerResponse) String() string {
 func (*PromoteServerResponse) ProtoMessage() {}
 
 func (x *PromoteServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1262,7 @@ func (x *PromoteServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteServerResponse.ProtoReflect.Descriptor instead.
 func (*PromoteServerResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 // RemoveServerRequest names the server.
@@ -1194,7 +1276,7 @@ type RemoveServerRequest struct {
 
 func (x *RemoveServerRequest) Reset() {
 	*x = RemoveServerRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1206,7 +1288,7 @@ func (x *RemoveServerRequest) String() string {
 func (*RemoveServerRequest) ProtoMessage() {}
 
 func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1219,7 +1301,7 @@ func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServerRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RemoveServerRequest) GetId() string {
@@ -1238,7 +1320,7 @@ type RemoveServerResponse struct {
 
 func (x *RemoveServerResponse) Reset() {
 	*x = RemoveServerResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1250,7 +1332,7 @@ func (x *RemoveServerResponse) String() string {
 func (*RemoveServerResponse) ProtoMessage() {}
 
 func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1263,7 +1345,7 @@ func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServerResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 // TransferLeadershipRequest names the next leader.
@@ -1277,7 +1359,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[17]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1371,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[17]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1384,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TransferLeadershipRequest) GetId() string {
@@ -1323,7 +1405,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[18]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1335,7 +1417,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[18]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1348,7 +1430,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TransferLeadershipResponse) GetId() string {
@@ -1369,7 +1451,7 @@ type RaiseFeatureLevelRequest struct {
 
 func (x *RaiseFeatureLevelRequest) Reset() {
 	*x = RaiseFeatureLevelRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[19]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1381,7 +1463,7 @@ func (x *RaiseFeatureLevelRequest) String() string {
 func (*RaiseFeatureLevelRequest) ProtoMessage() {}
 
 func (x *RaiseFeatureLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[19]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1394,7 +1476,7 @@ func (x *RaiseFeatureLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseFeatureLevelRequest.ProtoReflect.Descriptor instead.
 func (*RaiseFeatureLevelRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RaiseFeatureLevelRequest) GetLevel() uint32 {
@@ -1415,7 +1497,7 @@ type RaiseFeatureLevelResponse struct {
 
 func (x *RaiseFeatureLevelResponse) Reset() {
 	*x = RaiseFeatureLevelResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1427,7 +1509,7 @@ func (x *RaiseFeatureLevelResponse) String() string {
 func (*RaiseFeatureLevelResponse) ProtoMessage() {}
 
 func (x *RaiseFeatureLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,7 +1522,7 @@ func (x *RaiseFeatureLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseFeatureLevelResponse.ProtoReflect.Descriptor instead.
 func (*RaiseFeatureLevelResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RaiseFeatureLevelResponse) GetLevel() uint32 {
@@ -1462,7 +1544,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1474,7 +1556,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1487,7 +1569,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListMembersRequest) GetWithState() bool {
@@ -1523,14 +1605,16 @@ type ListMembersResponse struct {
 	TrustedCaPins []string `protobuf:"bytes,9,rep,name=trusted_ca_pins,json=trustedCaPins,proto3" json:"trusted_ca_pins,omitempty"`
 	// signing_ca_pin is the pin of the CA that signs new client certificates. A client whose
 	// certificate is from another CA calls RotationService.Exchange.
-	SigningCaPin  string `protobuf:"bytes,10,opt,name=signing_ca_pin,json=signingCaPin,proto3" json:"signing_ca_pin,omitempty"`
+	SigningCaPin string `protobuf:"bytes,10,opt,name=signing_ca_pin,json=signingCaPin,proto3" json:"signing_ca_pin,omitempty"`
+	// traffic says how nodes must carry and protect pod traffic. Older servers leave it unset.
+	Traffic       *PodTraffic `protobuf:"bytes,11,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1626,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1639,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -1628,6 +1712,13 @@ func (x *ListMembersResponse) GetSigningCaPin() string {
 	return ""
 }
 
+func (x *ListMembersResponse) GetTraffic() *PodTraffic {
+	if x != nil {
+		return x.Traffic
+	}
+	return nil
+}
+
 // Member is a Raft member.
 type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1669,7 +1760,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1772,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1785,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Member) GetId() string {
@@ -1804,7 +1895,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1816,7 +1907,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +1920,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 // SaveSnapshotResponse holds the next chunk of the file.
@@ -1843,7 +1934,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1855,7 +1946,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1868,7 +1959,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SaveSnapshotResponse) GetContent() []byte {
@@ -1891,7 +1982,7 @@ type InspectServiceRequest struct {
 
 func (x *InspectServiceRequest) Reset() {
 	*x = InspectServiceRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +1994,7 @@ func (x *InspectServiceRequest) String() string {
 func (*InspectServiceRequest) ProtoMessage() {}
 
 func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +2007,7 @@ func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceRequest.ProtoReflect.Descriptor instead.
 func (*InspectServiceRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *InspectServiceRequest) GetNode() string {
@@ -1944,7 +2035,7 @@ type InspectServiceResponse struct {
 
 func (x *InspectServiceResponse) Reset() {
 	*x = InspectServiceResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +2047,7 @@ func (x *InspectServiceResponse) String() string {
 func (*InspectServiceResponse) ProtoMessage() {}
 
 func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +2060,7 @@ func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceResponse.ProtoReflect.Descriptor instead.
 func (*InspectServiceResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InspectServiceResponse) GetService() *v1.InspectServiceResponse {
@@ -1988,7 +2079,7 @@ type WatchLivenessRequest struct {
 
 func (x *WatchLivenessRequest) Reset() {
 	*x = WatchLivenessRequest{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2000,7 +2091,7 @@ func (x *WatchLivenessRequest) String() string {
 func (*WatchLivenessRequest) ProtoMessage() {}
 
 func (x *WatchLivenessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2013,7 +2104,7 @@ func (x *WatchLivenessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLivenessRequest.ProtoReflect.Descriptor instead.
 func (*WatchLivenessRequest) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 // WatchLivenessResponse holds liveness hints.
@@ -2027,7 +2118,7 @@ type WatchLivenessResponse struct {
 
 func (x *WatchLivenessResponse) Reset() {
 	*x = WatchLivenessResponse{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2130,7 @@ func (x *WatchLivenessResponse) String() string {
 func (*WatchLivenessResponse) ProtoMessage() {}
 
 func (x *WatchLivenessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2143,7 @@ func (x *WatchLivenessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLivenessResponse.ProtoReflect.Descriptor instead.
 func (*WatchLivenessResponse) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *WatchLivenessResponse) GetNodes() []*NodeLiveness {
@@ -2077,7 +2168,7 @@ type NodeLiveness struct {
 
 func (x *NodeLiveness) Reset() {
 	*x = NodeLiveness{}
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2089,7 +2180,7 @@ func (x *NodeLiveness) String() string {
 func (*NodeLiveness) ProtoMessage() {}
 
 func (x *NodeLiveness) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_muster_cluster_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2102,7 +2193,7 @@ func (x *NodeLiveness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLiveness.ProtoReflect.Descriptor instead.
 func (*NodeLiveness) Descriptor() ([]byte, []int) {
-	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_muster_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *NodeLiveness) GetNode() string {
@@ -2142,7 +2233,7 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bKeyProof\x12$\n" +
 	"\x0epublic_key_der\x18\x01 \x01(\fR\fpublicKeyDer\x12\x1c\n" +
 	"\tsignature\x18\x02 \x01(\fR\tsignature\x12'\n" +
-	"\x0fcertificate_der\x18\x03 \x01(\fR\x0ecertificateDer\"\xab\x03\n" +
+	"\x0fcertificate_der\x18\x03 \x01(\fR\x0ecertificateDer\"\xe4\x03\n" +
 	"\fJoinResponse\x12'\n" +
 	"\x0fcertificate_pem\x18\x01 \x01(\fR\x0ecertificatePem\x12\x15\n" +
 	"\x06ca_pem\x18\x02 \x01(\fR\x05caPem\x12\x1d\n" +
@@ -2160,7 +2251,14 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"networking\x18\n" +
 	" \x01(\v2\x1d.muster.cluster.v1.NetworkingR\n" +
 	"networking\x12#\n" +
-	"\rrestored_from\x18\v \x03(\tR\frestoredFrom\"\xda\x01\n" +
+	"\rrestored_from\x18\v \x03(\tR\frestoredFrom\x127\n" +
+	"\atraffic\x18\f \x01(\v2\x1d.muster.cluster.v1.PodTrafficR\atraffic\"\x8d\x01\n" +
+	"\n" +
+	"PodTraffic\x12\x18\n" +
+	"\aoverlay\x18\x01 \x01(\tR\aoverlay\x12\x1c\n" +
+	"\toverrides\x18\x02 \x01(\bR\toverrides\x12\x1c\n" +
+	"\tencrypted\x18\x03 \x01(\bR\tencrypted\x12)\n" +
+	"\x10trusted_networks\x18\x04 \x03(\tR\x0ftrustedNetworks\"\xda\x01\n" +
 	"\n" +
 	"Networking\x12\x19\n" +
 	"\bpod_cidr\x18\x01 \x01(\tR\apodCidr\x12-\n" +
@@ -2213,7 +2311,7 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05level\x18\x01 \x01(\rR\x05level\"3\n" +
 	"\x12ListMembersRequest\x12\x1d\n" +
 	"\n" +
-	"with_state\x18\x01 \x01(\bR\twithState\"\x98\x03\n" +
+	"with_state\x18\x01 \x01(\bR\twithState\"\xd1\x03\n" +
 	"\x13ListMembersResponse\x123\n" +
 	"\amembers\x18\x01 \x03(\v2\x19.muster.cluster.v1.MemberR\amembers\x12\x1d\n" +
 	"\n" +
@@ -2229,7 +2327,8 @@ const file_muster_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x12no_seccomp_default\x18\b \x01(\bR\x10noSeccompDefault\x12&\n" +
 	"\x0ftrusted_ca_pins\x18\t \x03(\tR\rtrustedCaPins\x12$\n" +
 	"\x0esigning_ca_pin\x18\n" +
-	" \x01(\tR\fsigningCaPin\"\xe9\x03\n" +
+	" \x01(\tR\fsigningCaPin\x127\n" +
+	"\atraffic\x18\v \x01(\v2\x1d.muster.cluster.v1.PodTrafficR\atraffic\"\xe9\x03\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fraft_address\x18\x02 \x01(\tR\vraftAddress\x12\x16\n" +
@@ -2313,7 +2412,7 @@ func file_muster_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_muster_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_muster_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_muster_cluster_v1_cluster_proto_goTypes = []any{
 	(CertificateRole)(0),               // 0: muster.cluster.v1.CertificateRole
 	(MemberState)(0),                   // 1: muster.cluster.v1.MemberState
@@ -2321,86 +2420,89 @@ var file_muster_cluster_v1_cluster_proto_goTypes = []any{
 	(*JoinRequest)(nil),                // 3: muster.cluster.v1.JoinRequest
 	(*KeyProof)(nil),                   // 4: muster.cluster.v1.KeyProof
 	(*JoinResponse)(nil),               // 5: muster.cluster.v1.JoinResponse
-	(*Networking)(nil),                 // 6: muster.cluster.v1.Networking
-	(*AddressRanges)(nil),              // 7: muster.cluster.v1.AddressRanges
-	(*RenewRequest)(nil),               // 8: muster.cluster.v1.RenewRequest
-	(*RenewResponse)(nil),              // 9: muster.cluster.v1.RenewResponse
-	(*CreateTokenRequest)(nil),         // 10: muster.cluster.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),        // 11: muster.cluster.v1.CreateTokenResponse
-	(*CreateUserTokenRequest)(nil),     // 12: muster.cluster.v1.CreateUserTokenRequest
-	(*CreateUserTokenResponse)(nil),    // 13: muster.cluster.v1.CreateUserTokenResponse
-	(*AddServerRequest)(nil),           // 14: muster.cluster.v1.AddServerRequest
-	(*AddServerResponse)(nil),          // 15: muster.cluster.v1.AddServerResponse
-	(*PromoteServerRequest)(nil),       // 16: muster.cluster.v1.PromoteServerRequest
-	(*PromoteServerResponse)(nil),      // 17: muster.cluster.v1.PromoteServerResponse
-	(*RemoveServerRequest)(nil),        // 18: muster.cluster.v1.RemoveServerRequest
-	(*RemoveServerResponse)(nil),       // 19: muster.cluster.v1.RemoveServerResponse
-	(*TransferLeadershipRequest)(nil),  // 20: muster.cluster.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 21: muster.cluster.v1.TransferLeadershipResponse
-	(*RaiseFeatureLevelRequest)(nil),   // 22: muster.cluster.v1.RaiseFeatureLevelRequest
-	(*RaiseFeatureLevelResponse)(nil),  // 23: muster.cluster.v1.RaiseFeatureLevelResponse
-	(*ListMembersRequest)(nil),         // 24: muster.cluster.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),        // 25: muster.cluster.v1.ListMembersResponse
-	(*Member)(nil),                     // 26: muster.cluster.v1.Member
-	(*SaveSnapshotRequest)(nil),        // 27: muster.cluster.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),       // 28: muster.cluster.v1.SaveSnapshotResponse
-	(*InspectServiceRequest)(nil),      // 29: muster.cluster.v1.InspectServiceRequest
-	(*InspectServiceResponse)(nil),     // 30: muster.cluster.v1.InspectServiceResponse
-	(*WatchLivenessRequest)(nil),       // 31: muster.cluster.v1.WatchLivenessRequest
-	(*WatchLivenessResponse)(nil),      // 32: muster.cluster.v1.WatchLivenessResponse
-	(*NodeLiveness)(nil),               // 33: muster.cluster.v1.NodeLiveness
-	(*timestamppb.Timestamp)(nil),      // 34: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 35: google.protobuf.Duration
-	(*v1.InspectServiceRequest)(nil),   // 36: muster.agent.v1.InspectServiceRequest
-	(*v1.InspectServiceResponse)(nil),  // 37: muster.agent.v1.InspectServiceResponse
+	(*PodTraffic)(nil),                 // 6: muster.cluster.v1.PodTraffic
+	(*Networking)(nil),                 // 7: muster.cluster.v1.Networking
+	(*AddressRanges)(nil),              // 8: muster.cluster.v1.AddressRanges
+	(*RenewRequest)(nil),               // 9: muster.cluster.v1.RenewRequest
+	(*RenewResponse)(nil),              // 10: muster.cluster.v1.RenewResponse
+	(*CreateTokenRequest)(nil),         // 11: muster.cluster.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),        // 12: muster.cluster.v1.CreateTokenResponse
+	(*CreateUserTokenRequest)(nil),     // 13: muster.cluster.v1.CreateUserTokenRequest
+	(*CreateUserTokenResponse)(nil),    // 14: muster.cluster.v1.CreateUserTokenResponse
+	(*AddServerRequest)(nil),           // 15: muster.cluster.v1.AddServerRequest
+	(*AddServerResponse)(nil),          // 16: muster.cluster.v1.AddServerResponse
+	(*PromoteServerRequest)(nil),       // 17: muster.cluster.v1.PromoteServerRequest
+	(*PromoteServerResponse)(nil),      // 18: muster.cluster.v1.PromoteServerResponse
+	(*RemoveServerRequest)(nil),        // 19: muster.cluster.v1.RemoveServerRequest
+	(*RemoveServerResponse)(nil),       // 20: muster.cluster.v1.RemoveServerResponse
+	(*TransferLeadershipRequest)(nil),  // 21: muster.cluster.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 22: muster.cluster.v1.TransferLeadershipResponse
+	(*RaiseFeatureLevelRequest)(nil),   // 23: muster.cluster.v1.RaiseFeatureLevelRequest
+	(*RaiseFeatureLevelResponse)(nil),  // 24: muster.cluster.v1.RaiseFeatureLevelResponse
+	(*ListMembersRequest)(nil),         // 25: muster.cluster.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),        // 26: muster.cluster.v1.ListMembersResponse
+	(*Member)(nil),                     // 27: muster.cluster.v1.Member
+	(*SaveSnapshotRequest)(nil),        // 28: muster.cluster.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),       // 29: muster.cluster.v1.SaveSnapshotResponse
+	(*InspectServiceRequest)(nil),      // 30: muster.cluster.v1.InspectServiceRequest
+	(*InspectServiceResponse)(nil),     // 31: muster.cluster.v1.InspectServiceResponse
+	(*WatchLivenessRequest)(nil),       // 32: muster.cluster.v1.WatchLivenessRequest
+	(*WatchLivenessResponse)(nil),      // 33: muster.cluster.v1.WatchLivenessResponse
+	(*NodeLiveness)(nil),               // 34: muster.cluster.v1.NodeLiveness
+	(*timestamppb.Timestamp)(nil),      // 35: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 36: google.protobuf.Duration
+	(*v1.InspectServiceRequest)(nil),   // 37: muster.agent.v1.InspectServiceRequest
+	(*v1.InspectServiceResponse)(nil),  // 38: muster.agent.v1.InspectServiceResponse
 }
 var file_muster_cluster_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: muster.cluster.v1.JoinRequest.role:type_name -> muster.cluster.v1.CertificateRole
 	4,  // 1: muster.cluster.v1.JoinRequest.proof:type_name -> muster.cluster.v1.KeyProof
-	6,  // 2: muster.cluster.v1.JoinResponse.networking:type_name -> muster.cluster.v1.Networking
-	7,  // 3: muster.cluster.v1.Networking.second:type_name -> muster.cluster.v1.AddressRanges
-	0,  // 4: muster.cluster.v1.CreateTokenRequest.roles:type_name -> muster.cluster.v1.CertificateRole
-	34, // 5: muster.cluster.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
-	34, // 6: muster.cluster.v1.CreateUserTokenResponse.expires:type_name -> google.protobuf.Timestamp
-	26, // 7: muster.cluster.v1.ListMembersResponse.members:type_name -> muster.cluster.v1.Member
-	6,  // 8: muster.cluster.v1.ListMembersResponse.networking:type_name -> muster.cluster.v1.Networking
-	1,  // 9: muster.cluster.v1.Member.state:type_name -> muster.cluster.v1.MemberState
-	35, // 10: muster.cluster.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	36, // 11: muster.cluster.v1.InspectServiceRequest.service:type_name -> muster.agent.v1.InspectServiceRequest
-	37, // 12: muster.cluster.v1.InspectServiceResponse.service:type_name -> muster.agent.v1.InspectServiceResponse
-	33, // 13: muster.cluster.v1.WatchLivenessResponse.nodes:type_name -> muster.cluster.v1.NodeLiveness
-	2,  // 14: muster.cluster.v1.NodeLiveness.state:type_name -> muster.cluster.v1.LivenessState
-	3,  // 15: muster.cluster.v1.ClusterService.Join:input_type -> muster.cluster.v1.JoinRequest
-	8,  // 16: muster.cluster.v1.ClusterService.Renew:input_type -> muster.cluster.v1.RenewRequest
-	10, // 17: muster.cluster.v1.ClusterService.CreateToken:input_type -> muster.cluster.v1.CreateTokenRequest
-	12, // 18: muster.cluster.v1.ClusterService.CreateUserToken:input_type -> muster.cluster.v1.CreateUserTokenRequest
-	14, // 19: muster.cluster.v1.ClusterService.AddServer:input_type -> muster.cluster.v1.AddServerRequest
-	16, // 20: muster.cluster.v1.ClusterService.PromoteServer:input_type -> muster.cluster.v1.PromoteServerRequest
-	18, // 21: muster.cluster.v1.ClusterService.RemoveServer:input_type -> muster.cluster.v1.RemoveServerRequest
-	20, // 22: muster.cluster.v1.ClusterService.TransferLeadership:input_type -> muster.cluster.v1.TransferLeadershipRequest
-	22, // 23: muster.cluster.v1.ClusterService.RaiseFeatureLevel:input_type -> muster.cluster.v1.RaiseFeatureLevelRequest
-	24, // 24: muster.cluster.v1.ClusterService.ListMembers:input_type -> muster.cluster.v1.ListMembersRequest
-	27, // 25: muster.cluster.v1.ClusterService.SaveSnapshot:input_type -> muster.cluster.v1.SaveSnapshotRequest
-	29, // 26: muster.cluster.v1.ClusterService.InspectService:input_type -> muster.cluster.v1.InspectServiceRequest
-	31, // 27: muster.cluster.v1.ClusterService.WatchLiveness:input_type -> muster.cluster.v1.WatchLivenessRequest
-	5,  // 28: muster.cluster.v1.ClusterService.Join:output_type -> muster.cluster.v1.JoinResponse
-	9,  // 29: muster.cluster.v1.ClusterService.Renew:output_type -> muster.cluster.v1.RenewResponse
-	11, // 30: muster.cluster.v1.ClusterService.CreateToken:output_type -> muster.cluster.v1.CreateTokenResponse
-	13, // 31: muster.cluster.v1.ClusterService.CreateUserToken:output_type -> muster.cluster.v1.CreateUserTokenResponse
-	15, // 32: muster.cluster.v1.ClusterService.AddServer:output_type -> muster.cluster.v1.AddServerResponse
-	17, // 33: muster.cluster.v1.ClusterService.PromoteServer:output_type -> muster.cluster.v1.PromoteServerResponse
-	19, // 34: muster.cluster.v1.ClusterService.RemoveServer:output_type -> muster.cluster.v1.RemoveServerResponse
-	21, // 35: muster.cluster.v1.ClusterService.TransferLeadership:output_type -> muster.cluster.v1.TransferLeadershipResponse
-	23, // 36: muster.cluster.v1.ClusterService.RaiseFeatureLevel:output_type -> muster.cluster.v1.RaiseFeatureLevelResponse
-	25, // 37: muster.cluster.v1.ClusterService.ListMembers:output_type -> muster.cluster.v1.ListMembersResponse
-	28, // 38: muster.cluster.v1.ClusterService.SaveSnapshot:output_type -> muster.cluster.v1.SaveSnapshotResponse
-	30, // 39: muster.cluster.v1.ClusterService.InspectService:output_type -> muster.cluster.v1.InspectServiceResponse
-	32, // 40: muster.cluster.v1.ClusterService.WatchLiveness:output_type -> muster.cluster.v1.WatchLivenessResponse
-	28, // [28:41] is the sub-list for method output_type
-	15, // [15:28] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	7,  // 2: muster.cluster.v1.JoinResponse.networking:type_name -> muster.cluster.v1.Networking
+	6,  // 3: muster.cluster.v1.JoinResponse.traffic:type_name -> muster.cluster.v1.PodTraffic
+	8,  // 4: muster.cluster.v1.Networking.second:type_name -> muster.cluster.v1.AddressRanges
+	0,  // 5: muster.cluster.v1.CreateTokenRequest.roles:type_name -> muster.cluster.v1.CertificateRole
+	35, // 6: muster.cluster.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	35, // 7: muster.cluster.v1.CreateUserTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	27, // 8: muster.cluster.v1.ListMembersResponse.members:type_name -> muster.cluster.v1.Member
+	7,  // 9: muster.cluster.v1.ListMembersResponse.networking:type_name -> muster.cluster.v1.Networking
+	6,  // 10: muster.cluster.v1.ListMembersResponse.traffic:type_name -> muster.cluster.v1.PodTraffic
+	1,  // 11: muster.cluster.v1.Member.state:type_name -> muster.cluster.v1.MemberState
+	36, // 12: muster.cluster.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	37, // 13: muster.cluster.v1.InspectServiceRequest.service:type_name -> muster.agent.v1.InspectServiceRequest
+	38, // 14: muster.cluster.v1.InspectServiceResponse.service:type_name -> muster.agent.v1.InspectServiceResponse
+	34, // 15: muster.cluster.v1.WatchLivenessResponse.nodes:type_name -> muster.cluster.v1.NodeLiveness
+	2,  // 16: muster.cluster.v1.NodeLiveness.state:type_name -> muster.cluster.v1.LivenessState
+	3,  // 17: muster.cluster.v1.ClusterService.Join:input_type -> muster.cluster.v1.JoinRequest
+	9,  // 18: muster.cluster.v1.ClusterService.Renew:input_type -> muster.cluster.v1.RenewRequest
+	11, // 19: muster.cluster.v1.ClusterService.CreateToken:input_type -> muster.cluster.v1.CreateTokenRequest
+	13, // 20: muster.cluster.v1.ClusterService.CreateUserToken:input_type -> muster.cluster.v1.CreateUserTokenRequest
+	15, // 21: muster.cluster.v1.ClusterService.AddServer:input_type -> muster.cluster.v1.AddServerRequest
+	17, // 22: muster.cluster.v1.ClusterService.PromoteServer:input_type -> muster.cluster.v1.PromoteServerRequest
+	19, // 23: muster.cluster.v1.ClusterService.RemoveServer:input_type -> muster.cluster.v1.RemoveServerRequest
+	21, // 24: muster.cluster.v1.ClusterService.TransferLeadership:input_type -> muster.cluster.v1.TransferLeadershipRequest
+	23, // 25: muster.cluster.v1.ClusterService.RaiseFeatureLevel:input_type -> muster.cluster.v1.RaiseFeatureLevelRequest
+	25, // 26: muster.cluster.v1.ClusterService.ListMembers:input_type -> muster.cluster.v1.ListMembersRequest
+	28, // 27: muster.cluster.v1.ClusterService.SaveSnapshot:input_type -> muster.cluster.v1.SaveSnapshotRequest
+	30, // 28: muster.cluster.v1.ClusterService.InspectService:input_type -> muster.cluster.v1.InspectServiceRequest
+	32, // 29: muster.cluster.v1.ClusterService.WatchLiveness:input_type -> muster.cluster.v1.WatchLivenessRequest
+	5,  // 30: muster.cluster.v1.ClusterService.Join:output_type -> muster.cluster.v1.JoinResponse
+	10, // 31: muster.cluster.v1.ClusterService.Renew:output_type -> muster.cluster.v1.RenewResponse
+	12, // 32: muster.cluster.v1.ClusterService.CreateToken:output_type -> muster.cluster.v1.CreateTokenResponse
+	14, // 33: muster.cluster.v1.ClusterService.CreateUserToken:output_type -> muster.cluster.v1.CreateUserTokenResponse
+	16, // 34: muster.cluster.v1.ClusterService.AddServer:output_type -> muster.cluster.v1.AddServerResponse
+	18, // 35: muster.cluster.v1.ClusterService.PromoteServer:output_type -> muster.cluster.v1.PromoteServerResponse
+	20, // 36: muster.cluster.v1.ClusterService.RemoveServer:output_type -> muster.cluster.v1.RemoveServerResponse
+	22, // 37: muster.cluster.v1.ClusterService.TransferLeadership:output_type -> muster.cluster.v1.TransferLeadershipResponse
+	24, // 38: muster.cluster.v1.ClusterService.RaiseFeatureLevel:output_type -> muster.cluster.v1.RaiseFeatureLevelResponse
+	26, // 39: muster.cluster.v1.ClusterService.ListMembers:output_type -> muster.cluster.v1.ListMembersResponse
+	29, // 40: muster.cluster.v1.ClusterService.SaveSnapshot:output_type -> muster.cluster.v1.SaveSnapshotResponse
+	31, // 41: muster.cluster.v1.ClusterService.InspectService:output_type -> muster.cluster.v1.InspectServiceResponse
+	33, // 42: muster.cluster.v1.ClusterService.WatchLiveness:output_type -> muster.cluster.v1.WatchLivenessResponse
+	30, // [30:43] is the sub-list for method output_type
+	17, // [17:30] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_muster_cluster_v1_cluster_proto_init() }
@@ -2408,14 +2510,14 @@ func file_muster_cluster_v1_cluster_proto_init() {
 	if File_muster_cluster_v1_cluster_proto != nil {
 		return
 	}
-	file_muster_cluster_v1_cluster_proto_msgTypes[23].OneofWrappers = []any{}
+	file_muster_cluster_v1_cluster_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_cluster_v1_cluster_proto_rawDesc), len(file_muster_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

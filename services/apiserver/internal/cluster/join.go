@@ -52,6 +52,7 @@ func (s *Service) Join(ctx context.Context, r *clusterv1.JoinRequest) (*clusterv
 		Epoch:          s.config.Replica.Epoch(),
 		RestoredFrom:   Ancestors(view),
 		Networking:     s.plan().Message(),
+		Traffic:        s.trafficForJoin(ctx),
 	}
 	if _, standalone := standaloneServices[r.GetRole()]; !standalone {
 		out.GossipKey = s.config.GossipKey

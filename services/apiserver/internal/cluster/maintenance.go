@@ -17,7 +17,7 @@ const (
 )
 
 // maintain makes the leader remove dead servers that have been replaced, delete the records of former
-// members, and raise the feature level when that is due.
+// members, raise the feature level when that is due, and record whether the pod network is encrypted.
 func (s *Service) maintain(ctx context.Context) error {
 	for tick.Wait(ctx, maintenanceInterval) {
 		if !s.config.Replica.IsLeader() {
@@ -27,6 +27,7 @@ func (s *Service) maintain(ctx context.Context) error {
 		s.removeReplaced(bounded)
 		s.pruneServerRecords(bounded)
 		s.raiseLevel(bounded)
+		s.recordEncryption(bounded)
 		cancel()
 	}
 	return nil

@@ -110,6 +110,7 @@ func (s *Service) ListMembers(ctx context.Context, r *clusterv1.ListMembersReque
 	out := &clusterv1.ListMembersResponse{
 		ClusterId: s.config.ClusterID, Epoch: s.config.Replica.Epoch(), Level: s.config.Replica.Store().View().Level(),
 		Networking:       s.plan().Message(),
+		Traffic:          s.trafficMessage(),
 		NoSeccompDefault: !settings.Or(s.config.Settings.Get().SeccompDefault, !s.config.NoSeccompDefault),
 		RefreshSeconds:   join.RefreshSeconds(s.config.Replica.Store().View().Count("nodes", ""), false),
 		SigningCaPin:     s.config.Authority.PinFor(pki.AdminIdentity()),

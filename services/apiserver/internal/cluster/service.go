@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -115,7 +116,9 @@ type Config struct {
 	NoSeccompDefault bool
 	// Settings override RemoveDeadAfter, RaiseLevelAfter and NoSeccompDefault.
 	Settings *settings.Live
-	Logger   *slog.Logger
+	// NetworkSettings is first called when the server runs. Without it, nodes learn nothing about pod traffic.
+	NetworkSettings func() NetworkSettings
+	Logger          *slog.Logger
 }
 
 // Bearers issues bearer tokens, which package auth verifies.
@@ -139,6 +142,8 @@ type Service struct {
 	clock  *retention.Clock
 	// settled is closed once the state holds config.Networking.
 	settled chan struct{}
+	// plainNodes marks Nodes of which not all use WireGuard, so that an idle server does not decode them again.
+	plainNodes atomic.Pointer[state.Mark]
 }
 
 // New binds the gossip sockets. Run must follow.

@@ -10,12 +10,12 @@ import (
 
 	"github.com/musterhq/muster/agent"
 	"github.com/musterhq/muster/agent/network/cni"
-	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/runtime/containerd/registry"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/node"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/process/badflag"
 )
@@ -72,6 +72,7 @@ server. To use it with kubectl, run ` + "`muster kubeconfig --output ~/.kube/con
 	f.StringVar(&config.ServerAddress, "server-address", "", "IP address or DNS name of a server, as `HOST`; a node that has joined uses it when no server responds at a known address")
 	f.StringVar(&config.DataDir, "data-dir", "/var/lib/muster/agent", "`DIR` in which the node stores its data")
 	addExternalIP(c, &config.ExternalIP)
+	addOverlayFlag(c, &config.Overlay, "this node's `MODE` of the pod network while the cluster's setting allows a choice: "+aboutOverlays+" (default: the cluster's setting)")
 	addNodeFlags(c, &config)
 	memory.add(c)
 	logs.add(c)
@@ -85,7 +86,7 @@ func checkNode(config *node.Config) error {
 		return cmdline.UsageError(fmt.Errorf("--%w", err))
 	}
 	return errors.Join(checkAllocatable(config), cmdline.OneOf("proxy-mode", config.ProxyMode, proxy.ModeAuto, proxy.ModeIPVS, proxy.ModeNFTables),
-		cmdline.OneOf("overlay", config.Overlay, podnetwork.OverlayVXLAN, podnetwork.OverlayWireGuard, podnetwork.OverlayRoutes), cmdline.OneOf("tunnel", config.Tunnel, tunnelModes...),
+		cmdline.OneOf("tunnel", config.Tunnel, tunnelModes...),
 		checkPlugins(config), checkPodNetwork(config.Network, config.CNIDir),
 		checkRuntime(config), badflag.Mark("allowed-unsafe-sysctls", pod.CheckUnsafeSysctls(config.UnsafeSysctls)))
 }
@@ -96,7 +97,7 @@ func checkPlugins(config *node.Config) error {
 		return nil
 	case !filepath.IsAbs(config.CNIDir):
 		return cmdline.UsageError(badflag.Errorf("cni-conf-dir", "--cni-conf-dir: %q is not an absolute path; CNI plugins usually install their configuration in %s", config.CNIDir, cni.DefaultDir))
-	case config.Overlay != podnetwork.OverlayVXLAN:
+	case config.Overlay != "" && config.Overlay != clusternetwork.OverlayVXLAN:
 		return cmdline.UsageError(badflag.Errorf("overlay", "--overlay applies only to the built-in pod network and cannot be combined with --cni-conf-dir"))
 	}
 	return nil
@@ -119,14 +120,12 @@ func addNodeFlags(c *cobra.Command, config *node.Config) {
 	f := c.Flags()
 	f.StringVar(&config.Containerd, "containerd", node.DefaultContainerd, "`PATH` of the containerd socket")
 	f.StringVar(&config.ProxyMode, "proxy-mode", "auto", "service proxy `MODE`: auto, ipvs or nftables")
-	f.StringVar(&config.Overlay, "overlay", "vxlan", "pod network `MODE` between nodes: vxlan; wireguard, which is encrypted and works across NAT; or routes, if all nodes are on one network segment")
 	f.StringVar(&config.CNIDir, "cni-conf-dir", "", "use a CNI plugin instead of the built-in pod network, and read its configuration from `DIR`, usually "+cni.DefaultDir)
 	f.StringVar(&config.CgroupParent, "cgroup-parent", agent.DefaultCgroup, "parent `CGROUP` of all pods, which are in its child kubepods unless it is itself named kubepods")
 	f.StringSliceVar(&config.Mirrors, "mirror", nil, "`URLS` of registry mirrors (https://HOST:PORT) to try before each image's own registry")
 	f.StringVar(&config.RegistryConfig, "registry-config", registry.CertsDir, "`DIR` with a HOST/hosts.toml file for each registry, which sets its mirrors, certificates and credentials")
 	f.StringSliceVar(&config.UnsafeSysctls, "allowed-unsafe-sysctls", nil, "unsafe `SYSCTLS` or patterns that pods may set, such as kernel.msgmax,net.core.*")
 	_ = c.RegisterFlagCompletionFunc("proxy-mode", cobra.FixedCompletions([]string{proxy.ModeAuto, proxy.ModeIPVS, proxy.ModeNFTables}, cobra.ShellCompDirectiveNoFileComp))
-	_ = c.RegisterFlagCompletionFunc("overlay", cobra.FixedCompletions([]string{podnetwork.OverlayVXLAN, podnetwork.OverlayWireGuard, podnetwork.OverlayRoutes}, cobra.ShellCompDirectiveNoFileComp))
 	addTunnelFlag(c, config)
 	addPodNetworkFlags(c, &config.Network)
 	addRuntimeFlags(c, config)

@@ -15,7 +15,7 @@ var tunnelModes = []string{nodelink.TunnelAuto, nodelink.TunnelAlways, nodelink.
 // addTunnelFlag adds the flag for nodes that accept no connections from the servers.
 func addTunnelFlag(c *cobra.Command, config *node.Config) {
 	c.Flags().StringVar(&config.Tunnel, "tunnel", nodelink.TunnelAuto,
-		"`WHEN` the servers reach this node through connections that it opens: always, never, or auto, which means behind NAT with --overlay wireguard")
+		"`WHEN` the servers reach this node through connections that it opens: always, never, or auto, which means behind NAT if the overlay is wireguard")
 	_ = c.RegisterFlagCompletionFunc("tunnel", cobra.FixedCompletions(tunnelModes, cobra.ShellCompDirectiveNoFileComp))
 }
 

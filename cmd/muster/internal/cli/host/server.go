@@ -118,6 +118,7 @@ func addServerFlags(c *cobra.Command, config *server.Config) {
 	addTolerationFlags(c, &config.DefaultTolerations)
 	addServiceAccountFlags(c, &config.ServiceAccounts)
 	addSeccompFlag(c, &config.NoSeccompDefault)
+	addTrafficFlags(c)
 	addBackupFlags(c, &config.Backups)
 	addJournalFlags(c, &config.History)
 	addAuditFlags(c, &config.Audit)

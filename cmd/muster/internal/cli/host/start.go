@@ -60,6 +60,7 @@ run either one alone on its subdirectory of the data directory (DIR/server, DIR/
 		if config.Logger, err = logs.logger(c); err != nil {
 			return err
 		}
+		config.Node.Overlay = chosenOverlay(c)
 		if err := checkNode(&config.Node); err != nil {
 			return err
 		}

@@ -38,6 +38,7 @@ import (
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/process/badflag"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
@@ -63,8 +64,9 @@ type Config struct {
 	// ServerAddress is the host to try when no known server responds; none if empty.
 	ServerAddress string
 	// Containerd is the address of containerd's socket.
-	Containerd   string
-	ProxyMode    string
+	Containerd string
+	ProxyMode  string
+	// Overlay is the node's own choice; empty for the cluster's.
 	Overlay      string
 	CNIDir       string // for CNI plugins; empty for the built-in pod network
 	CgroupParent string
@@ -125,7 +127,7 @@ func run(ctx context.Context, config Config, revoked bool) error {
 	if err != nil {
 		return err
 	}
-	if config.Overlay == podnetwork.OverlayWireGuard && config.CNIDir == "" {
+	if config.mayEncrypt() {
 		if err := podnetwork.ClampServerConnections(ip, config.Logger); err != nil {
 			return fmt.Errorf("overlay wireguard: %w", err)
 		}
@@ -171,6 +173,9 @@ func run(ctx context.Context, config Config, revoked bool) error {
 			n.terminatePods(ctx, ip)
 			return err
 		}
+		if errors.Is(err, errOverlayChanged) {
+			continue
+		}
 		if servers := (serversMovedError{}); errors.As(err, &servers) {
 			n.adopt(servers.to)
 			continue
@@ -207,18 +212,23 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 	if err != nil {
 		return err
 	}
+	overlay := config.overlayFor(m.Traffic)
+	config.warnOfIgnoredOverlay(m.Traffic)
+	forNetwork, forOverlay := make(chan struct{}, 1), make(chan struct{}, 1)
+	config.Network.OverlayFlag, config.Network.TrafficChanged = config.Overlay, forNetwork
+	config.Network.Traffic = func() clusternetwork.Traffic { return n.member.Load().Traffic }
 	search, found := searchFrom(ip)
 	registered := make(chan struct{})
 	a, err := agent.New(agent.Config{
 		ServerSearch: search, Registered: func() { close(registered); config.ready() },
-		NodeName: m.Name, NodeIP: ip, SecondIP: n.second, DataDir: filepath.Join(config.DataDir, "agent"), PublicLogs: publicLogs, KubeletDir: kubeletDir, Servers: m.APIAddresses,
+		NodeName: m.Name, NodeIP: ip, SecondIP: n.second, DataDir: config.agentDir(), PublicLogs: publicLogs, KubeletDir: kubeletDir, Servers: m.APIAddresses,
 		ExternalIP: config.ExternalIP, Tunnel: config.Tunnel, CurrentServers: func() []string { return n.member.Load().APIAddresses }, ImagesDir: config.ImagesDir,
 		Network: config.Network,
 		KeyPair: n.pair, GossipKeyring: ring, GossipListen: config.gossipAddress(ip), GossipJoin: func() []string { return n.member.Load().GossipAddresses }, Runtime: n.runtime,
 		CRISocket: config.CRISocket, CRIRuntime: n.runtime, CredentialProviders: providers, MetricsHistoryBytes: int64(config.MetricsHistoryMiB) << 20,
 		TrashDays:  config.TrashDays,
 		LogArchive: archive.Limits{MaxBytes: int64(config.LogArchiveMiB) << 20, Retention: config.LogRetention},
-		ProxyMode:  config.ProxyMode, Overlay: config.Overlay, CNIDir: config.CNIDir, CgroupParent: config.CgroupParent, UnsafeSysctls: config.UnsafeSysctls, Labels: config.Labels, Taints: config.Taints, Cloud: config.Cloud, Eviction: config.Eviction,
+		ProxyMode:  config.ProxyMode, Overlay: overlay, CNIDir: config.CNIDir, CgroupParent: config.CgroupParent, UnsafeSysctls: config.UnsafeSysctls, Labels: config.Labels, Taints: config.Taints, Cloud: config.Cloud, Eviction: config.Eviction,
 		ClusterDomain: m.Networking.Domain, ClusterDNS: m.Networking.DNSAddress(), ServiceCIDR: m.Networking.ServiceCIDR, ClusterCIDR: m.Networking.PodCIDR,
 		Plan: m.Networking, PodsMax: m.Networking.PodsPerNode(), MaxPods: config.MaxPods, Reserved: config.Reserved, Logger: config.Logger,
 		NoSeccompDefault: func() bool { return n.member.Load().NoSeccompDefault },
@@ -237,8 +247,13 @@ func (n *node) runAt(ctx context.Context, ip netip.Addr) error {
 	group.Go(func() error { return losses.Listen(ctx, config.logLosses(), config.Logger) })
 	group.Go(func() error {
 		return join.KeepServers(ctx, config.Logger, config.DataDir, ip.String(), m, clusterv1.NewClusterServiceClient(a.Conn()),
-			func(m join.Membership) { n.member.Store(&m) })
+			func(m join.Membership) {
+				n.member.Store(&m)
+				wait.Notify(forNetwork)
+				wait.Notify(forOverlay)
+			})
 	})
+	group.Go(func() error { return n.followOverlay(ctx, overlay, forOverlay) })
 	servers := join.Servers{Addresses: func() []string { return n.member.Load().APIAddresses }, KeyPair: n.pair}
 	group.Go(func() error { return join.KeepRenewed(ctx, config.Logger, n.pair, servers) })
 	holder := join.Holder{DataDir: config.DataDir, Membership: m, KeyPair: n.pair, Renewer: servers, Keyring: ring, RenewTokens: a.RenewTokens}
@@ -367,6 +382,8 @@ var kind = enroll.Kind{
 	Name: "node", Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE,
 	Pair: provision.NodePair, Identity: pki.NodeIdentity,
 }
+
+func (c *Config) agentDir() string { return filepath.Join(c.DataDir, "agent") }
 
 func (c *Config) runtimeDir() string { return filepath.Join(c.DataDir, "runtime") }
 

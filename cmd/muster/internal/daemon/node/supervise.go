@@ -8,12 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/musterhq/muster/agent/network/podnetwork"
 	agentnode "github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/lock"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/supervise"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
@@ -91,7 +91,7 @@ func (c *Config) reportFailure(ctx context.Context, ip netip.Addr, cause error) 
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	// Other nodes would take a Node without its WireGuard key for an unencrypted one.
-	create := c.Overlay != podnetwork.OverlayWireGuard
+	create := c.overlayFor(m.Traffic) != clusternetwork.OverlayWireGuard
 	return agentnode.ReportFailure(ctx, agentnode.Config{Client: client, Name: m.Name, Labels: c.Labels, Taints: c.Taints, Cloud: c.Cloud}, create, cause)
 }
 

@@ -103,6 +103,9 @@ func (s firewalldState) zoneSteps(n needs) (steps []Step) {
 			sources = append(sources, "--add-source="+cidr.String())
 		}
 	}
+	if n.node && !n.plugins && !s.binds(podnetwork.ClientsDevice) { // Another node has translated these connections.
+		sources = append(sources, "--add-interface="+podnetwork.ClientsDevice)
+	}
 	if len(sources) == 0 {
 		return nil
 	}

@@ -89,6 +89,7 @@ func (c Config) observe(ctx context.Context, s settings) (n needs, notes []strin
 	var servers []string
 	if len(members) > 0 {
 		plan, err, servers = members[0].Networking, nil, members[0].APIAddresses
+		c.Overlay = overlayOf(members, c.Overlay)
 	} else {
 		notes = append(notes, "This machine is not in a cluster yet. Once it is, run the command again to cover its CIDRs and members.")
 	}
@@ -109,7 +110,7 @@ func (c Config) observe(ctx context.Context, s settings) (n needs, notes []strin
 			n.machines = cover(n.machines, hosts(address.Addr())...)
 		}
 	}
-	if c.Overlay == podnetwork.OverlayRoutes || len(n.peers) > 0 {
+	if c.Overlay == clusternetwork.OverlayRoutes || len(n.peers) > 0 {
 		if n.peers = cover(s.From, n.peers...); len(s.From) == 0 {
 			notes = append(notes, "Only known nodes may send to pod IPs. Run the command again after you add a node, or use --from.")
 		}
@@ -118,6 +119,15 @@ func (c Config) observe(ctx context.Context, s settings) (n needs, notes []strin
 		notes = append(notes, "No server listed the nodes and Services. Run the command again once a server responds.")
 	}
 	return n, notes, nil
+}
+
+// overlayOf returns the overlay of the machine's node, whose own flag has a value or is empty.
+func overlayOf(members []datadir.Member, flag string) string {
+	i := slices.IndexFunc(members, func(m datadir.Member) bool { return m.Kind == datadir.Node })
+	if i < 0 {
+		return flag
+	}
+	return members[i].Traffic.OverlayOf(flag)
 }
 
 func (c Config) observeNode(members []datadir.Member) needs {

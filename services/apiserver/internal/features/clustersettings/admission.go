@@ -63,7 +63,7 @@ func isImmutable(obj registry.Object) bool {
 }
 
 func (s *Service) check(obj registry.Object, values, before settings.Values) error {
-	if err := settings.CheckLevel(s.config.Replica.Store().View().Level()); err != nil {
+	if err := settings.CheckLevel(s.config.Replica.Store().View().Level(), values); err != nil {
 		return err
 	}
 	if isImmutable(obj) {

@@ -101,6 +101,9 @@ func (s *Service) reconcile(ctx context.Context) time.Duration {
 		return checkInterval
 	}
 	err = s.publish(ctx, view, stored, flags)
+	if err == nil && len(flags.At(view.Level())) < len(flags) { // The other servers must learn these flags when the level is raised.
+		return retryInterval
+	}
 	if err == nil {
 		return checkInterval
 	}
@@ -121,6 +124,7 @@ func (s *Service) follow(view state.View, flags settings.Values) settings.Stored
 		s.config.Live.Fail(key, err)
 	}
 	s.invalid = invalid
+	s.last.Store(&followed{stored: stored, flags: flags})
 	s.config.Live.Set(overrides)
 	return stored
 }
@@ -131,7 +135,7 @@ func (s *Service) publish(ctx context.Context, view state.View, stored settings.
 		return nil
 	}
 	failures, _ := s.config.Live.Failures()
-	own := settings.Own{Name: s.config.Name, Installation: s.config.Installation, Flags: flags, Failures: failures}
+	own := settings.Own{Name: s.config.Name, Installation: s.config.Installation, Flags: flags.At(view.Level()), Failures: failures}
 	entries := stored.Publish(own, members).FileEntries()
 	ctx, cancel := context.WithTimeout(access.AsServer(ctx, s.config.Name, ""), writeTimeout)
 	defer cancel()

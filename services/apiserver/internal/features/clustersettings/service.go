@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"strconv"
+	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -50,6 +51,7 @@ type Service struct {
 	loaded chan struct{}
 	// invalid has the keys whose stored value could not be parsed.
 	invalid map[string]error
+	last    atomic.Pointer[followed]
 }
 
 // New returns a service, and passes the settings in the server's own state to Config.Live.

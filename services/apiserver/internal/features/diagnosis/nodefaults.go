@@ -24,7 +24,7 @@ func agentFailed(f nodefault.Fault) string {
 // nodeFault returns the most serious fault that a node's agent has reported. The agent has confirmed the fault, so
 // there is no grace period.
 func (s *nodeRules) nodeFault(node *corev1.Node) *problem {
-	for _, kind := range []corev1.NodeConditionType{nodefault.AgentFailed, nodefault.PodNetworkProblem, nodefault.HostProblem} {
+	for _, kind := range []corev1.NodeConditionType{nodefault.AgentFailed, nodefault.PodNetworkProblem, nodefault.HostProblem, nodefault.PodNetworkUnencrypted} {
 		f := nodefault.Of(node, kind)
 		if f.Reason == "" {
 			continue
@@ -42,6 +42,10 @@ func (s *nodeRules) nodeFault(node *corev1.Node) *problem {
 		case kind == nodefault.HostProblem:
 			p.cause = finding.HostProblem
 			p.title = "Node " + node.Name + " cannot run all pods"
+		case kind == nodefault.PodNetworkUnencrypted:
+			p.cause = finding.PodNetworkUnencrypted
+			p.title = "Node " + node.Name + " sends unencrypted pod traffic"
+			p.next = "Applications are not affected. To do without encryption instead, run `muster settings set overlay=vxlan`."
 		case f.IsLocal():
 			p.cause = finding.PodNetworkBroken
 			p.health = failing

@@ -51,7 +51,7 @@ func Read(ctx context.Context, client *sdk.Client) (settings.Stored, error) {
 	if err != nil {
 		return settings.Stored{}, grpccall.Wrap("list members", err)
 	}
-	if err := settings.CheckLevel(list.GetLevel()); err != nil {
+	if err := settings.CheckLevel(list.GetLevel(), nil); err != nil {
 		return settings.Stored{}, err
 	}
 	var members []string

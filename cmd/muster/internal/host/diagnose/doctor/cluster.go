@@ -64,7 +64,7 @@ func evaluateMembers(m Members) Finding {
 	}
 	slices.Sort(blocked)
 	f := Finding{Status: Failed, Remedy: lines("Is the member running? If so, allow TCP "+strings.Join(slices.Compact(blocked), ", ")+" in the firewalls. The machines use these ports:",
-		"  "+openPorts, "A node behind NAT needs `overlay: wireguard`, and a server behind NAT needs `external-ip`.")}
+		"  "+openPorts, "A node behind NAT needs the overlay wireguard, and a server behind NAT needs `external-ip`.")}
 	if m.Unlisted != nil {
 		if len(detail) == 0 {
 			f.Remedy = lines("Check the servers: muster member list", "If they are healthy, the network may drop large packets: lower the MTU of this machine's interface.")

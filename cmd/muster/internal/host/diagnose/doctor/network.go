@@ -10,8 +10,8 @@ import (
 )
 
 // openPorts lists the ports used between the cluster's machines.
-var openPorts = fmt.Sprintf("TCP 6442-6446, 7946, 7947 and 10250; UDP 7946, 7947 and %d (vxlan-port), or with WireGuard %d and %d",
-	podnetwork.VXLANPort, nodelink.RelayPort, nodelink.WireGuardPort)
+var openPorts = fmt.Sprintf("TCP 6442-6446, 7946, 7947 and 10250; UDP %d, %d, 7946 and 7947, and with the overlay vxlan %d (vxlan-port)",
+	nodelink.RelayPort, nodelink.WireGuardPort, podnetwork.VXLANPort)
 
 func readPath(context.Context) (podnetwork.Path, error) {
 	ip, err := provision.HostAddress("node-ip", "", provision.AddressHints{})

@@ -33,11 +33,7 @@ type Socket struct {
 // self is the name of our own processes.
 const self = "muster"
 
-const (
-	dnsPort = 53
-	// The agent serves this port in place of kube-proxy.
-	proxyHealthPort = 10256
-)
+const dnsPort = 53
 
 // ports maps each port that Muster listens on to a test for conflicting listen addresses.
 var ports = map[int]func(netip.Addr) bool{
@@ -51,7 +47,7 @@ var ports = map[int]func(netip.Addr) bool{
 	memberaddr.NodeGossipPort:        notLoopback,
 	nodelink.AgentPort:               notLoopback,
 	memberaddr.LocalPort:             anywhere,
-	proxyHealthPort:                  anywhere,
+	podnetwork.HealthPort:            anywhere,
 	// The cluster's DNS listens on a dedicated address.
 	dnsPort: netip.Addr.IsUnspecified,
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
+	"github.com/musterhq/muster/internal/model/clusternetwork"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/transport/wgwire"
 )
@@ -176,8 +177,8 @@ func describePaths(ctx context.Context, probes []PeerProbe, peers []podnetwork.P
 		switch overlay := podnetwork.RoutedOverlay(peer); {
 		case overlay == "":
 			continue
-		case overlay != podnetwork.OverlayWireGuard:
-			p.Path, p.Warning = overlay, "pod traffic is not encrypted; set `overlay: wireguard` on that node"
+		case overlay != clusternetwork.OverlayWireGuard:
+			p.Path, p.Warning = overlay, "pod traffic is not encrypted; `muster status` names the cause"
 			continue
 		case endpoint == nil:
 			p.Path = "WireGuard without an endpoint"
