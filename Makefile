@@ -151,12 +151,12 @@ test-long: ## Upgrades, key rotation, crash points, random seeds and the race de
 test-e2e-long:
 	@scripts/stages test-cluster-long test-workloads-long test-volumes-long
 
-# The parts are qualified separately, so that a failure does not discard hours. test-hosts, test-distros, test-wan, test-git and screenshots run the other long tests.
+# The parts are qualified separately, so that a failure does not discard hours. test-closed, test-hosts, test-distros, test-wan, test-git and screenshots run the other long tests.
 E2E_LONG = scripts/go-test $@ long $1 -- -tags e2e,long -skip '^TestScreens' $(E2E) -timeout 60m $(ARGS)
 
 test-cluster-long: setup images debian-kubectl released
 	@$(TOOL) -n nfpm >/dev/null
-	@EXCEPT='e2e/(hosts|distros|ssh|wan|git|dashboard|observability|rollout|sequences|volumes|plugins)/' $(call E2E_LONG,integration/e2e/upgrade integration/e2e)
+	@EXCEPT='e2e/(closed|hosts|distros|ssh|wan|git|dashboard|observability|rollout|sequences|volumes|plugins)/' $(call E2E_LONG,integration/e2e/upgrade integration/e2e)
 
 test-workloads-long: setup images browser debian-servers debian-sshd
 	@$(call E2E_LONG,$(addprefix integration/e2e/,dashboard observability rollout))

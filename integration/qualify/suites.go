@@ -68,6 +68,7 @@ func Suites() []Suite {
 		target("test-distros", "The .rpm, and the differences of other systems", goTestOutput),
 		target("test-hosts", "Docker, firewalls, SELinux and arm64", goTestOutput),
 		target("test-ssh", "Installation over SSH", goTestOutput),
+		target("test-closed", "Exposure to other machines, and the switch to WireGuard", goTestOutput),
 		target("test-wan", "NAT, latency and packet loss", goTestOutput),
 		target("test-vm", "IPVS, cgroup v2 and kernel WireGuard", goTestOutput),
 		target("test-power", "Power loss", goTestOutput),

@@ -69,6 +69,23 @@ func (i *Internet) Public(t testing.TB, address string) *Router {
 	return r
 }
 
+// Segment creates a site like a hosting provider's network: the /24 that contains address, whose machines have public
+// addresses and no firewall.
+func (i *Internet) Segment(t testing.TB, address string) *Router {
+	t.Helper()
+	r := i.connect(t, gateway(address), address, 24)
+	subnet := strings.TrimSuffix(r.PublicIP, "254") + "0/24"
+	runIn(t, i.netns, fmt.Sprintf("ip route add %s via %s dev %s onlink", subnet, r.PublicIP, r.netns))
+	return r
+}
+
+// Attract makes the Internet and the site's router send a network's packets to a machine of the site.
+func (r *Router) Attract(t testing.TB, network, machine string) {
+	t.Helper()
+	runIn(t, r.internet.netns, fmt.Sprintf("ip route replace %s via %s dev %s onlink", network, r.PublicIP, r.netns))
+	r.Must(t, "ip route replace "+network+" via "+machine)
+}
+
 // NAT creates a site like a home network: the /24 that contains private, behind a router that
 // masquerades with random source ports and accepts no inbound connections. Several sites can use
 // the same private addresses.

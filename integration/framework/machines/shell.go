@@ -30,6 +30,9 @@ func (s *Shell) WithLimitOf(other *Shell) *Shell {
 	return &clone
 }
 
+// WithLimit returns a copy whose scripts have another time limit.
+func (s *Shell) WithLimit(limit time.Duration) *Shell { return s.WithLimitOf(&Shell{limit: limit}) }
+
 // Must runs a script with `set -eo pipefail` and returns its output. It ends the test unless the
 // script succeeds and prints each string in want.
 func (s *Shell) Must(t testing.TB, script string, want ...string) string {
