@@ -12,7 +12,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/dirimage"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/images"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
@@ -100,8 +99,7 @@ func (c *Client) imageStore(ctx context.Context, s watched.Snapshot) *dirimage.S
 }
 
 func (c *Client) registryAdvice() string {
-	return fmt.Sprintf("an administrator must bind %s to a ClusterRole with nonResourceURLs [/v2/%s/%s/*] and "+
-		"verbs [get, head, post, put, delete]", cmp.Or(c.Advice.Uploader, "you"), images.BuildRegistry, c.Namespace)
+	return fmt.Sprintf("an administrator must allow %s to create pods in namespace %s", cmp.Or(c.Advice.Uploader, "you"), c.Namespace)
 }
 
 // collectImages removes the images of directories that neither the text planned nor a pod, workload or revision names.

@@ -85,7 +85,7 @@ func TestLargeDirectoryFollows(t *testing.T) {
 		s.denial = image.ErrDenied
 		c.must(s.deploy(options{}))
 		s.build("2")
-		c.fails(s.deploy(options{}), "nothing was changed", "/v2/muster.internal/shop/*")
+		c.fails(s.deploy(options{}), "nothing was changed", "create pods in namespace shop")
 		s.denial = nil
 		c.must(s.deploy(options{}))
 		c.expect("+db -db")

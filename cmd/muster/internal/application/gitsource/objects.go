@@ -78,21 +78,13 @@ func (id ID) binding() sdk.Object {
 	return &rbacv1.ClusterRoleBinding{ObjectMeta: meta, Subjects: id.subjects(), RoleRef: clusterRole("cluster-admin")}
 }
 
-// registryObjects let the runner store a Compose project's large directories in the built-in registry. They are
-// optional, because only a ClusterRole can allow a URL.
+// registryObjects name the ClusterRole and the binding that v0.6.0 has created for a source's uploads. They are only deleted.
 func (id ID) registryObjects() []sdk.Object {
 	if id.isAdmin() {
 		return nil
 	}
-	meta := metav1.ObjectMeta{Name: gitstatus.Name(id.Name) + ".images." + id.Namespace, Labels: id.labels()}
-	rule := rbacv1.PolicyRule{
-		NonResourceURLs: []string{"/v2/muster.internal/" + id.Namespace + "/*"},
-		Verbs:           []string{"get", "head", "post", "put", "delete"},
-	}
-	return []sdk.Object{
-		&rbacv1.ClusterRole{ObjectMeta: meta, Rules: []rbacv1.PolicyRule{rule}},
-		&rbacv1.ClusterRoleBinding{ObjectMeta: meta, Subjects: id.subjects(), RoleRef: clusterRole(meta.Name)},
-	}
+	meta := metav1.ObjectMeta{Name: gitstatus.Name(id.Name) + ".images." + id.Namespace}
+	return []sdk.Object{&rbacv1.ClusterRole{ObjectMeta: meta}, &rbacv1.ClusterRoleBinding{ObjectMeta: meta}}
 }
 
 // networkPolicy keeps a commit with a default-deny policy from disconnecting the runner that would deploy the fix.

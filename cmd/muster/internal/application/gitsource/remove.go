@@ -48,7 +48,7 @@ func (c *Client) Remove(ctx context.Context, name string) error {
 	}
 	c.report("Source %s removed. Revoke its deploy key or token on the Git server.", name)
 	if !complete {
-		c.warn("if a cluster administrator added the source, its binding for the namespace's images remains: "+
+		c.warn("if a cluster administrator added the source with v0.6.0 or older, its binding for the namespace's images remains: "+
 			"the administrator deletes it with `%s`", id.command("remove"))
 	}
 	return nil
@@ -102,7 +102,7 @@ func (c *Client) locateRemains(ctx context.Context, name string) (ID, error) {
 // delete the registry's objects.
 func (c *Client) ownObjects(ctx context.Context, id ID) (objects []sdk.Object, complete bool, err error) {
 	complete = true
-	for _, object := range (Spec{ID: id}).Objects() {
+	for _, object := range append(Spec{ID: id}.Objects(), id.registryObjects()...) {
 		isOptional := object.GetNamespace() == "" && !id.isAdmin()
 		live, err := c.metadataOf(ctx, object)
 		if err == nil && isOptional {

@@ -27,7 +27,6 @@ func (s Spec) Objects() []sdk.Object {
 		&corev1.Secret{ObjectMeta: s.meta(), Data: s.Secrets},
 		&corev1.ConfigMap{ObjectMeta: s.meta(), Data: map[string]string{settings.Key: s.Settings.Encode()}},
 	}
-	objects = append(objects, s.registryObjects()...)
 	return append(objects, s.runnerObjects()...)
 }
 

@@ -59,7 +59,7 @@ func (a *addition) transaction(ctx context.Context) (*sdk.Transaction, int, erro
 	} else if err != nil && !apierrors.IsForbidden(err) {
 		return nil, 0, err
 	}
-	missing, err := a.missingObjects(ctx)
+	missing, err := a.creations(ctx, a.spec.runnerObjects())
 	if err != nil {
 		return nil, 0, err
 	}
@@ -94,22 +94,6 @@ func createOrUpdate(object sdk.Object) sdk.Operation {
 		return sdk.CreateOp(object)
 	}
 	return sdk.UpdateOp(object)
-}
-
-// missingObjects omits the registry's objects if the user may not create them.
-func (a *addition) missingObjects(ctx context.Context) ([]sdk.Operation, error) {
-	required, err := a.creations(ctx, a.spec.runnerObjects())
-	if err != nil {
-		return nil, err
-	}
-	optional, err := a.creations(ctx, a.spec.registryObjects())
-	if err == nil {
-		_, err = new(sdk.Transaction).Add(optional...).DryRun(ctx, a.API)
-	}
-	if apierrors.IsForbidden(err) {
-		return required, nil
-	}
-	return append(optional, required...), err
 }
 
 func (a *addition) creations(ctx context.Context, objects []sdk.Object) (operations []sdk.Operation, err error) {
