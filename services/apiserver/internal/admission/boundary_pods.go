@@ -79,11 +79,11 @@ func withoutRestart(template *corev1.PodTemplateSpec) *corev1.PodTemplateSpec {
 func checkImages(r *Request, template, old *corev1.PodTemplateSpec) error {
 	had := map[string]bool{}
 	if old != nil {
-		for _, image := range imagesOf(&old.Spec) {
+		for _, image := range buildimage.In(&old.Spec) {
 			had[image] = true
 		}
 	}
-	for _, image := range imagesOf(&template.Spec) {
+	for _, image := range buildimage.In(&template.Spec) {
 		owner, private := buildimage.Owner(strings.TrimSpace(image))
 		if private && owner != r.Namespace && !had[image] {
 			return denyBoundary(r, fmt.Errorf("uses the private image %.300q of namespace %.63q, which %s: "+
@@ -91,23 +91,6 @@ func checkImages(r *Request, template, old *corev1.PodTemplateSpec) error {
 		}
 	}
 	return nil
-}
-
-func imagesOf(spec *corev1.PodSpec) (images []string) {
-	for _, list := range [][]corev1.Container{spec.InitContainers, spec.Containers} {
-		for i := range list {
-			images = append(images, list[i].Image)
-		}
-	}
-	for i := range spec.EphemeralContainers {
-		images = append(images, spec.EphemeralContainers[i].Image)
-	}
-	for i := range spec.Volumes {
-		if source := spec.Volumes[i].Image; source != nil {
-			images = append(images, source.Reference)
-		}
-	}
-	return images
 }
 
 // AdmitEntry checks an exec, an attach or a port forward. The object of r is the pod.

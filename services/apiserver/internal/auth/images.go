@@ -30,26 +30,10 @@ func (a *Authorizer) UsesImagesOf(user access.User, owner string) bool {
 	for _, namespace := range []string{owner, ""} { // A restored copy of a namespace keeps the images of the original.
 		for pod := range podsOn(a.store.View(), user.NodeName(), namespace) {
 			_, isMirror := pod.Annotations[corev1.MirrorPodAnnotationKey] // A node can create such a pod itself.
-			if !isMirror && slices.ContainsFunc(imagesOf(&pod.Spec), isOwned) {
+			if !isMirror && slices.ContainsFunc(buildimage.In(&pod.Spec), isOwned) {
 				return true
 			}
 		}
 	}
 	return false
-}
-
-// imagesOf returns the images of a pod's containers and volumes.
-func imagesOf(spec *corev1.PodSpec) (images []string) {
-	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
-		images = append(images, c.Image)
-	}
-	for _, c := range spec.EphemeralContainers {
-		images = append(images, c.Image)
-	}
-	for _, volume := range spec.Volumes {
-		if volume.Image != nil {
-			images = append(images, volume.Image.Reference)
-		}
-	}
-	return images
 }

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	psaapi "k8s.io/pod-security-admission/api"
 
+	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/text/shell"
 )
 
@@ -24,7 +25,7 @@ type NamespaceGrant struct {
 func OfNamespaces() []NamespaceGrant {
 	return []NamespaceGrant{
 		{Field: "labels", Verb: "label", Key: psaapi.EnforceLevelLabel, Widens: admitsMore},
-		{Field: "annotations", Verb: "annotate", Key: "muster.io/share-backends-with", Widens: sharesMore},
+		{Field: "annotations", Verb: "annotate", Key: ingressconfig.ShareBackendsKey, Widens: sharesMore},
 	}
 }
 
