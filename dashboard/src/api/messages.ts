@@ -318,6 +318,7 @@ export declare namespace cluster {
     noSeccompDefault: boolean
     trustedCaPins: string[]
     signingCaPin: string
+    traffic?: cluster.PodTraffic
   }
   type Member = {
     id: string
@@ -342,6 +343,12 @@ export declare namespace cluster {
     serviceCidr: string
     clusterDomain: string
     second?: cluster.AddressRanges
+  }
+  type PodTraffic = {
+    overlay: string
+    overrides: boolean
+    encrypted: boolean
+    trustedNetworks: string[]
   }
   type TransferLeadershipRequest = {
     id: string

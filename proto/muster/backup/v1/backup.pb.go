@@ -1556,7 +1556,7 @@ func (*ConfirmKeyResponse) Descriptor() ([]byte, []int) {
 // SaveRequest holds the preconditions of a backup.
 type SaveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// only_if_fetched fails the call with FAILED_PRECONDITION if the recovery key has not been saved.
+	// only_if_fetched is ignored. Clients before v0.7.0 set it.
 	OnlyIfFetched bool `protobuf:"varint,1,opt,name=only_if_fetched,json=onlyIfFetched,proto3" json:"only_if_fetched,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -844,9 +844,9 @@ func (x *RenewResponse) GetCertificatePem() []byte {
 // CreateTokenRequest describes a join token.
 type CreateTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// roles are the roles that may join with the token. Empty means nodes and servers.
+	// roles are the roles that may join with the token. Empty means nodes.
 	Roles []CertificateRole `protobuf:"varint,1,rep,packed,name=roles,proto3,enum=muster.cluster.v1.CertificateRole" json:"roles,omitempty"`
-	// ttl_seconds is the token's lifetime. 0 means 24 hours.
+	// ttl_seconds is the token's lifetime. 0 means 24 hours, or one hour if the token admits servers.
 	TtlSeconds int64 `protobuf:"varint,2,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"`
 	// nodes restricts the token to these node names, and allows a machine to replace the key of such
 	// a node. roles must then be empty or CERTIFICATE_ROLE_NODE.
