@@ -129,6 +129,6 @@ func (c Cluster) share(ctx context.Context, name string, users []string) error {
 		return err
 	}
 	c.Logger.Warn("a namespace's backends were shared, because routes of other namespaces use them; remove the annotation to deny that",
-		"namespace", name, "annotation", ingressconfig.ShareBackendsKey, "with", grantees)
+		"name", name, "annotation", ingressconfig.ShareBackendsKey, "with", grantees)
 	return nil
 }
