@@ -35,6 +35,8 @@ var reports = []struct {
 }{
 	{5, "backup host-path list", "/mnt/media excluded"},
 	{5, "rotate status", "signing key uses RS256"},
+	{6, "settings", "backup-keep 28"},
+	{6, "history applications -A", "ledger"},
 }
 
 // TestReleasedDataOpens opens a data directory and restores a backup of each release, and
