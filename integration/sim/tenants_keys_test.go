@@ -26,7 +26,7 @@ var keyWriters = map[string]string{
 	"editor": `~rollout ~rollout-on-failure ~rollout-steps ~rollout-observe ~rollout-switch-back ~rollout-preview-header
 		~rollout-preview-cookie ~rollout-preview-host ~rollout-max-restarts ~rollout-ready-timeout ~rollout-max-latency ~rollout-query
 		~rollout-request ~rollout-state ~restart-on-change ~restore ~restoring ~provision-on ~certificate ~certificate-retry ~share-hosts-with
-		~share-backends-with
+		~share-backends-with ~confined-revisions
 		~health-check-path ~health-check-interval ~health-check-timeout ~health-check-host ~health-check-ports ~front-of
 		~issuer ~seal ~acme-for ~former-token-sha256 ~routes-of ~routes-by ~front ~applied ~volume ~volume-attachment ~volume-lock ~heartbeat
 		~alert-rules ~all-ports ~dns-aliases ~not-ready-fallback ~published ~networks ~completed ~rate-limits ~auth-redirects ~compression
@@ -35,7 +35,7 @@ var keyWriters = map[string]string{
 		muster-compose/services muster-compose/stopped muster-compose/mount muster-compose/source muster-compose/source-digest muster-compose/unfilled
 		muster-compose/files-of muster-compose/unused-since muster-compose/followed-tags muster-compose/volume-name muster-restore/copy-of`,
 	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~vxlan-port ~wireguard-key
-		~wireguard-key-proof ~path ~size-limit ~disarmed ~data-lost ~promised ~orphans upgrade.~order upgrade.~report`,
+		~wireguard-key-proof ~wireguard-switching ~other-addresses ~path ~size-limit ~disarmed ~data-lost ~promised ~orphans upgrade.~order upgrade.~report`,
 	"editor node": `~sleep-after ~record-metrics ~restart-state ~replaces ~agent-versions ~host-names ~keep-completed ~container-options
 		~completed-earlier ~image-volume-handover ~expected-host-paths ~findings ~container-requests
 		muster-compose/copy muster-compose/one-off muster-compose/writes-database muster-compose/started-at`,

@@ -74,7 +74,7 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"init", "--data-dir", "/none/x", "--advertise-address", "192.0.2.1", "--pod-cidr", "10.1.0.0/33"}, 1, "use a CIDR like 10.244.0.0/16"},
 		{[]string{"agent", "--nodeip=1"}, 2, "unknown flag: --nodeip; did you mean `--node-ip`?"},
 		{[]string{"agent", "--join", "x", "--proxy-mode", "bogus"}, 2, `--proxy-mode "bogus": choose auto, ipvs or nftables`},
-		{[]string{"agent", "--join", "x", "--overlay", "foo"}, 2, `--overlay "foo": choose vxlan, wireguard or routes`},
+		{[]string{"agent", "--join", "x", "--overlay", "foo"}, 2, `"--overlay" flag: must be wireguard, vxlan or routes`},
 		{[]string{"agent", "--join", "x", "--cni-conf-dir", "net.d"}, 2, `--cni-conf-dir: "net.d" is not an absolute path`},
 		{[]string{"agent", "--join", "x", "--cni-conf-dir", "/etc/cni/net.d", "--overlay", "routes"}, 2, "--overlay applies only to the built-in pod network"},
 		{[]string{"server", "--join", ""}, 2, "the token is empty"},

@@ -240,8 +240,7 @@ items:
 		t.Error("the settings made the source an administrator")
 	}
 
-	prints(t, 0, "git remove shop --yes"+asAnn, "muster git remove shop -n team")
-	prints(t, 0, "git remove shop -n team --yes")
+	prints(t, 0, "git remove shop --yes"+asAnn, "Source shop removed")
 	if len(f.labelled()) > 0 {
 		t.Errorf("left behind: %v", f.labelled())
 	}

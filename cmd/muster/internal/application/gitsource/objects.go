@@ -78,15 +78,6 @@ func (id ID) binding() sdk.Object {
 	return &rbacv1.ClusterRoleBinding{ObjectMeta: meta, Subjects: id.subjects(), RoleRef: clusterRole("cluster-admin")}
 }
 
-// registryObjects name the ClusterRole and the binding that v0.6.0 has created for a source's uploads. They are only deleted.
-func (id ID) registryObjects() []sdk.Object {
-	if id.isAdmin() {
-		return nil
-	}
-	meta := metav1.ObjectMeta{Name: gitstatus.Name(id.Name) + ".images." + id.Namespace}
-	return []sdk.Object{&rbacv1.ClusterRole{ObjectMeta: meta}, &rbacv1.ClusterRoleBinding{ObjectMeta: meta}}
-}
-
 // networkPolicy keeps a commit with a default-deny policy from disconnecting the runner that would deploy the fix.
 func (id ID) networkPolicy() *networkingv1.NetworkPolicy {
 	return &networkingv1.NetworkPolicy{

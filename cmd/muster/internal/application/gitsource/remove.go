@@ -21,7 +21,7 @@ func (c *Client) Remove(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	objects, complete, err := c.ownObjects(ctx, id)
+	objects, err := c.ownObjects(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -47,10 +47,6 @@ func (c *Client) Remove(ctx context.Context, name string) error {
 		return err
 	}
 	c.report("Source %s removed. Revoke its deploy key or token on the Git server.", name)
-	if !complete {
-		c.warn("if a cluster administrator added the source with v0.6.0 or older, its binding for the namespace's images remains: "+
-			"the administrator deletes it with `%s`", id.command("remove"))
-	}
 	return nil
 }
 
@@ -90,7 +86,7 @@ func (c *Client) locateRemains(ctx context.Context, name string) (ID, error) {
 	}
 	for _, namespace := range c.usualNamespaces(name) {
 		id := ID{Name: name, Namespace: namespace}
-		objects, _, err := c.ownObjects(ctx, id)
+		objects, err := c.ownObjects(ctx, id)
 		if len(objects) > 0 || (err != nil && !apierrors.IsForbidden(err)) {
 			return id, err
 		}
@@ -98,26 +94,18 @@ func (c *Client) locateRemains(ctx context.Context, name string) (ID, error) {
 	return ID{}, locateErr
 }
 
-// ownObjects returns the existing objects with the source's names and label. complete is false if the user may not
-// delete the registry's objects.
-func (c *Client) ownObjects(ctx context.Context, id ID) (objects []sdk.Object, complete bool, err error) {
-	complete = true
-	for _, object := range append(Spec{ID: id}.Objects(), id.registryObjects()...) {
-		isOptional := object.GetNamespace() == "" && !id.isAdmin()
+// ownObjects returns the existing objects with the source's names and label.
+func (c *Client) ownObjects(ctx context.Context, id ID) (objects []sdk.Object, err error) {
+	for _, object := range (Spec{ID: id}).Objects() {
 		live, err := c.metadataOf(ctx, object)
-		if err == nil && isOptional {
-			_, err = new(sdk.Transaction).Delete(object).DryRun(ctx, c.API)
-		}
 		switch {
 		case apierrors.IsNotFound(err):
-		case apierrors.IsForbidden(err) && isOptional:
-			complete = false
 		case err != nil:
-			return nil, false, err
+			return nil, err
 		case id.owns(live):
 			object.SetUID(live.UID)
 			objects = append(objects, object)
 		}
 	}
-	return objects, complete, nil
+	return objects, nil
 }

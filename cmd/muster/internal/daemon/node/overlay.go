@@ -41,7 +41,7 @@ func (c *Config) mayEncrypt() bool {
 func (c *Config) warnOfIgnoredOverlay(traffic clusternetwork.Traffic) {
 	if c.CNIDir == "" && c.Overlay != "" && traffic.OverlayOf(c.Overlay) != c.Overlay {
 		c.Logger.Warn("the node's own overlay has no effect, because the cluster has settled on another; remove it, or run `muster settings set overlay=MODE`",
-			"own", c.Overlay, "cluster", traffic.Overlay)
+			"node", c.Name, "own", c.Overlay, "cluster", traffic.Overlay)
 	}
 }
 
@@ -58,7 +58,7 @@ func (n *node) followOverlay(ctx context.Context, inUse string, changed <-chan s
 			delay += join.RestartInterval
 		}
 		if wait.Sleep(ctx, delay) && wanted() != inUse {
-			n.config.Logger.Info("switching the pod network's overlay", "from", inUse, "to", wanted())
+			n.config.Logger.Info("switching the pod network's overlay", "node", n.member.Load().Name, "from", inUse, "to", wanted())
 			return errOverlayChanged
 		}
 	}
