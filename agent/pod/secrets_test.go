@@ -1,6 +1,7 @@
 package pod_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -91,11 +92,19 @@ func TestFormerValueIsRedactedAfterARestartOfTheAgent(t *testing.T) {
 }
 
 func TestTerminationMessageIsRedactedUnlessItIsAResult(t *testing.T) {
-	for code, want := range map[int]string{0: "is " + password, 1: "is [redacted]"} {
+	for _, c := range []struct {
+		policy corev1.RestartPolicy
+		code   int
+		want   string
+	}{
+		{corev1.RestartPolicyNever, 0, "is " + password},
+		{corev1.RestartPolicyNever, 1, "is [redacted]"},
+		{corev1.RestartPolicyAlways, 0, "is [redacted]"},
+	} {
 		inBubble(t, busybox, func(t *testing.T, r *rig) {
 			r.setPassword(password)
 			p := simple("a", "serve")
-			p.Spec.RestartPolicy = corev1.RestartPolicyNever
+			p.Spec.RestartPolicy = c.policy
 			p.Spec.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "login"}}}}
 			p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "v", MountPath: "/v"}}
 			r.apply(p)
@@ -103,11 +112,12 @@ func TestTerminationMessageIsRedactedUnlessItIsAResult(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(r.dir, "pods/uid-a/messages/main/0"), []byte("is "+password), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			r.runtime.Kill("uid-a", "main", code)
+			r.runtime.Kill("uid-a", "main", c.code)
 			r.start()
 			r.after(time.Second)
-			if got := r.main("a").State.Terminated.Message; got != want {
-				t.Errorf("after exit code %d, the message is %q", code, got)
+			status := r.main("a")
+			if got := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated).Message; got != c.want {
+				t.Errorf("after exit code %d with %s, the message is %q", c.code, c.policy, got)
 			}
 		})
 	}

@@ -261,3 +261,13 @@ func TestServerMarksTheRevisionsThatANamespacesUserWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestProvisionerCreatesHelperPodsWithHostPaths(t *testing.T) {
+	x := newTenancy(t)
+	helper := templateHolders("helper", hostSpec)[corePath+"pods"]
+	x.editor.create(corePath+"pods", helper, labelAdvice)
+	x.admin.create("/apis/rbac.authorization.k8s.io/v1/clusterroles",
+		`{metadata: {name: volumes}, rules: [{apiGroups: [""], resources: [persistentvolumes], verbs: [create]}]}`, "")
+	x.bindEverywhere("volumes", "editor")
+	x.editor.create(corePath+"pods", helper, "")
+}

@@ -223,7 +223,7 @@ func (o *observation) terminated(c *corev1.Container, r runtime.Container) *core
 	default:
 		t.Reason = "Error"
 	}
-	t.Message = terminationMessage(o.MessagePath(c.Name, r.Attempt), c, r, o.Secrets)
+	t.Message = terminationMessage(o.MessagePath(c.Name, r.Attempt), &o.Pod.Spec, c, r, o.Secrets)
 	return t
 }
 

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/agent/logs"
+	"github.com/musterhq/muster/agent/pod/podspec"
 	"github.com/musterhq/muster/agent/pod/secrets"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/internal/text/clip"
@@ -33,11 +34,12 @@ const minWaitingMessage = 1024
 
 // terminationMessage returns the end of the container's termination message file or, with
 // FallbackToLogsOnError, the end of its log. The container controls the size of both, so the reads are
-// bounded. The file of a container that has succeeded is a result, which programs such as Tekton read, and is not redacted.
-func terminationMessage(file string, c *corev1.Container, r runtime.Container, values *secrets.Set) string {
+// bounded. The file of a container that has succeeded and does not run again is a result, which programs such as Tekton read,
+// and is not redacted.
+func terminationMessage(file string, spec *corev1.PodSpec, c *corev1.Container, r runtime.Container, values *secrets.Set) string {
 	text, err := readEnd(file, redactionMargin+maxMessage)
 	if err == nil && len(text) > 0 {
-		if r.ExitCode != 0 {
+		if r.ExitCode != 0 || podspec.RunsAgain(spec, c, 0) {
 			text = []byte(values.Redact(string(text)))
 		}
 		return valid(text[max(0, len(text)-maxMessage):])

@@ -64,8 +64,13 @@ func (d Denial) String() string {
 }
 
 // Grantees returns the namespaces that the annotation of a Service or Namespace lists. "*" stands for all.
-func Grantees(obj metav1.Object) (namespaces []string) {
-	for item := range strings.SplitSeq(obj.GetAnnotations()[ingressconfig.ShareBackendsKey], ",") {
+func Grantees(obj metav1.Object) []string {
+	return Split(obj.GetAnnotations()[ingressconfig.ShareBackendsKey])
+}
+
+// Split returns the namespaces in a value of the annotation.
+func Split(value string) (namespaces []string) {
+	for item := range strings.SplitSeq(value, ",") {
 		item = strings.TrimSpace(item)
 		if item != "" {
 			namespaces = append(namespaces, item)

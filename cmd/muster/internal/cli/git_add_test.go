@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey/recoverykeytest"
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/sdk"
@@ -42,6 +43,7 @@ func TestGitAddRejectsMistakesWithoutQuotingCredentials(t *testing.T) {
 		{gitAddShop + " --env-file ../a=" + gitFile(t, "A=hunter2"), 1, "relative to the repository's root"},
 		{gitAddShop + " --env-file a=- --env-file b=-", 2, "only one"},
 		{gitAddShop + " --age-key-file " + gitFile(t, "hunter2"), 1, "not a valid age key"},
+		{gitAddShop + " --age-key-file " + gitFile(t, recoverykeytest.File), 1, "recovery key"},
 		{gitAddShop + " --age-key=hunter2", 2, "--age-key-file"},
 		{gitAddShop + ` --path a\..\..`, 2, "outside"},
 		{gitAddShop + " --path ../a", 2, "outside"},

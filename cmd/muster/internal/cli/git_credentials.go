@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/recoverykey"
 	"github.com/musterhq/muster/internal/userfile"
 )
 
@@ -168,6 +169,9 @@ func readGitFile(c *cobra.Command, path, reset string) ([]byte, error) {
 	}
 	if len(raw) > maxGitFileSize {
 		return nil, fmt.Errorf("the file is larger than %d KiB", maxGitFileSize>>10)
+	}
+	if recoverykey.In(raw) {
+		return nil, errors.New("the file has a cluster's recovery key, which opens every backup: for SOPS, use another age key, or --new-age-key")
 	}
 	content, err := userfile.Decode(raw, path)
 	if err == nil && len(bytes.TrimSpace(content)) == 0 {

@@ -41,9 +41,23 @@ func (b boundary) check(r *Request) error {
 		if err != nil || r.Operation != Create { // No controller creates pods from such data, and the data is immutable.
 			return nil
 		}
-		return checkTemplate(r, template, nil)
+		return b.checkWorkload(r, template, nil)
 	}
-	return checkTemplate(r, TemplateOf(r.Kind, r.Object), TemplateOf(r.Kind, r.Old))
+	return b.checkWorkload(r, TemplateOf(r.Kind, r.Object), TemplateOf(r.Kind, r.Old))
+}
+
+// checkWorkload exempts a user whose other cluster-wide permissions give access to nodes anyway. Suppose that a volume provisioner
+// creates PersistentVolumes, and helper pods with host paths in its own namespace. It could mount each path through a PersistentVolume.
+func (b boundary) checkWorkload(r *Request, template, old *corev1.PodTemplateSpec) error {
+	err := checkTemplate(r, template, old)
+	if err == nil || r.Confined {
+		return err
+	}
+	createsVolumes, _ := b.authorizer.Decide(auth.Request{User: r.User, Verb: "create", Resource: corev1.Resource("persistentvolumes")})
+	if createsVolumes || b.mayRunEverywhere(r) {
+		return nil
+	}
+	return err
 }
 
 // mayEverywhere reports whether the user could send the request to every namespace. Such a user could also send it to a

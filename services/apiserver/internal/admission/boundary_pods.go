@@ -3,6 +3,7 @@ package admission
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/musterhq/muster/internal/model/backuphook"
 	"github.com/musterhq/muster/internal/model/buildimage"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/restart"
 )
 
 // restartedAt is the annotation with which `kubectl rollout restart` replaces a workload's pods.
@@ -102,9 +104,22 @@ func (c *Chain) AdmitEntry(r *Request) error {
 	if r.Subresource == "portforward" && !pod.Spec.HostNetwork { // With hostNetwork, it reaches the node's loopback address.
 		return nil
 	}
-	violations, err := BeyondBaseline(&pod.ObjectMeta, &pod.Spec)
+	violations, err := BeyondBaseline(&pod.ObjectMeta, withoutFinishedInit(pod))
 	if err != nil || violations == "" {
 		return err
 	}
 	return denyUnlessPrivileged(r, "the request enters a pod that "+violatesBaseline(violations), "use another pod")
+}
+
+// withoutFinishedInit omits the init containers that no request can enter any more, such as those with which a service mesh
+// configures the pod's network.
+func withoutFinishedInit(pod *corev1.Pod) *corev1.PodSpec {
+	spec := pod.Spec
+	spec.InitContainers = slices.DeleteFunc(slices.Clone(spec.InitContainers), func(c corev1.Container) bool {
+		hasSucceeded := slices.ContainsFunc(pod.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool {
+			return s.Name == c.Name && s.State.Terminated != nil && s.State.Terminated.ExitCode == 0
+		})
+		return hasSucceeded && !restart.Sidecar(&c) && !restart.AllPossible(&pod.Spec)
+	})
+	return &spec
 }

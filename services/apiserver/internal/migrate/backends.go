@@ -3,8 +3,7 @@ package migrate
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
+	"path"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -16,7 +15,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// shareBackends annotates each namespace whose backends the routes of other namespaces use. It reads the proxies'
+// shareBackends annotates each Service that the routes of other namespaces use, or its namespace if there is no Service. It reads the proxies'
 // configuration, so a route that Muster does not serve gets no grant.
 func shareBackends(ctx context.Context, c Cluster) error {
 	destinations, err := servedDestinations(c.View)
@@ -27,14 +26,18 @@ func shareBackends(ctx context.Context, c Cluster) error {
 	if err != nil {
 		return err
 	}
-	users := map[string][]string{}
+	users := map[state.Key][]string{}
 	for to := range destinations {
 		for _, denial := range to.denials(c.View, rule) {
-			users[denial.Namespace] = append(users[denial.Namespace], to.Namespace)
+			key := state.Key{Resource: "namespaces", Name: denial.Namespace}
+			if denial.Service != "" && !denial.Missing {
+				key = state.Key{Resource: "services", Namespace: denial.Namespace, Name: denial.Service}
+			}
+			users[key] = append(users[key], to.Namespace)
 		}
 	}
-	for _, namespace := range slices.Sorted(maps.Keys(users)) {
-		if err := c.share(ctx, namespace, users[namespace]); err != nil {
+	for key, namespaces := range users {
+		if err := c.share(ctx, key, namespaces); err != nil {
 			return err
 		}
 	}
@@ -108,27 +111,26 @@ func (c Cluster) grantRule() (*backendgrant.Rule, error) {
 	return &backendgrant.Rule{Objects: index, Domain: network.OrDefault().Domain}, nil
 }
 
-// share adds to a namespace's grants. It reads the Namespace again, because an earlier step may have changed it.
-func (c Cluster) share(ctx context.Context, name string, users []string) error {
-	key := state.Key{Resource: "namespaces", Name: name}
+// share adds to the grants of a Service or a Namespace. It reads the object again, because an earlier step may have changed it.
+func (c Cluster) share(ctx context.Context, key state.Key, users []string) error {
 	if _, exists := c.View.Get(key); !exists {
 		return nil
 	}
 	k, _ := c.Objects.Kinds().ByStoreResource(key.Resource) // grantRule has found it.
-	target := objects.Target{Kind: k, Name: name}
+	target := objects.Target{Kind: k, Namespace: key.Namespace, Name: key.Name}
 	stored, err := c.Objects.Get(ctx, target, "")
 	if err != nil {
-		return fmt.Errorf("get namespace %s: %w", name, err)
+		return fmt.Errorf("get %s %s: %w", k.Singular, key.Name, err)
 	}
-	namespace, err := stored.Decode()
+	obj, err := stored.Decode()
 	if err != nil {
-		return fmt.Errorf("decode namespace %s: %w", name, err)
+		return fmt.Errorf("decode %s %s: %w", k.Singular, key.Name, err)
 	}
-	grantees := backendgrant.Join(append(backendgrant.Grantees(namespace), users...)...)
-	if err := c.setAt(ctx, target, namespace.GetResourceVersion(), "annotations", ingressconfig.ShareBackendsKey, grantees); err != nil {
+	grantees := backendgrant.Join(append(backendgrant.Grantees(obj), users...)...)
+	if err := c.setAt(ctx, target, obj.GetResourceVersion(), "annotations", ingressconfig.ShareBackendsKey, grantees); err != nil {
 		return err
 	}
-	c.Logger.Warn("a namespace's backends were shared, because routes of other namespaces use them; remove the annotation to deny that",
-		"name", name, "annotation", ingressconfig.ShareBackendsKey, "with", grantees)
+	c.Logger.Warn("backends were shared, because routes of other namespaces use them; remove the annotation to deny that",
+		"type", k.Singular, "name", path.Join(key.Namespace, key.Name), "annotation", ingressconfig.ShareBackendsKey, "with", grantees)
 	return nil
 }

@@ -26,10 +26,10 @@ func (c oldCluster) serve(routes ...ingressconfig.Route) {
 	c.create(ingressconfig.Namespace, "secret "+string(text))
 }
 
-func (c oldCluster) sharedWith(namespace string) string {
+func (c oldCluster) sharedWith(kind, namespace, name string) string {
 	c.t.Helper()
-	k, _ := c.Kinds().ByShortName("namespace")
-	stored, err := c.Get(objectstest.As(pki.AdminIdentity()), objects.Target{Kind: k, Name: namespace}, "")
+	k, _ := c.Kinds().ByShortName(kind)
+	stored, err := c.Get(objectstest.As(pki.AdminIdentity()), objects.Target{Kind: k, Namespace: namespace, Name: name}, "")
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func (c oldCluster) sharedWith(namespace string) string {
 
 func TestBackendsInUseAreShared(t *testing.T) {
 	c := newCluster(t, level.NamespaceBoundary)
-	want := map[string]string{"shop": "", "hop": "shop", "api": "shop", "sso": "blog,old,shop", "copies": "blog", "unused": ""}
+	want := map[string]string{"shop": "", "hop": "", "api": "shop", "sso": "blog,old,shop", "copies": "blog", "unused": ""}
 	for name := range want {
 		annotations := "{}"
 		if name == "sso" {
@@ -72,10 +72,13 @@ func TestBackendsInUseAreShared(t *testing.T) {
 	for range 2 {
 		c.migrate(level.NamespaceBoundary-1, level.NamespaceBoundary)
 		for name, grantees := range want {
-			if got := c.sharedWith(name); got != grantees {
+			if got := c.sharedWith("namespace", "", name); got != grantees {
 				t.Errorf("%s is shared with %q, want %q", name, got, grantees)
 			}
 		}
+	}
+	if got := c.sharedWith("service", "hop", "next"); got != "shop" {
+		t.Errorf("the existing Service is shared with %q, want shop", got)
 	}
 	if c.enforced("sso") != "privileged" {
 		t.Error("the earlier step did not change the namespace")

@@ -98,7 +98,7 @@ func beyondBaseline(view state.View, k *registry.Kind, namespace string) (names 
 			return nil, err
 		}
 		template := admission.TemplateOf(k, obj)
-		if template == nil || isOldRevision(obj) {
+		if template == nil || isOldRevision(obj) || isFinishedPod(obj) {
 			continue
 		}
 		violations, err := admission.BeyondBaseline(&template.ObjectMeta, &template.Spec)
@@ -110,6 +110,12 @@ func beyondBaseline(view state.View, k *registry.Kind, namespace string) (names 
 		}
 	}
 	return names, nil
+}
+
+// isFinishedPod reports whether an object is a pod that will not run again, such as an administrator's debugging pod.
+func isFinishedPod(obj registry.Object) bool {
+	pod, ok := obj.(*corev1.Pod)
+	return ok && (pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed)
 }
 
 // isOldRevision reports whether an object is only part of a Deployment's history.

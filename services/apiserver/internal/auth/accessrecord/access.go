@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
@@ -28,11 +29,12 @@ const (
 	accounts            = "serviceaccounts"
 	secrets             = "secrets"
 	namespaces          = "namespaces"
+	services            = "services"
 )
 
 // Resources returns the resources and tables that Access is derived from.
 func Resources() []string {
-	all := []string{roleBindings, clusterRoleBindings, roles, clusterRoles, accounts, secrets, namespaces}
+	all := []string{roleBindings, clusterRoleBindings, roles, clusterRoles, accounts, secrets, namespaces, services}
 	all = append(all, auth.TokenTable, cluster.TokensTable, enrollment.NodesTable)
 	return append(all, rotation.Tables()...)
 }
@@ -47,8 +49,8 @@ type Access struct {
 	Roles map[string][]rbacv1.PolicyRule `json:"roles"`
 	// UIDs are those of the ServiceAccounts, their token Secrets, and the Namespaces.
 	UIDs map[string]types.UID `json:"uids"`
-	// NamespaceGrants has the values of grants.OfNamespaces that are set, by NAMESPACE/KEY.
-	NamespaceGrants map[string]string `json:"namespaceGrants"`
+	// Marks has the values of grants.MarksOf that are set, by the object's id and the key.
+	Marks map[string]string `json:"marks"`
 	// Nodes is indexed by name.
 	Nodes map[string]node `json:"nodes"`
 	// Rotated has the end of each key's last rotation, by the key's name in `muster rotate`.
@@ -84,7 +86,7 @@ type Collector struct {
 func (c *Collector) Collect(view state.View) Access {
 	a := Access{
 		Tokens: map[string]bool{}, Bindings: map[string]binding{}, Roles: map[string][]rbacv1.PolicyRule{}, UIDs: map[string]types.UID{},
-		NamespaceGrants: map[string]string{}, Nodes: map[string]node{}, Rotated: rotation.Replaced(view),
+		Marks: map[string]string{}, Nodes: map[string]node{}, Rotated: rotation.Replaced(view),
 	}
 	for e := range entries(view, auth.TokenTable, cluster.TokensTable) {
 		a.Tokens[id(e.Key.Plain())] = true
@@ -108,14 +110,21 @@ func (c *Collector) Collect(view state.View) Access {
 	}
 	for e, namespace := range objects[corev1.Namespace](view, namespaces) {
 		a.UIDs[id(e.Key.Plain())] = namespace.UID
-		for _, grant := range grants.OfNamespaces() {
-			if value := (*grant.In(&namespace.ObjectMeta))[grant.Key]; value != "" {
-				a.NamespaceGrants[namespace.Name+"/"+grant.Key] = value
-			}
-		}
+		a.addMarks(e, "Namespace", &namespace.ObjectMeta)
+	}
+	for e, service := range objects[corev1.Service](view, services) {
+		a.addMarks(e, "Service", &service.ObjectMeta)
 	}
 	c.collectSecrets(view, a.UIDs)
 	return a
+}
+
+func (a Access) addMarks(e *state.Entry, kind string, object *metav1.ObjectMeta) {
+	for _, mark := range grants.MarksOf(kind) {
+		if value := (*mark.In(object))[mark.Key]; value != "" {
+			a.Marks[id(e.Key.Plain())+"/"+mark.Key] = value
+		}
+	}
 }
 
 func (c *Collector) collectSecrets(view state.View, into map[string]types.UID) {

@@ -3,10 +3,13 @@ package accessrecord
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/uuid"
@@ -48,7 +51,7 @@ func (a Access) Restrict(view state.View, known func(state.Key) bool) Revocation
 	r.bindings()
 	r.roles()
 	r.tokenSecrets(r.accounts())
-	r.namespaces()
+	r.marks()
 	return r.Revocation
 }
 
@@ -210,29 +213,37 @@ func (r *restriction) tokenSecrets(replaced map[state.Key]types.UID) {
 	}
 }
 
-func (r *restriction) namespaces() {
+func (r *restriction) marks() {
 	for e, namespace := range objects[corev1.Namespace](r.view, namespaces) {
 		key := e.Key.Plain()
-		if !r.known(key) || r.later.UIDs[id(key)] != namespace.UID {
-			continue
-		}
-		isChanged := false
-		for _, grant := range grants.OfNamespaces() {
-			values := grant.In(&namespace.ObjectMeta)
-			saved := (*values)[grant.Key]
-			later := r.later.NamespaceGrants[key.Name+"/"+grant.Key]
-			if !grant.Widens(later, saved) {
-				continue
-			}
-			delete(*values, grant.Key)
-			if later != "" {
-				*values = labels.Merge(*values, labels.Set{grant.Key: later})
-			}
-			isChanged = true
-			r.note("namespace %s keeps its stricter %s. To return to the backup's value, run `%s`", key.Name, grant.Key, grant.Command(key.Name, saved))
-		}
-		if isChanged {
+		if r.known(key) && r.later.UIDs[id(key)] == namespace.UID && r.narrow(key, "Namespace", &namespace.ObjectMeta) {
 			r.add(update(e, namespace))
 		}
 	}
+	for e, service := range objects[corev1.Service](r.view, services) {
+		key := e.Key.Plain()
+		if r.known(key) && r.narrow(key, "Service", &service.ObjectMeta) {
+			r.add(update(e, service))
+		}
+	}
+}
+
+// narrow gives an object the later value of each mark that grants less, and reports whether there was such a mark.
+func (r *restriction) narrow(key state.Key, kind string, object *metav1.ObjectMeta) (isChanged bool) {
+	for _, mark := range grants.MarksOf(kind) {
+		values := mark.In(object)
+		saved := (*values)[mark.Key]
+		later := r.later.Marks[id(key)+"/"+mark.Key]
+		if !mark.Widens(later, saved) {
+			continue
+		}
+		delete(*values, mark.Key)
+		if later != "" {
+			*values = labels.Merge(*values, labels.Set{mark.Key: later})
+		}
+		isChanged = true
+		r.note("%s %s keeps its stricter %s. To return to the backup's value, run `%s`",
+			strings.ToLower(kind), path.Join(key.Namespace, key.Name), mark.Key, mark.Command(key.Namespace, key.Name, saved))
+	}
+	return isChanged
 }

@@ -30,6 +30,18 @@ func (a Annotation) guards() Annotation           { a.Guards = true; return a }
 func (a Annotation) needs(name string) Annotation { a.Needs = name; return a }
 func (a Annotation) unless(p parser) Annotation   { a.parse = p; return a }
 
+// mayBeEmpty lets an empty value stand for no annotation. Helm charts render an unset value like that.
+func (a Annotation) mayBeEmpty() Annotation {
+	parse := a.parse
+	a.parse = func(s *Settings, value string) error {
+		if value == "" {
+			return nil
+		}
+		return parse(s, value)
+	}
+	return a
+}
+
 var paths = []Annotation{
 	supported("use-regex", "treats paths as case-insensitive regular expressions, anchored at the start", useRegex).guards(),
 	supported("rewrite-target", "path that may use $1 to $9; a full URL redirects; implies use-regex", rewriteTarget).guards(),
@@ -40,7 +52,7 @@ var paths = []Annotation{
 
 var redirects = []Annotation{
 	supported("ssl-redirect", "redirects to HTTPS with a 308 on hosts that have TLS; enabled by default", into(boolean, func(s *Settings) *bool { return &s.RedirectToTLS })),
-	supported("force-ssl-redirect", "redirects to HTTPS with a 308, even on hosts without TLS", valid(boolean)).guards(),
+	supported("force-ssl-redirect", "redirects to HTTPS with a 308, even on hosts without TLS", valid(boolean)).guards().mayBeEmpty(),
 	differs("preserve-trailing-slash", "a redirect to HTTPS always preserves the path", valid(boolean)),
 	supported("app-root", "redirects / to this path with a 302", into(plainPath, func(s *Settings) *string { return &s.AppRoot })),
 	supported("from-to-www-redirect", "redirects www.HOST to HOST, or the reverse, with a 308", into(boolean, func(s *Settings) *bool { return &s.WWW })),
@@ -111,10 +123,10 @@ var clients = []Annotation{
 	supported("whitelist-source-range", "older name of allowlist-source-range", into(each(ingressconfig.ParseRange), func(s *Settings) *[]netip.Prefix { return older(s, "allowlist-source-range", &s.access.Allow) })).guards(),
 	supported("denylist-source-range", "IP addresses and CIDRs that get a 403, even with satisfy: any", into(each(ingressconfig.ParseRange), func(s *Settings) *[]netip.Prefix { return &s.access.Deny })).guards(),
 	supported("satisfy", "any allows a request that passes the allow list, basic authentication or auth-url", into(is("any", "all"), func(s *Settings) *bool { return &s.access.Any })),
-	supported("limit-rps", "requests per second for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.perSecond })).guards(),
-	supported("limit-rpm", "requests per minute for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.perMinute })).guards(),
+	supported("limit-rps", "requests per second for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.perSecond })).guards().mayBeEmpty(),
+	supported("limit-rpm", "requests per minute for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.perMinute })).guards().mayBeEmpty(),
 	supported("limit-burst-multiplier", "burst size as a multiple of the rate limit; 5 by default", into(between(1, 1000), func(s *Settings) *int { return &s.limits.multiplier })),
-	supported("limit-connections", "concurrent requests for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.Requests })).guards(),
+	supported("limit-connections", "concurrent requests for each client address and proxy; further requests get a 503", into(count, func(s *Settings) *int { return &s.limits.Requests })).guards().mayBeEmpty(),
 	supported("limit-allowlist", "IP addresses and CIDRs that are exempt from rate limits", into(each(ingressconfig.ParseRange), func(s *Settings) *[]netip.Prefix { return &s.limits.Exempt })),
 	supported("limit-whitelist", "older name of limit-allowlist", into(each(ingressconfig.ParseRange), func(s *Settings) *[]netip.Prefix { return older(s, "limit-allowlist", &s.limits.Exempt) })),
 }

@@ -31,8 +31,9 @@ func (p *planner) isDeliberate(key Key) bool {
 		return true
 	}
 	return !slices.ContainsFunc(p.Change.Objects, func(d Delta) bool {
-		updatesNamespace := d.Key().Kind == namespaceKind && d.Before != nil && !d.Deletes()
-		return !isBinding(d.object()) && !isRole(d.object()) && !updatesNamespace
+		isUpdate := d.Before != nil && !d.Deletes()
+		updatesMarks := isUpdate && (d.Key().Kind == namespaceKind || (marksOf(d.object()) != nil && len(p.Change.Objects) == 1))
+		return !isBinding(d.object()) && !isRole(d.object()) && !updatesMarks
 	})
 }
 
@@ -49,20 +50,27 @@ func (p *planner) limitCreation(o *Object) bool {
 			p.warn(key, "Not restored, because its deletion has revoked the token. For a new token, create the Secret again.")
 			return false
 		}
-	case key.Kind == namespaceKind && p.backup != nil:
-		p.omitGrants(o)
+	case p.backup != nil:
+		p.omitMarks(o)
 	}
 	return true
 }
 
-// omitGrants removes the grants of a saved Namespace. Unlike a deletion, a backup does not show whether they were removed later.
-func (p *planner) omitGrants(namespace *Object) {
-	for _, grant := range grants.OfNamespaces() {
-		path := []string{"metadata", grant.Field, grant.Key}
-		if value := text(namespace, path...); grant.Widens("", value) {
-			unset(namespace, path...)
-			p.warn(KeyOf(namespace), "Its %s is not restored, because that may have been revoked. To grant it, run `%s`.",
-				grant.Key, grant.Command(namespace.GetName(), value))
+func marksOf(o *Object) []grants.Mark {
+	if o.GroupVersionKind().Group != corev1.GroupName {
+		return nil
+	}
+	return grants.MarksOf(o.GetKind())
+}
+
+// omitMarks removes the grants of a saved Namespace or Service. Unlike a deletion, a backup does not show whether they were removed later.
+func (p *planner) omitMarks(o *Object) {
+	for _, mark := range marksOf(o) {
+		path := []string{"metadata", mark.Field, mark.Key}
+		if value := text(o, path...); mark.Widens("", value) {
+			unset(o, path...)
+			p.warn(KeyOf(o), "Its %s is not restored, because that may have been revoked. To grant it, run `%s`.",
+				mark.Key, mark.Command(o.GetNamespace(), o.GetName(), value))
 		}
 	}
 }
@@ -143,7 +151,6 @@ func (p *planner) limitRoleCreation(role *Object) bool {
 
 // limitUpdate removes from want the access that live no longer grants, and that must not return.
 func (p *planner) limitUpdate(live, want *Object) {
-	key := KeyOf(live)
 	switch {
 	case isBinding(live):
 		binding := typed[rbacv1.RoleBinding](live)
@@ -154,8 +161,8 @@ func (p *planner) limitUpdate(live, want *Object) {
 		}
 	case isRole(live) && grants.Widens(typed[rbacv1.Role](live).Rules, typed[rbacv1.Role](want).Rules):
 		p.limitFields(live, want, "This grants permissions that the role has lost.", []string{"rules"})
-	case key.Kind == namespaceKind:
-		for _, grant := range grants.OfNamespaces() {
+	default:
+		for _, grant := range marksOf(live) {
 			path := []string{"metadata", grant.Field, grant.Key}
 			if grant.Widens(text(live, path...), text(want, path...)) {
 				p.limitFields(live, want, "This grants what "+grant.Key+" now denies.", path)

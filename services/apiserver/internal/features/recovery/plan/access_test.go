@@ -90,6 +90,10 @@ func TestRestoreGivesNoAccessBack(t *testing.T) {
 			live:    objects{object("Namespace/shop"), account},
 			want:    lines("note secret/token: Not restored…", "note rolebinding/team: The role edit is not granted to serviceaccount app again…"),
 		},
+		"shared service": {
+			Restore: backups(saved("b1", 0, object("Service/web", "metadata: {annotations: {a: b, muster.io/share-backends-with: blog}}"))),
+			want:    lines("create service/web", "note service/web: Its muster.io/share-backends-with is not restored…"),
+		},
 		"pod security": {
 			Restore: backups(labelled),
 			want:    lines("create serviceaccount/app", "note namespace/shop: Its pod-security.kubernetes.io/enforce is not restored…"),
