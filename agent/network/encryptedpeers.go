@@ -39,11 +39,14 @@ type surroundings struct {
 	// accepts from peers with a key, or empty.
 	encrypted bool
 	fallback  string
+	// demanded is true if this node's own flag selects WireGuard.
+	demanded bool
 }
 
 func (m *Manager) updateEncryptedPeers(ctx context.Context, net *podnetwork.Network, self *corev1.Node, nodes []*corev1.Node) (err error) {
 	here := surroundings{name: m.cfg.NodeName, podCIDR: m.podCIDR, plan: m.cfg.Plan.OrDefault(), serviceCIDRs: m.serviceCIDRs.additional()}
 	here.encrypted = m.cfg.traffic().Encrypted
+	here.demanded = m.overlay.demandsWireGuard()
 	if self != nil {
 		here.fallback = m.overlay.fallback(self, nodes)
 	}
@@ -121,7 +124,8 @@ func (s surroundings) selectPeers(nodes []*corev1.Node, verify func(keyClaim) (w
 			}
 			continue
 		}
-		if s.fallback != "" && state.overlay != "" {
+		bothDemand := s.demanded && state.demanded
+		if s.fallback != "" && state.overlay != "" && !bothDemand {
 			p.Overlay = commonOverlay(s.fallback, state.overlay)
 		}
 		// A node with an invalid key gets no route, rather than an unencrypted one.

@@ -28,6 +28,7 @@ func (m *Manager) keepForwarding(ctx context.Context, group *errgroup.Group) {
 	changes := m.repairs.kernel.Subscribe(forward.NodeChain, func(e watch.Event) bool {
 		return watch.Tables("filter")(e) || isRouted && e.Kind == watch.RouteDeleted
 	})
+	m.repairs.forwarding = changes
 	sync := func() error { return f.sync(ctx) }
 	_ = sync() // The loop starts with another attempt, which is logged and retried.
 	group.Go(func() error {
@@ -57,6 +58,9 @@ func (f forwarder) sync(ctx context.Context) error {
 	peers, err := f.routedPeers()
 	if err != nil {
 		return err
+	}
+	if f.cfg.CNIDir == "" {
+		peers = append(peers, f.cfg.traffic().Trusted...)
 	}
 	changed, err := forward.Sync(ctx, forward.NodeChain, func(t ruleset.Table) []forward.Rule {
 		for _, cidr := range f.cfg.Plan.PodCIDRs() {

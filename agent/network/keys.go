@@ -72,8 +72,8 @@ func loadEncryption(dir, nodeName string) (*encryption, error) {
 // overlayState is what a Node says about its overlay.
 type overlayState struct {
 	nodelink.Link
-	proof, overlay    string
-	rotate, switching bool
+	proof, overlay              string
+	rotate, switching, demanded bool
 	// addresses lists the addresses of the machine's other interfaces.
 	addresses string
 }
@@ -83,6 +83,7 @@ func overlayOf(n *corev1.Node) overlayState {
 	return overlayState{
 		Link: nodelink.Of(n), proof: n.Annotations[wireguard.ProofAnnotation], overlay: n.Annotations[wireguard.OverlayAnnotation],
 		rotate: rotate, switching: n.Annotations[nodelink.SwitchingAnnotation] != "", addresses: n.Annotations[addressesAnnotation],
+		demanded: n.Annotations[wireguard.DemandedAnnotation] != "",
 	}
 }
 
@@ -122,6 +123,7 @@ func (o *overlay) publish(ctx context.Context, self *corev1.Node, nodes []*corev
 		want.Key, want.proof = key.Public().String(), key.Proof()
 		want.overlay = o.fallback(self, nodes)
 		want.switching = want.overlay != "" && !e.settled
+		want.demanded = want.overlay != "" && o.demandsWireGuard()
 	}
 	if want != have {
 		if err := o.patch(ctx, want, have); err != nil {
@@ -151,10 +153,13 @@ func (o *overlay) currentKey(self *corev1.Node, nodes []*corev1.Node) (wireguard
 func (o *overlay) patch(ctx context.Context, want, have overlayState) error {
 	annotations := map[string]any{
 		nodelink.KeyAnnotation: want.Key, wireguard.ProofAnnotation: want.proof, wireguard.OverlayAnnotation: want.overlay,
-		addressesAnnotation: want.addresses, wireguard.RotateAnnotation: "", nodelink.SwitchingAnnotation: "",
+		addressesAnnotation: want.addresses, wireguard.RotateAnnotation: "", nodelink.SwitchingAnnotation: "", wireguard.DemandedAnnotation: "",
 	}
 	if want.switching {
 		annotations[nodelink.SwitchingAnnotation] = "true"
+	}
+	if want.demanded {
+		annotations[wireguard.DemandedAnnotation] = "true"
 	}
 	for name, value := range annotations {
 		if value == "" {

@@ -62,6 +62,7 @@ func (m *Manager) syncPeers(ctx context.Context, net *podnetwork.Network, repair
 			return nil
 		case <-changed:
 		case <-m.cfg.Options.TrafficChanged:
+			m.repairs.forwarding.Trigger()
 		case <-resync.C:
 			repair()
 		case <-helperExited:

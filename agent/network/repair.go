@@ -27,7 +27,9 @@ type repairer struct {
 	cfg *Config
 	// kernel reports changes by other programs. It is set before Manager.started is closed, and may be nil.
 	kernel *watch.Watcher
-	ledger *nft.Ledger
+	// forwarding writes the rules that pass Docker's DROP policy. It is set together with kernel.
+	forwarding *watch.Subscription
+	ledger     *nft.Ledger
 	// spawn runs a function until the agent stops.
 	spawn func(func(context.Context))
 	// changed is signalled when the checkpoint is outdated.

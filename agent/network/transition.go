@@ -49,12 +49,17 @@ func commonOverlay(own, other string) string {
 	return own
 }
 
-// fallback is fallbackOf for this node. A node whose own flag demands WireGuard has none.
+// fallback is fallbackOf for this node.
 func (o *overlay) fallback(self *corev1.Node, nodes []*corev1.Node) string {
-	if o.cfg.traffic().Encrypted || o.cfg.Options.OverlayFlag == clusternetwork.OverlayWireGuard || nodelink.Of(self).Tunnel {
+	if o.cfg.traffic().Encrypted || nodelink.Of(self).Tunnel {
 		return ""
 	}
 	return fallbackOf(self, nodes)
+}
+
+// demandsWireGuard reports whether the node's own flag selects WireGuard. Two such nodes never fall back to another overlay.
+func (o *overlay) demandsWireGuard() bool {
+	return o.cfg.Options.OverlayFlag == clusternetwork.OverlayWireGuard
 }
 
 // holdBack marks the peers that have a key and an unencrypted overlay as pending, until they are verified.

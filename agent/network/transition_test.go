@@ -15,10 +15,14 @@ import (
 	"github.com/musterhq/muster/internal/version"
 )
 
-// nodeIn returns a node that accepts what state says: "key", an unencrypted overlay, or both.
+// nodeIn returns a node that accepts what state says: "key", an unencrypted overlay, or both. "!" demands WireGuard.
 func nodeIn(name string, number int, state string) *corev1.Node {
 	n := encryptedNode(name, number, fmt.Sprint("192.0.2.", number), "")
 	n.Status.NodeInfo.KubeletVersion = version.Kubernetes("test")
+	state, demands := strings.CutSuffix(state, "!")
+	if demands {
+		n.Annotations[wireguard.DemandedAnnotation] = "true"
+	}
 	overlay, hasKey := strings.CutPrefix(state, "key")
 	n.Annotations[wireguard.OverlayAnnotation] = strings.TrimSpace(overlay)
 	if !hasKey {
@@ -38,7 +42,8 @@ func TestPeersDuringASwitch(t *testing.T) {
 		"both have a key":            {self: "key vxlan", peer: "key vxlan", want: "accepts vxlan; peer: key vxlan"},
 		"a node that joins halfway":  {self: "key", peer: "key routes", want: "accepts routes; peer: key routes"},
 		"the peer has finished":      {self: "key vxlan", peer: "key", want: "accepts ; peer: key "},
-		"the node demands WireGuard": {self: "key", peer: "key vxlan", flag: "wireguard", want: "accepts ; peer: key "},
+		"the node demands WireGuard": {self: "key", peer: "key vxlan", flag: "wireguard", want: "accepts vxlan; peer: key vxlan"},
+		"both demand WireGuard":      {self: "key", peer: "key vxlan!", flag: "wireguard", want: "accepts vxlan; peer: key "},
 		"the switch has finished":    {self: "key vxlan", peer: "key vxlan", traffic: clusternetwork.Traffic{Encrypted: true}, want: "accepts ; peer: key "},
 		"a peer drops its key":       {self: "key", peer: "vxlan", traffic: clusternetwork.Traffic{Encrypted: true}, want: "accepts "},
 	} {
@@ -47,7 +52,7 @@ func TestPeersDuringASwitch(t *testing.T) {
 		o := overlay{cfg: &Config{Options: Options{OverlayFlag: test.flag, Traffic: func() clusternetwork.Traffic { return test.traffic }}}}
 		here := surroundings{
 			name: "self", podCIDR: netip.MustParsePrefix("10.244.1.0/24"), plan: clusternetwork.Default(),
-			encrypted: test.traffic.Encrypted, fallback: o.fallback(self, nodes),
+			encrypted: test.traffic.Encrypted, fallback: o.fallback(self, nodes), demanded: o.demandsWireGuard(),
 		}
 		peers, _ := here.selectPeers(nodes, func(c keyClaim) (wgtypes.Key, bool) { return keyOf(c.node).Public(), true })
 		got := "accepts " + here.fallback

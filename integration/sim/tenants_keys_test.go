@@ -35,7 +35,7 @@ var keyWriters = map[string]string{
 		muster-compose/services muster-compose/stopped muster-compose/mount muster-compose/source muster-compose/source-digest muster-compose/unfilled
 		muster-compose/files-of muster-compose/unused-since muster-compose/followed-tags muster-compose/volume-name muster-restore/copy-of`,
 	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~vxlan-port ~wireguard-key
-		~wireguard-key-proof ~wireguard-switching ~other-addresses ~path ~size-limit ~disarmed ~data-lost ~promised ~orphans upgrade.~order upgrade.~report`,
+		~wireguard-key-proof ~wireguard-switching ~wireguard-demanded ~other-addresses ~path ~size-limit ~disarmed ~data-lost ~promised ~orphans upgrade.~order upgrade.~report`,
 	"editor node": `~sleep-after ~record-metrics ~restart-state ~replaces ~agent-versions ~host-names ~keep-completed ~container-options
 		~completed-earlier ~image-volume-handover ~expected-host-paths ~findings ~container-requests
 		muster-compose/copy muster-compose/one-off muster-compose/writes-database muster-compose/started-at`,

@@ -48,7 +48,7 @@ type Rule struct {
 type Traffic struct {
 	// PodCIDR is the cluster's.
 	PodCIDR netip.Prefix
-	// Peers are the nodes that send to this node's pods without a tunnel. Those of the other family are ignored.
+	// Peers are the nodes and trusted networks that send to this node's pods without a tunnel. Those of the other family are ignored.
 	Peers []netip.Prefix
 	// Plugins is true if CNI plugins provide the pod network, whose interfaces are then unknown.
 	Plugins bool

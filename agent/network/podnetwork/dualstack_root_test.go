@@ -72,12 +72,6 @@ func TestPodsReachEachOtherByIPv6Alone(t *testing.T) {
 			} else if err := a.Try(func() error { return small.Setup(t.Context()) }); err == nil || !strings.Contains(err.Error(), "raise the MTU by 1") {
 				t.Errorf("with too small an MTU: %v", err)
 			}
-			a.cfg.MTU = 9000
-			if large, err := podnetwork.New(a.cfg); err != nil {
-				t.Error(err)
-			} else if err := a.Try(func() error { return large.Setup(t.Context()) }); err == nil || !strings.Contains(err.Error(), "lower pod-mtu") {
-				t.Errorf("with too large an MTU: %v", err)
-			}
 			a.cfg.MTU = 0
 			a.start(t) // another process
 			a.sync(t, peers...)

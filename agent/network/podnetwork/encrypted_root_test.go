@@ -619,3 +619,14 @@ func plainTunnel(b *testing.B, userspace bool, mtu int) way {
 	}
 	return way{ends[0], ends[1], netip.AddrPortFrom(inner[1].Addr(), port)}
 }
+
+func TestPodMTUOfVXLANIsALimitForWireGuard(t *testing.T) {
+	m, _ := newMesh(t, true, clusternetwork.OverlayVXLAN, 1)
+	m[0].cfg.MTU = 1400
+	for _, step := range [][2]string{{clusternetwork.OverlayVXLAN, "mtu 1400"}, {clusternetwork.OverlayWireGuard, "mtu 1340"}} {
+		m[0].restart(t, step[0])
+		if link := m[0].pod.Shell(t, "ip link show eth0"); !strings.Contains(link, step[1]) {
+			t.Errorf("with %s, the pod has %s, want %s", step[0], link, step[1])
+		}
+	}
+}

@@ -175,10 +175,6 @@ func (n *Network) ensureDevices() error {
 		return err
 	}
 	n.underlay.Store(int64(underlay.Attrs().Index))
-	if limit := n.maxMTU(n.cfg.Overlay, underlay); n.cfg.MTU > limit {
-		return fmt.Errorf("pod-mtu is %d, but the MTU of %s leaves only %d bytes for pods: lower pod-mtu",
-			n.cfg.MTU, underlay.Attrs().Name, limit)
-	}
 	n.mtu = n.mtuOf(n.cfg.Overlay, underlay)
 	if n.hasIPv6() && n.mtu < LeastMTU {
 		return fmt.Errorf("the MTU of %s leaves %d bytes for pods, but IPv6 needs %d: raise the MTU by %d", underlay.Attrs().Name, n.mtu, LeastMTU, LeastMTU-n.mtu)
@@ -207,9 +203,10 @@ func (n *Network) ensureDevices() error {
 	return n.routeToServices(n.extraServiceCIDRs...)
 }
 
-// mtuOf returns the MTU of pods with an overlay.
+// mtuOf returns the MTU of pods with an overlay. Config.MTU is only a limit, because it may have been chosen for another overlay.
 func (n *Network) mtuOf(overlay string, underlay netlink.Link) int {
-	return cmp.Or(n.cfg.MTU, n.maxMTU(overlay, underlay))
+	largest := n.maxMTU(overlay, underlay)
+	return min(cmp.Or(n.cfg.MTU, largest), largest)
 }
 
 // maxMTU returns the size of the largest pod packet that an overlay carries.

@@ -280,3 +280,16 @@ func TestRestartKeepsThePeersUntilTheyAreKnown(t *testing.T) {
 		m.wantConnected(t)
 	})
 }
+
+func TestProcessAtTheNodesAddressReachesRemotePods(t *testing.T) {
+	eachOverlay(t, func(t *testing.T, m mesh, _ *nettest.Namespace) {
+		dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(m[0].peer.NodeIP, 0)), Timeout: poll.Limit}
+		m[0].Do(t, func() error {
+			conn, err := dialer.Dial("tcp", netip.AddrPortFrom(m[1].podIP, port).String())
+			if err != nil {
+				return err
+			}
+			return conn.Close()
+		})
+	})
+}

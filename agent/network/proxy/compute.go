@@ -144,8 +144,7 @@ func assignEndpoints(s *corev1.Service, port *corev1.ServicePort, clusterIP neti
 	if nodePort == 0 && len(external) == 0 {
 		return []Service{service}
 	}
-	// These rules would hide the client of a published port. WithPublished forwards it to other nodes.
-	externalLocal := s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal || dockercompat.IsPublished(s)
+	externalLocal := s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal || mustNotForward(s, port, node)
 	if !internalLocal && !externalLocal {
 		service.NodePort, service.External = nodePort, external
 		return []Service{service}

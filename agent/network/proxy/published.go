@@ -169,6 +169,14 @@ func (p *publisher) forward(s *corev1.Service, service Service, addresses []neti
 	}
 }
 
+// mustNotForward reports whether the Service rules must not forward a port to other nodes, because they would hide the client of a
+// published port. A load balancer's node port and external IPs are not published, and need those rules. The rules of
+// WithPublished then keep the published port from them.
+func mustNotForward(s *corev1.Service, port *corev1.ServicePort, node *Options) bool {
+	hasOtherFrontends := len(s.Spec.ExternalIPs) > 0 || (s.Spec.Type == corev1.ServiceTypeLoadBalancer && port.NodePort != 0)
+	return dockercompat.IsPublished(s) && (!hasOtherFrontends || !node.HasClientTunnel)
+}
+
 // publishedNumber returns the port that clients connect to, or 0 if the load balancer has not granted it.
 func publishedNumber(s *corev1.Service, port *corev1.ServicePort) int32 {
 	if s.Spec.Type == corev1.ServiceTypeNodePort {

@@ -3,6 +3,7 @@ package proxy_test
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -129,5 +130,15 @@ func TestPublishedOnANodeWithoutThePod(t *testing.T) {
 		if got != want {
 			t.Errorf("with a client tunnel: %t: got %q, want %q", hasTunnel, got, want)
 		}
+	}
+}
+
+func TestPublishedServiceKeepsItsNodePortOnANodeWithoutThePod(t *testing.T) {
+	web := pooled("203.0.113.9")
+	web.Spec.Ports[0].NodePort = 30080
+	node := proxy.Options{NodeName: "n1", NodeAddresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}, HasClientTunnel: true}
+	rules := proxy.Compute([]*corev1.Service{web}, []*discoveryv1.EndpointSlice{slice(ready("10.244.2.2", "n2"))}, node)
+	if !slices.ContainsFunc(rules.Services, func(s proxy.Service) bool { return !s.Inside && s.NodePort == 30080 && len(s.Endpoints) == 1 }) {
+		t.Errorf("no rule forwards the node port: %+v", rules.Services)
 	}
 }

@@ -8,4 +8,6 @@ const (
 	RotateAnnotation = "muster.io/rotate-wireguard-key"
 	// OverlayAnnotation is the unencrypted overlay that a node accepts. A node with a key has one only during a switch.
 	OverlayAnnotation = "muster.io/overlay"
+	// DemandedAnnotation is "true" during a switch if the node's own flag selects WireGuard.
+	DemandedAnnotation = "muster.io/wireguard-demanded"
 )

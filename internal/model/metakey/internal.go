@@ -56,6 +56,7 @@ func internalKeys() []Key {
 		written(Annotation, "muster.io/vxlan-port", node, "The node's VXLAN port, if it is not 8472"),
 		written(Annotation, "muster.io/overlay", node, "The unencrypted overlay that the node accepts"),
 		written(Annotation, "muster.io/other-addresses", node, "The addresses of the node's other interfaces"),
+		written(Annotation, "muster.io/wireguard-demanded", node, "Present during a switch if the node's own `overlay` is `wireguard`"),
 		written(Annotation, "muster.io/wireguard-switching", node, "Present until the node reaches all other nodes through WireGuard"),
 		written(Annotation, "muster.io/wireguard-key", node, "The node's public WireGuard key"),
 		written(Annotation, "muster.io/wireguard-key-proof", node, "Proof that the key belongs to the node"),

@@ -115,6 +115,11 @@ func (c Config) observe(ctx context.Context, s settings) (n needs, notes []strin
 			notes = append(notes, "Only known nodes may send to pod IPs. Run the command again after you add a node, or use --from.")
 		}
 	}
+	for _, m := range members {
+		if m.Kind == datadir.Node && !n.plugins {
+			n.peers = cover(n.peers, m.Traffic.Trusted...)
+		}
+	}
 	if len(members) > 0 && n.observeCluster(ctx, members[0], own) != nil {
 		notes = append(notes, "No server listed the nodes and Services. Run the command again once a server responds.")
 	}

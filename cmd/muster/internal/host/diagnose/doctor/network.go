@@ -33,7 +33,7 @@ func evaluatePath(p podnetwork.Path) Finding {
 	switch {
 	case p.Overlay > p.Room && p.Overlay != podnetwork.LeastMTU: // WireGuard fragments to provide the MTU that IPv6 needs.
 		return Finding{Status: Failed, Detail: fmt.Sprintf("Pods send packets of %d bytes, but %s can carry only %d: large packets are dropped.", p.Overlay, p.Device, p.Room),
-			Remedy: "Restart the agent: it reads the MTU from the network interface. If pod-mtu is set, lower it first."}
+			Remedy: "Restart the agent: it reads the MTU from the network interface."}
 	case p.Room < podnetwork.LeastMTU:
 		return Finding{Status: Warning, Detail: fmt.Sprintf("The MTU of %s is %d, which leaves %d for pods.", p.Device, p.MTU, p.Room),
 			Remedy: fmt.Sprintf("IPv4 works, but IPv6 and some QUIC clients do not. For those, raise it to %d or more, if the network allows.", podnetwork.LeastMTU+p.MTU-p.Room)}
