@@ -14,7 +14,7 @@ import (
 )
 
 func TestOptionsCheck(t *testing.T) {
-	for options, want := range map[Options]string{
+	for options, want := range map[*Options]string{
 		{}: "<nil>", {VXLANPort: 8472}: "<nil>", {VXLANPort: 4789, PodMTU: 1300}: "<nil>",
 		{VXLANPort: 53}: "between", {VXLANPort: 70000}: "between", {VXLANPort: 7946}: "other ports", {VXLANPort: 6448}: "other ports",
 		{VXLANPort: 30001}: "node port", {PodMTU: 500}: "--pod-mtu", {PodMTU: -1}: "--pod-mtu",
