@@ -115,7 +115,7 @@ func (f forwarder) routedPeers() (peers []netip.Prefix, err error) {
 
 // routedAddresses returns the addresses of another node, if it is reached without a tunnel.
 func (f forwarder) routedAddresses(n *corev1.Node) []netip.Addr {
-	if n == nil || n.Name == f.cfg.NodeName || f.cfg.Overlay != clusternetwork.OverlayRoutes && overlayOf(n).overlay != clusternetwork.OverlayRoutes {
+	if n == nil || n.Name == f.cfg.NodeName || (f.cfg.Overlay != clusternetwork.OverlayRoutes && overlayOf(n).overlay != clusternetwork.OverlayRoutes) {
 		return nil
 	}
 	return slices.DeleteFunc([]netip.Addr{peerOf(n).NodeIP, secondaryIPOf(n)}, func(a netip.Addr) bool { return !a.IsGlobalUnicast() })

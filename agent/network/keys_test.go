@@ -3,6 +3,7 @@ package network
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"sync"
 	"testing"
 
@@ -79,7 +80,9 @@ func TestPublishOverlay(t *testing.T) {
 	}
 
 	a.encryption = nil
-	if left := publish(a).Annotations; len(left) != 1 || left[wireguard.OverlayAnnotation] != clusternetwork.OverlayRoutes {
+	left := maps.Clone(publish(a).Annotations)
+	delete(left, addressesAnnotation) // These are the addresses of the machine that runs the test.
+	if len(left) != 1 || left[wireguard.OverlayAnnotation] != clusternetwork.OverlayRoutes {
 		t.Errorf("the node keeps %v after the switch back", left)
 	}
 }

@@ -105,9 +105,7 @@ func TestTerminationMessageIsRedactedUnlessItIsAResult(t *testing.T) {
 			r.setPassword(password)
 			p := simple("a", "serve")
 			p.Spec.RestartPolicy = c.policy
-			p.Spec.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "login"}}}}
-			p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "v", MountPath: "/v"}}
-			r.apply(p)
+			r.apply(r.withPassword(p))
 			r.end()
 			if err := os.WriteFile(filepath.Join(r.dir, "pods/uid-a/messages/main/0"), []byte("is "+password), 0o600); err != nil {
 				t.Fatal(err)

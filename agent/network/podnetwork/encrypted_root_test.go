@@ -143,7 +143,8 @@ func (m mesh) sync(t testing.TB) {
 	for _, n := range m {
 		p := n.peer
 		p.HasClientTunnel = true
-		if p.Overlay = n.cfg.Overlay; p.Overlay == clusternetwork.OverlayWireGuard {
+		p.Overlay = n.cfg.Overlay
+		if p.Overlay == clusternetwork.OverlayWireGuard {
 			p.Key, p.Carried = n.key.Public(), [2]netip.Addr{p.NodeIP, p.SecondIP}
 			links[n.Name] = nodelink.Link{InternalIP: p.NodeIP, Key: p.Key.String()}
 		}

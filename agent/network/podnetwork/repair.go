@@ -49,7 +49,7 @@ func (n *Network) Affected(e watch.Event) bool {
 	case watch.LinkChanged:
 		return own || onUnderlay || n.disconnects(e)
 	case watch.AddressAdded: // The routes through the underlay were deleted with its address.
-		return e.Address == n.cfg.NodeIP || onUnderlay && n.cfg.Overlay == clusternetwork.OverlayRoutes
+		return e.Address == n.cfg.NodeIP || (onUnderlay && n.cfg.Overlay == clusternetwork.OverlayRoutes)
 	case watch.AddressDeleted:
 		return own
 	case watch.RouteDeleted:
