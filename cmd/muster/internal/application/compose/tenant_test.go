@@ -62,7 +62,7 @@ func TestNodeResolvesTheTagsOfATenant(t *testing.T) {
 
 			c.fails(errorOf(c.tenant().Up(c.Context(), *c.load("services: {web: {image: missing}}"), options{Pull: true})), "Pulling image missing failed")
 			c.outdated.Store(true)
-			c.fails(errorOf(c.tenant().Up(c.Context(), *c.load(text), options{Pull: true})), "upgrade the node", "ClusterRole")
+			c.fails(errorOf(c.tenant().Up(c.Context(), *c.load(text), options{Pull: true})), "upgrade the node", "name its digest")
 		})
 	}
 }
