@@ -44,7 +44,7 @@ func Overhead(nodeIP netip.Addr) int {
 func MTU(underlay int, nodeIP netip.Addr) int { return min(underlay, maxPacket) - Overhead(nodeIP) }
 
 const unavailableRemedy = "load the module wireguard, or make /dev/net/tun available. " +
-	"To do without encryption, set `overlay: vxlan` in the first server's muster.yaml, or run `muster settings set overlay=vxlan`"
+	"To do without encryption, run `muster settings set overlay=vxlan`"
 
 // CheckAvailable returns an error if the machine can run neither the kernel's WireGuard nor wireguard-go.
 func CheckAvailable() error {

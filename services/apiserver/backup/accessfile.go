@@ -37,11 +37,14 @@ func AccessName(cluster string, epoch uint64, server string) string {
 	return fmt.Sprintf("%s%d-%s.record", accessPrefix(cluster), epoch, server)
 }
 
+// IsAccessName reports whether a name is one that AccessName returns.
+func IsAccessName(name string) bool { return accessNameForm.MatchString(name) }
+
 func accessPrefix(cluster string) string { return "access-" + ShortID(cluster) + "-" }
 
 // ReadAccessFiles returns the access records of all clusters at a destination. After an error, it returns those that it has read.
 func ReadAccessFiles(ctx context.Context, from storage.Storage) (files []AccessFile, _ error) {
-	listed, err := from.List(ctx, accessNameForm.MatchString)
+	listed, err := from.List(ctx, IsAccessName)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list the access records in %s: %w", from.Location(), err)
 	}

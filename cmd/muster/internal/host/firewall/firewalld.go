@@ -65,7 +65,7 @@ func (h host) planFirewalld(ctx context.Context, n needs, p *Plan) (Change, erro
 	}
 	change := Change{Firewall: "firewalld", Steps: permanent.steps(n)}
 	change.Forwards = len(permanent.zoneSteps(n)) > 0
-	change.Known = !change.Forwards || permanent.binds(podnetwork.DefaultBridge)
+	change.Known = len(permanent.unboundSources(n)) == 0 || permanent.binds(podnetwork.DefaultBridge)
 	if n.node && strictForwardPorts.MatchString(h.read("/etc/firewalld/firewalld.conf")) {
 		p.note("firewalld has StrictForwardPorts=yes, which blocks Services from outside the cluster. That setting is not changed.")
 	}
@@ -97,23 +97,34 @@ func (s firewalldState) steps(n needs) []Step {
 
 // zoneSteps skips a pod CIDR that the administrator has bound to another zone.
 func (s firewalldState) zoneSteps(n needs) (steps []Step) {
-	var sources []string
-	for _, cidr := range n.podCIDRs {
-		if n.node && !s.binds(cidr.String()) {
-			sources = append(sources, "--add-source="+cidr.String())
-		}
-	}
-	if n.node && !n.plugins && !s.binds(podnetwork.ClientsDevice) { // Another node has translated these connections.
-		sources = append(sources, "--add-interface="+podnetwork.ClientsDevice)
-	}
-	if len(sources) == 0 {
+	sources := s.unboundSources(n)
+	// Another node has translated the connections that arrive through the client tunnel.
+	needsTunnel := n.node && !n.plugins && !s.binds(podnetwork.ClientsDevice)
+	if len(sources) == 0 && !needsTunnel {
 		return nil
 	}
 	if s.zones[podZone] == "" {
 		steps = append(steps, permanently("--new-zone="+podZone))
 	}
 	zone := "--zone=" + podZone
-	return append(steps, permanently(zone, "--set-target=ACCEPT"), permanently(append([]string{zone}, sources...)...))
+	steps = append(steps, permanently(zone, "--set-target=ACCEPT"))
+	if len(sources) > 0 {
+		steps = append(steps, permanently(append([]string{zone}, sources...)...))
+	}
+	if needsTunnel { // firewall-cmd rejects an interface and a source in one command.
+		steps = append(steps, permanently(zone, "--add-interface="+podnetwork.ClientsDevice))
+	}
+	return steps
+}
+
+// unboundSources returns the options that add the pod CIDRs that are in no zone.
+func (s firewalldState) unboundSources(n needs) (options []string) {
+	for _, cidr := range n.podCIDRs {
+		if n.node && !s.binds(cidr.String()) {
+			options = append(options, "--add-source="+cidr.String())
+		}
+	}
+	return options
 }
 
 func (s firewalldState) policySteps(name, egress string, rules []rule) (steps []Step) {

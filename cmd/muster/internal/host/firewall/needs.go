@@ -26,7 +26,9 @@ type needs struct {
 	// machines reach all of Muster's ports. tunnels, which are nodes behind NAT, reach only authenticated ports.
 	machines, tunnels []netip.Prefix
 	// peers send to this node's pods without a tunnel.
-	peers     []netip.Prefix
+	peers []netip.Prefix
+	// trusted has a rule for each trusted network and Service CIDR. Cluster DNS and IPVS are behind the input hook.
+	trusted   []rule
 	vxlanPort int
 	plugins   bool
 	// With IPVS, node ports and loadBalancers pass the input hook instead of the forward hook.
@@ -87,7 +89,7 @@ func firstPort(ports string) int {
 
 // portRules returns the rules of the input hook for other machines.
 func (n needs) portRules() []rule {
-	rules := n.memberRules()
+	rules := append(n.memberRules(), n.trusted...)
 	if !n.node || !n.ipvs {
 		return rules
 	}
@@ -166,4 +168,16 @@ func (n needs) isKnownTo(t ruleset.Table) bool {
 		}
 	}
 	return !n.node
+}
+
+// trust admits networks to pod IPs and cluster IPs.
+func (n *needs) trust(networks, serviceCIDRs []netip.Prefix) {
+	n.peers = cover(n.peers, networks...)
+	for _, network := range networks {
+		for _, services := range serviceCIDRs {
+			if network.Addr().Is6() == services.Addr().Is6() {
+				n.trusted = append(n.trusted, rule{Rule: forward.Rule{Source: network, Dest: services}})
+			}
+		}
+	}
 }

@@ -117,13 +117,19 @@ func (c Config) observe(ctx context.Context, s settings) (n needs, notes []strin
 	}
 	for _, m := range members {
 		if m.Kind == datadir.Node && !n.plugins {
-			n.peers = cover(n.peers, m.Traffic.Trusted...)
+			n.trust(m.Traffic.Trusted, plan.ServiceCIDRs())
 		}
 	}
 	if len(members) > 0 && n.observeCluster(ctx, members[0], own) != nil {
 		notes = append(notes, "No server listed the nodes and Services. Run the command again once a server responds.")
 	}
 	return n, notes, nil
+}
+
+// UsesWireGuard reports whether the machine's node uses WireGuard, or would by default.
+func (c Config) UsesWireGuard() bool {
+	members, _ := datadir.Members(c.DataDir) // Without them, the machine's own settings decide.
+	return c.CNIDir == "" && cmp.Or(overlayOf(members, c.Overlay), clusternetwork.OverlayWireGuard) == clusternetwork.OverlayWireGuard
 }
 
 // overlayOf returns the overlay of the machine's node, whose own flag has a value or is empty.

@@ -142,8 +142,19 @@ func TestFirewalldTrustsThePodCIDR(t *testing.T) {
 	if err != nil || !change.Known || !change.Forwards {
 		t.Errorf("%+v, %v", change, err)
 	}
-	inOrder(t, script(change.Steps), "--add-source=10.244.0.0/16",
+	inOrder(t, script(change.Steps), "--add-source=10.244.0.0/16\n", "--zone=muster-pods --add-interface=muster-clients\n",
 		`source address="10.0.0.0/24" port port="4789" protocol="udp"`, "--reload")
+}
+
+func TestTrustedNetworkReachesPodsAndServices(t *testing.T) {
+	n := aNode()
+	n.trust(prefixes("192.168.7.0/24", "fd07::/64"), prefixes("10.96.0.0/12"))
+	change, err := withFile(t, "/none", "", "").planFirewalld(t.Context(), n, &Plan{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	inOrder(t, script(change.Steps), `source address="192.168.7.0/24" destination address="10.96.0.0/12" accept`,
+		`source address="192.168.7.0/24" destination address="10.244.0.0/16" accept`)
 }
 
 func TestUpgradedNodeBesideDocker(t *testing.T) {

@@ -22,7 +22,8 @@ func removeBackups(dir string) error {
 	}
 	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
-		if _, ours := backup.ParseName(strings.TrimSuffix(entry.Name(), ".tmp")); ours {
+		name := strings.TrimSuffix(entry.Name(), ".tmp")
+		if _, isBackup := backup.ParseName(name); isBackup || backup.IsAccessName(name) {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, entry.Name())))
 		}
 	}

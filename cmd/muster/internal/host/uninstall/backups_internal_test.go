@@ -12,7 +12,7 @@ func TestOnlyOwnBackupsAreRemoved(t *testing.T) {
 	for _, kept := range [][]string{nil, {"backups/monday.snap"}} {
 		var m Member
 		m.Dir = t.TempDir()
-		created := []string{own, own + ".tmp", "recovery.key", "trial-restore.tmp/raft", "images.tmp/index.json",
+		created := []string{own, own + ".tmp", "backups/access-c1-0-s1.record", "recovery.key", "trial-restore.tmp/raft", "images.tmp/index.json",
 			"restored-file", "restored-from.json", "restored-from.credentials", "restored-from.crt"}
 		for _, name := range append(created, kept...) {
 			path := filepath.Join(m.Dir, name)

@@ -30,7 +30,7 @@ func fails[T any](err error) doctor.Reading[T] {
 
 var options = map[string]string{
 	"OVERLAY_FS": "y", "BRIDGE": "y", "VETH": "y", "VXLAN": "y", "NF_TABLES": "y", "NF_CONNTRACK": "y", "NFT_MASQ": "y", "NFT_NAT": "y", "NFT_NUMGEN": "y",
-	"NFT_CT": "y", "NFT_FIB_IPV4": "y", "NFT_REJECT_IPV4": "y",
+	"NFT_CT": "y", "NFT_FIB_IPV4": "y", "NFT_REJECT_IPV4": "y", "NF_TABLES_BRIDGE": "m", "IP_MULTIPLE_TABLES": "y",
 }
 
 // without returns the options but one.
@@ -94,6 +94,12 @@ func TestExamine(t *testing.T) {
 			m.Kernel = reads(doctor.Kernel{Options: without("OVERLAY_FS"), Snapshotter: "native"})
 		}, "", "", "", ""},
 		"no services": {func(m *doctor.Machine) { m.Kernel = reads(doctor.Kernel{Options: without("NFT_NUMGEN")}) }, "kernel", failed, "lacks nft_numgen.", "modules"},
+		"no filter on bridges": {func(m *doctor.Machine) {
+			m.Kernel = reads(doctor.Kernel{Options: without("NF_TABLES_BRIDGE")})
+		}, "kernel", failed, "lacks CONFIG_NF_TABLES_BRIDGE.", "Use a kernel"},
+		"no WireGuard": {func(m *doctor.Machine) {
+			m.Kernel = reads(doctor.Kernel{Options: options, NoWireGuard: errors.New("there is no TUN")})
+		}, "kernel", warning, "there is no TUN", "overlay: vxlan"},
 		"module not installed": {func(m *doctor.Machine) {
 			o := without("VXLAN")
 			o["VXLAN"] = "m"

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/cmd/muster/internal/host/diagnose/distro"
 	"github.com/musterhq/muster/cmd/muster/internal/host/firewall"
@@ -32,6 +33,8 @@ type Kernel struct {
 	Snapshotter string
 	// BesideDocker is true if the agent has to add rules to Docker's FORWARD chain.
 	BesideDocker bool
+	// NoWireGuard is why the node cannot run WireGuard. It is nil if the node uses another overlay.
+	NoWireGuard error
 	// Distro selects the advice.
 	Distro distro.Family
 }
@@ -64,6 +67,16 @@ func (k Kernel) missing(features []feature) (out []string) {
 	return out
 }
 
+// disabled returns those of some build options without a module that are known to be off.
+func (k Kernel) disabled(options ...string) (out []string) {
+	for _, option := range options {
+		if k.Options != nil && k.Options[option] == "" {
+			out = append(out, "CONFIG_"+option)
+		}
+	}
+	return out
+}
+
 func evaluateKernel(k Kernel) Finding {
 	missing := k.missing(needed)
 	if k.Snapshotter == "" || k.Snapshotter == "overlayfs" {
@@ -74,6 +87,11 @@ func evaluateKernel(k Kernel) Finding {
 	}
 	if k.BesideDocker {
 		missing = append(missing, k.missing(byForwardRules)...)
+	}
+	missing = append(missing, k.disabled("NF_TABLES_BRIDGE", "IP_MULTIPLE_TABLES")...)
+	if len(missing) == 0 && k.NoWireGuard != nil {
+		return Finding{Status: Warning, Detail: "Pod traffic cannot be encrypted, because " + k.NoWireGuard.Error() + ".",
+			Remedy: "To create a cluster without encryption, set `overlay: vxlan` in muster.yaml."}
 	}
 	if len(missing) == 0 {
 		return passed("Linux " + k.Release + " has all required features.")
@@ -91,14 +109,17 @@ func evaluateKernel(k Kernel) Finding {
 		Remedy: remedy + " If the kernel was upgraded, reboot the machine."}
 }
 
-func readKernel(snapshotter string, firewalls Reading[firewall.Plan]) Reading[Kernel] {
+func readKernel(c Config, firewalls Reading[firewall.Plan]) Reading[Kernel] {
 	return func(ctx context.Context) (Kernel, error) {
 		var name unix.Utsname
 		if err := unix.Uname(&name); err != nil {
 			return Kernel{}, err
 		}
 		k := kernelAt("/", unix.ByteSliceToString(name.Release[:]))
-		k.Snapshotter = snapshotter
+		k.Snapshotter = c.Snapshotter
+		if c.Firewall.UsesWireGuard() {
+			k.NoWireGuard = wireguard.CheckAvailable()
+		}
 		k.Distro = distro.This()
 		plan, _ := firewalls(ctx) // The firewall check reports the error.
 		k.BesideDocker = len(plan.Docker) > 0

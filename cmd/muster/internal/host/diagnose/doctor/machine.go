@@ -44,7 +44,7 @@ func This(c Config) Machine {
 		Pressure: func(context.Context) (node.Pressure, error) { return c.Eviction.Check(dir) },
 	}
 	if here.node || !here.server { // or it may become a node
-		m.Kernel, m.Cgroups, m.Containerd = readKernel(c.Snapshotter, m.Firewalls), readCgroups, readContainerd(c.Containerd, c.Snapshotter)
+		m.Kernel, m.Cgroups, m.Containerd = readKernel(c, m.Firewalls), readCgroups, readContainerd(c.Containerd, c.Snapshotter)
 		m.Forwarding, m.Path = m.Firewalls, readPath
 	}
 	if here.server {

@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/apiserver/backup"
+	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/accessrecord"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -140,15 +141,29 @@ func (r *recorder) update(ctx context.Context, view state.View) error {
 	if r.isCurrent && !hasMoved && next.Access.Equal(r.last.Access) {
 		return nil
 	}
-	err := r.write(ctx, to, view, next)
+	err := errors.Join(r.writeCopy(ctx, to, view, next), r.write(ctx, to, view, next))
 	r.isCurrent = err == nil
-	if hasMoved {
+	if hasMoved && !r.at.own.usesOwnDisk() {
 		r.abandon(ctx, view, next)
 	}
 	if err == nil {
 		r.last, r.at = next, to
 	}
 	return err
+}
+
+// writeCopy keeps the record on the server's own disk too. The restore of a saved file knows no destination, and looks there.
+func (r *recorder) writeCopy(ctx context.Context, to *target, view state.View, record accessrecord.Record) error {
+	if to.own.usesOwnDisk() {
+		return nil
+	}
+	settings := to.Settings
+	settings.Storage = storage.Config{}
+	own, err := r.newTarget(settings)
+	if err != nil {
+		return err
+	}
+	return r.write(ctx, own, view, record)
 }
 
 // abandon marks the record at the former destination, which would otherwise pass for current.

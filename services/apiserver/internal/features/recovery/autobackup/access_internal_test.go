@@ -128,3 +128,16 @@ func TestRecoveredServerRepeatsLostRevocations(t *testing.T) {
 		}
 	})
 }
+
+func TestAccessRecordIsInTheDataDirectoryToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, level.Revocations)
+		w.changeToken("a", storev1.Action_ACTION_PUT)
+		s, _ := w.start("s1", t.TempDir(), 0, true)
+		w.pass(time.Minute)
+		w.changeToken("a", storev1.Action_ACTION_DELETE)
+		if own := w.recorded(&storage.Directory{Dir: s.defaultDirectory()}); own.Abandoned || len(own.Access.Tokens) > 0 {
+			t.Errorf("the server's own record is outdated: %+v", own)
+		}
+	})
+}
