@@ -87,3 +87,20 @@ func (m *Manager) resumeHealthChecks(ctx context.Context, group *errgroup.Group)
 	})
 	return func() { cancel(); <-done }
 }
+
+// healthPortOf returns the health check node port of a Service, which may be nil, or 0.
+func healthPortOf(s *corev1.Service) uint16 {
+	if s == nil {
+		return 0
+	}
+	return uint16(s.Spec.HealthCheckNodePort)
+}
+
+func healthPortsOf(services []*corev1.Service) (ports []uint16) {
+	for _, s := range services {
+		if port := healthPortOf(s); port != 0 {
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}

@@ -41,6 +41,11 @@ func (m *Manager) syncPeers(ctx context.Context, net *podnetwork.Network, repair
 			notify()
 		}
 	})()
+	defer m.cfg.Services.OnChange(func(old, new *corev1.Service) {
+		if healthPortOf(old) != healthPortOf(new) {
+			notify()
+		}
+	})()
 	if e := m.overlay.encryption; e != nil {
 		e.changed = notify
 		defer time.AfterFunc(keylessGrace, notify).Stop()
@@ -94,6 +99,7 @@ func (m *Manager) updatePeers(ctx context.Context, net *podnetwork.Network) erro
 		errs = append(errs, m.overlay.publish(ctx, self, nodes))
 	}
 	net.Trust(m.cfg.traffic().Trusted)
+	net.GuardHealthPorts(healthPortsOf(m.cfg.Services.List()))
 	if m.overlay.encryption != nil {
 		errs = append(errs, m.updateEncryptedPeers(ctx, net, self, nodes))
 	} else {

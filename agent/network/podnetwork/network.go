@@ -102,6 +102,7 @@ type Network struct {
 	wireGuard         *wireguard.Device
 	tables            map[nftables.Table]*nft.Table
 	trusted           []netip.Prefix
+	healthPorts       []uint16
 	// guardedBlocks are the blocks of pod IPs that the source filter covers. It is nil until the filter is written.
 	guardedBlocks []netip.Prefix
 	// lacksBridgeFilter is true if the kernel cannot filter on a bridge.

@@ -26,6 +26,8 @@ const (
 	setVXLANNodes, setVXLANPods = "vxlan-nodes", "vxlan-pods"
 	// setRoutedNodes and setRoutedPods are the same for the peers that send pod traffic without a tunnel.
 	setRoutedNodes, setRoutedPods = "routed-nodes", "routed-pods"
+	// setHealthPorts has HealthPort, and the health check node ports of Services.
+	setHealthPorts = "health-ports"
 )
 
 // beforeServices follows connection tracking, and precedes both service proxies.
@@ -61,6 +63,21 @@ func (n *Network) Trust(networks []netip.Prefix) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.trusted = networks
+}
+
+// GuardHealthPorts protects exactly these TCP ports like HealthPort, from the next SyncPeers on.
+func (n *Network) GuardHealthPorts(ports []uint16) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.healthPorts = ports
+}
+
+func healthPortElements(ports []uint16) nft.Elements {
+	elements := nft.Elements{}
+	for _, port := range append([]uint16{HealthPort}, ports...) {
+		elements[nft.ProtocolKey(unix.IPPROTO_TCP)+nft.PortKey(port)] = ""
+	}
+	return elements
 }
 
 // perimeter returns the perimeter of an IP family. The caller holds n.mu.
@@ -118,6 +135,7 @@ func perimeterSets(f nft.Family) []*nftables.Set {
 	return []*nftables.Set{
 		{Name: setVXLANNodes, KeyType: f.Address}, f.NetworkSet(setVXLANPods),
 		{Name: setRoutedNodes, KeyType: f.Address}, f.NetworkSet(setRoutedPods),
+		{Name: setHealthPorts, KeyType: nftables.MustConcatSetType(nftables.TypeInetProto, nftables.TypeInetService)},
 	}
 }
 
@@ -189,7 +207,7 @@ func (p perimeter) addPorts(c chains, t *nft.Table) {
 	sites := slices.Concat(ofFamily(privateNetworks, p.pods), p.trusted, []netip.Prefix{p.pods})
 	c.add(health, slices.Concat(p.acceptOwnInterfaces(), p.acceptFrom(sites), [][]expr.Any{nft.Drop()})...)
 	rules := [][]expr.Any{
-		nft.Exprs(nft.ToPort(reg, unix.IPPROTO_TCP, HealthPort), nft.Goto(health)),
+		nft.Exprs(nft.Protocol(reg), nft.DestPort(nft.Reg(1)), nft.Member(reg, t.Set(setHealthPorts)), nft.Goto(health)),
 		nft.Exprs(nft.ToPort(reg, unix.IPPROTO_UDP, nodelink.ClientTunnelPort), f.SourceAddr(reg), nft.NotMember(reg, t.Set(setGateways)), nft.Drop()),
 	}
 	if p.vxlanPort != 0 {

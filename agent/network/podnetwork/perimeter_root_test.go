@@ -220,10 +220,18 @@ func TestOnlyNodesSendVXLAN(t *testing.T) {
 	box.wantDelivered(t, "from a node", outside, netip.Addr{})
 }
 
-func TestHealthPortIsNotPublic(t *testing.T) {
+func TestHealthPortsAreNotPublic(t *testing.T) {
 	t.Parallel()
+	for _, number := range []uint16{podnetwork.HealthPort, 30578} {
+		checkHealthPort(t, number)
+	}
+}
+
+func checkHealthPort(t *testing.T, number uint16) {
 	m, outside := newMesh(t, false, clusternetwork.OverlayVXLAN, 1)
-	a, health := m[0], netip.AddrPortFrom(m[0].peer.NodeIP, podnetwork.HealthPort)
+	a, health := m[0], netip.AddrPortFrom(m[0].peer.NodeIP, number)
+	a.net.GuardHealthPorts([]uint16{30578})
+	m.sync(t)
 	a.Serve(t, health)
 	if _, err := outside.Ask("tcp", health, poll.Limit); err != nil {
 		t.Errorf("from a private address: %v", err)

@@ -65,6 +65,7 @@ func (n *Network) applyNetworkRules() error {
 		content := nft.Content{Chains: chains{}, Elements: map[string]nft.Elements{}}
 		p := n.perimeter(r, transit)
 		p.addTo(content, t, n.peers)
+		content.Elements[setHealthPorts] = healthPortElements(n.healthPorts)
 		tunnel := n.clientTunnel()
 		tunnel.addTo(content, t, r)
 		n.addMasquerade(content.Chains, r)

@@ -52,7 +52,7 @@ func TestUpgradeSwitchesToWireGuard(t *testing.T) {
 	}
 	c.wait(t, "kubectl rollout status --timeout=1s daemonset -n muster-ingress")
 	c.awaitPath(t, 1, 0, "muster-vxlan")
-	c.wait(t, "muster upgrade confirm --yes")
+	c.wait(t, "muster upgrade confirm")
 
 	c.awaitPath(t, 1, 0, "muster-wg")
 	t.Log(c.await(t, c.nodes[0], machines.Admin+"! muster status", "UDP port 6448 at 192.0.2.3"))
