@@ -78,7 +78,9 @@ func (m *Manager) updateEncryptedPeers(ctx context.Context, net *podnetwork.Netw
 	e.verdicts, e.blocked = verdicts, blocked
 	e.holdBack(ctx, peers, net.WireGuard())
 	err = net.SyncPeers(ctx, peers)
-	if settled := err == nil && !slices.ContainsFunc(peers, func(p podnetwork.Peer) bool { return p.Pending }); settled != e.settled {
+	// A peer without a key counts too. Otherwise the servers could take the switch for finished in the moment in which that peer gets its key.
+	isUnencrypted := func(p podnetwork.Peer) bool { return p.Pending || p.Key == (wgtypes.Key{}) }
+	if settled := err == nil && !slices.ContainsFunc(peers, isUnencrypted); settled != e.settled {
 		e.settled = settled
 		e.changed() // The Node must say so.
 	}

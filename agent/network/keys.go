@@ -55,7 +55,7 @@ type encryption struct {
 	// verifier is nil until the peers are known. It calls changed.
 	verifier *switchover.Verifier
 	changed  func()
-	// settled is true if the node sends to all peers with a key through WireGuard.
+	// settled is true if the node sends to all peers through WireGuard.
 	settled bool
 }
 

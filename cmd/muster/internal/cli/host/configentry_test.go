@@ -54,6 +54,7 @@ func TestConfigFileNormalizesValues(t *testing.T) {
 	}
 	for content, want := range map[string]string{
 		"backup-volumes: maybe": "use true or false",
+		"overlay: gre":          "must be wireguard, vxlan or routes",
 		"backup-keep: 1,000":    "use a whole number",
 		"dashboard-port: 70000": "out of range",
 		"backup-every: 6":       "use a duration such as",
@@ -100,7 +101,7 @@ func TestDataDirOfAServiceHasNoVariable(t *testing.T) {
 
 func TestLaterErrorsNameTheLine(t *testing.T) {
 	for key, value := range map[string]string{
-		"log-format": "jason", "overlay": "gre", "pod-mtu": "1", "eviction-hard": "memory", "kube-reserved": "gpu=1",
+		"log-format": "jason", "tunnel": "sometimes", "pod-mtu": "1", "eviction-hard": "memory", "kube-reserved": "gpu=1",
 		"allowed-unsafe-sysctls": "vm.swappiness", "image-credential-provider-bin-dir": t.TempDir(),
 	} {
 		expectLine(t, newAgent(), key, value)

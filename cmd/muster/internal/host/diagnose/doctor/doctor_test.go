@@ -161,7 +161,7 @@ func TestExamine(t *testing.T) {
 		"a clock by itself": {func(m *doctor.Machine) { m.Clock = reads(false) }, "clock", warning, "not synchronized", "set-ntp"},
 		"a silent server": {func(m *doctor.Machine) {
 			m.Members = reads(doctor.Members{Endpoints: []doctor.Endpoint{{Member: "s2", Address: "10.0.0.2:6444", Err: context.DeadlineExceeded}}})
-		}, "members", failed, "s2 cannot be reached at 10.0.0.2:6444: timed out.", "UDP 7946, 7947 and 8472"},
+		}, "members", failed, "s2 cannot be reached at 10.0.0.2:6444: timed out.", "UDP 6447, 6448, 7946 and 7947"},
 		"a blocked overlay": {func(m *doctor.Machine) {
 			m.Peers = reads([]doctor.PeerProbe{{Node: "n2", Err: errors.New("allow UDP 8472")}, {Node: "n3", Err: connectivity.ErrNoPing}})
 		}, "pod network", failed, "To n2: allow UDP 8472.", "firewalls"},
