@@ -8,6 +8,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/nodefault"
+	"github.com/musterhq/muster/internal/model/nodestate"
 )
 
 // doctorFor returns the quoted command that checks a node's machine.
@@ -24,7 +25,7 @@ func agentFailed(f nodefault.Fault) string {
 // nodeFault returns the most serious fault that a node's agent has reported. The agent has confirmed the fault, so
 // there is no grace period.
 func (s *nodeRules) nodeFault(node *corev1.Node) *problem {
-	for _, kind := range []corev1.NodeConditionType{nodefault.AgentFailed, nodefault.PodNetworkProblem, nodefault.HostProblem, nodefault.PodNetworkUnencrypted} {
+	for _, kind := range []corev1.NodeConditionType{nodefault.AgentFailed, nodefault.PodNetworkProblem, nodefault.HostProblem} {
 		f := nodefault.Of(node, kind)
 		if f.Reason == "" {
 			continue
@@ -42,10 +43,6 @@ func (s *nodeRules) nodeFault(node *corev1.Node) *problem {
 		case kind == nodefault.HostProblem:
 			p.cause = finding.HostProblem
 			p.title = "Node " + node.Name + " cannot run all pods"
-		case kind == nodefault.PodNetworkUnencrypted:
-			p.cause = finding.PodNetworkUnencrypted
-			p.title = "Node " + node.Name + " sends unencrypted pod traffic"
-			p.next = "Applications are not affected. To do without encryption instead, run `muster settings set overlay=vxlan`."
 		case f.IsLocal():
 			p.cause = finding.PodNetworkBroken
 			p.health = failing
@@ -57,6 +54,23 @@ func (s *nodeRules) nodeFault(node *corev1.Node) *problem {
 		return p
 	}
 	return nil
+}
+
+// unencrypted returns the problem of a node that cannot finish its switch to WireGuard, or nil. The problem explains no pod's failure.
+func unencrypted(node *corev1.Node) *problem {
+	f := nodefault.Of(node, nodefault.PodNetworkUnencrypted)
+	if f.Reason == "" || !nodestate.Ready(node) {
+		return nil
+	}
+	return &problem{
+		cause:       finding.PodNetworkUnencrypted,
+		subject:     nodes.of(node),
+		since:       nodestate.Condition(node, nodefault.PodNetworkUnencrypted).LastTransitionTime.Time,
+		title:       "Node " + node.Name + " sends unencrypted pod traffic",
+		explanation: sentence(f.Message),
+		next:        "Applications are not affected. To do without encryption instead, run `muster settings set overlay=vxlan`.",
+		command:     nodes.of(node).describe(),
+	}
 }
 
 // hostProblem returns the problem of the node with a hostname label if that node is not ready.

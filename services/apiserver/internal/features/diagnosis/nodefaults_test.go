@@ -18,3 +18,11 @@ func TestNodeFaults(t *testing.T) {
 			list{"FAILING NodeNotReady nodes/n1 … agent has failed: The cause."}},
 	}.run(t)
 }
+
+func TestUnencryptedPodTraffic(t *testing.T) {
+	const blocked = `, {type: PodNetworkUnencrypted, status: "True", reason: WireGuardBlocked, message: allow UDP port 6448}`
+	rules{
+		"a blocked port":      {list{node("n1", nodeUp+blocked)}, list{"DEGRADED PodNetworkUnencrypted nodes/n1 … Allow UDP port 6448."}},
+		"an unreachable node": {list{node("n1", nodeDown+blocked)}, list{"FAILING NodeNotReady nodes/n1"}},
+	}.run(t)
+}

@@ -43,6 +43,9 @@ func (s *nodeRules) run() {
 		if low := lowDisk(node); low != nil {
 			s.report(low)
 		}
+		if plain := unencrypted(node); plain != nil {
+			s.report(plain)
+		}
 		if fault := s.nodeFault(node); fault != nil && p == nil {
 			p = fault
 		} else if fault != nil && p.cause != finding.NodeNotReady {

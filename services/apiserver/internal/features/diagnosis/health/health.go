@@ -78,7 +78,7 @@ func ofNode(node *corev1.Node) (viewv1.Health, string) {
 	}
 	problems := []string{
 		"NetworkUnavailable", "DiskPressure", "MemoryPressure", "PIDPressure",
-		"PodNetworkProblem", "HostProblem", "AgentFailed", "DiskLow",
+		"PodNetworkProblem", "HostProblem", "AgentFailed", "DiskLow", "PodNetworkUnencrypted",
 	}
 	for _, bad := range problems {
 		if all[bad].status == "True" {
