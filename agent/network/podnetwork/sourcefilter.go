@@ -95,9 +95,9 @@ func (n *Network) applySourceFilter() error {
 		return err
 	}
 	err = t.Apply(nft.Content{Chains: n.sourceChains(t), Elements: n.sourceElements(blocks)})
-	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EAFNOSUPPORT) {
+	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EAFNOSUPPORT) || errors.Is(err, unix.ENOENT) {
 		n.lacksBridgeFilter = true
-		n.logger.Error("the kernel lacks CONFIG_NF_TABLES_BRIDGE, so pods can forge their addresses; install your distribution's standard kernel", "table", sourceTable, "error", err)
+		n.logger.Error("the kernel cannot filter on a bridge, so pods can forge their addresses; `muster doctor` names what it lacks", "table", sourceTable, "error", err)
 		return nil
 	}
 	if err == nil {

@@ -89,6 +89,9 @@ func evaluateKernel(k Kernel) Finding {
 		missing = append(missing, k.missing(byForwardRules)...)
 	}
 	missing = append(missing, k.disabled("NF_TABLES_BRIDGE", "IP_MULTIPLE_TABLES")...)
+	if k.Options["NFT_BRIDGE_META"] == "m" { // Such a kernel uses the module for all rules on a bridge.
+		missing = append(missing, k.missing([]feature{{"nft_meta_bridge", "NFT_BRIDGE_META"}})...)
+	}
 	if len(missing) == 0 && k.NoWireGuard != nil {
 		return Finding{Status: Warning, Detail: "Pod traffic cannot be encrypted, because " + k.NoWireGuard.Error() + ".",
 			Remedy: "To create a cluster without encryption, set `overlay: vxlan` in muster.yaml."}
