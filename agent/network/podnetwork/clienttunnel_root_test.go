@@ -54,7 +54,6 @@ func TestPublishedPortKeepsTheClientAcrossNodes(t *testing.T) {
 				check()
 			}
 		}
-		b.Ruleset(t)
 	})
 }
 

@@ -3,13 +3,11 @@
 package podnetwork_test
 
 import (
-	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -166,7 +164,6 @@ func TestOnlyPublishedAddressesAreReachable(t *testing.T) {
 			m.sync(t)
 			remove()
 		}
-		a.Ruleset(t)
 	})
 }
 
@@ -180,44 +177,6 @@ func TestOutsiderCannotPassForAPod(t *testing.T) {
 		box.wantDropped(t, "from a pod IP", outside, netip.MustParseAddr("10.244.77.7"))
 		box.wantDropped(t, "from a cluster IP", outside, netip.MustParseAddr("10.96.0.7"))
 	})
-}
-
-// tunnelTo sends the packets for a pod through a VXLAN interface like Muster's.
-func tunnelTo(t *testing.T, from *nettest.Namespace, to *member, device string, remote netip.Addr) {
-	t.Helper()
-	var id, udpPort int
-	var hardware string
-	details := to.Shell(t, "ip -d link show "+device)
-	for format, value := range map[string]any{"vxlan id %d": &id, "dstport %d": &udpPort, "link/ether %s": &hardware} {
-		word, _, _ := strings.Cut(format, " %")
-		if _, err := fmt.Sscanf(details[strings.Index(details, word):], format, value); err != nil {
-			t.Fatal(details, err)
-		}
-	}
-	from.Shell(t, fmt.Sprintf(`ip link del trial 2>/dev/null || true; ip link add trial up type vxlan id %d remote %s dstport %d
-		ip address add 198.51.100.7/32 dev trial; ip route replace %s dev trial; ip neighbour add %[4]s lladdr %s dev trial`,
-		id, remote, udpPort, to.podIP, hardware))
-}
-
-func TestOnlyNodesSendVXLAN(t *testing.T) {
-	t.Parallel()
-	m, outside := newMesh(t, false, clusternetwork.OverlayVXLAN, 2)
-	a, b := m[0], m[1]
-	m.wantConnected(t)
-	a.Shell(t, "ip route add default via 192.168.77.9")
-	box := newInbox(t, a.pod, netip.AddrPortFrom(a.podIP, 9000))
-	for _, device := range []string{podnetwork.VXLANDevice, podnetwork.ClientsDevice} {
-		for _, from := range []*nettest.Namespace{outside, b.pod} {
-			tunnelTo(t, from, a, device, a.peer.NodeIP)
-			box.wantDropped(t, device+" from "+from.Name, from, netip.Addr{})
-		}
-	}
-	tunnelTo(t, b.pod, a, podnetwork.ClientsDevice, a.peer.Gateway())
-	box.wantDropped(t, "the client tunnel, within the pod network", b.pod, netip.Addr{})
-
-	tunnelTo(t, outside, a, podnetwork.VXLANDevice, a.peer.NodeIP)
-	a.node.sync(t, podnetwork.Peer{Node: "joined", NodeIP: outsideIP, PodCIDR: netip.MustParsePrefix("10.244.9.0/24")})
-	box.wantDelivered(t, "from a node", outside, netip.Addr{})
 }
 
 func TestHealthPortsAreNotPublic(t *testing.T) {

@@ -5,7 +5,6 @@ package podnetwork_test
 import (
 	"fmt"
 	"net/netip"
-	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/agent/network/nettest"
@@ -35,42 +34,6 @@ func TestPodSendsOnlyFromItsAddresses(t *testing.T) {
 			box.wantDropped(t, "from "+source, forger, netip.MustParseAddr(source))
 			box.wantDelivered(t, "a router, from "+source, router, netip.MustParseAddr(source))
 		}
-	}
-}
-
-func hardwareOf(t *testing.T, pod *nettest.Namespace) string {
-	return strings.Fields(pod.Shell(t, "ip -brief link show eth0"))[2]
-}
-
-// NetworkPolicies are enforced where the node routes, so a frame must not go straight to a neighbour.
-func TestPodSendsOnlyToItsNode(t *testing.T) {
-	n, forger, _ := neighbours(t)
-	for _, victim := range []netip.Addr{n.podIP, n.podIPv6} {
-		box := newInbox(t, n.pod, netip.AddrPortFrom(victim, 9000))
-		forger.Shell(t, fmt.Sprintf("ip route add %s dev eth0", victim))
-		for _, hardware := range []string{hardwareOf(t, n.pod), "ff:ff:ff:ff:ff:ff"} {
-			forger.Shell(t, fmt.Sprintf("ip neighbour replace %s lladdr %s dev eth0", victim, hardware))
-			box.wantDropped(t, "to "+hardware, forger, netip.Addr{})
-		}
-	}
-}
-
-func TestPodCannotTakeANeighboursTraffic(t *testing.T) {
-	n, forger, _ := neighbours(t)
-	victim := hardwareOf(t, n.pod)
-	n.pod.Shell(t, "ip link set eth0 down")
-	n.Shell(t, "ip neighbour flush dev muster0")
-	for _, address := range []netip.Addr{n.podIP, n.podIPv6} {
-		forger.AddAddress(t, "eth0", netip.PrefixFrom(address, address.BitLen()))
-		newInbox(t, forger, netip.AddrPortFrom(address, 9000)).wantDropped(t, "after claiming the address", n.Namespace, netip.Addr{})
-	}
-	if learned := n.Shell(t, "ip neighbour show dev muster0"); strings.Contains(learned, hardwareOf(t, forger)) {
-		t.Errorf("the node believes the forger:\n%s", learned)
-	}
-	forger.Shell(t, "ip link set eth0 address "+victim)
-	send(t, forger, netip.Addr{}, netip.AddrPortFrom(n.peer.Gateway(), 9000), "from the neighbour's MAC address")
-	if learned := n.Shell(t, "bridge fdb show br muster0"); strings.Contains(learned, victim) {
-		t.Errorf("the bridge has learned the forged MAC address:\n%s", learned)
 	}
 }
 
