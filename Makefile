@@ -141,7 +141,7 @@ test-quickstart: images ## The README's quick start on a real cluster; needs roo
 test-kernel: setup-volumes setup-machines images cni-plugins debian-sshd ## Packages against the kernel and containerd, each in its own namespaces; needs root
 	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal sdk services integration -- -tags root $(ISOLATE) -p 2 -count 1 -timeout 15m $(ARGS)
 
-test-e2e: setup images debian-docker debian-kubectl debian-nginx released browser ## End-to-end tests: real clusters, the dashboard, released data, the manual under systemd; needs root
+test-e2e: setup images debian-docker debian-kubectl debian-nginx released-latest browser ## End-to-end tests: real clusters, the dashboard, released data, the manual under systemd; needs root
 	@scripts/go-test $@-cluster e2e integration/e2e/{cluster,dashboard} -- -tags e2e $(E2E) -timeout 25m $(ARGS) || failed=1; \
 	EXCEPT='e2e/(cluster|dashboard|quickstart)/' scripts/go-test $@ e2e integration/api integration -- -tags e2e $(E2E) -timeout 25m $(ARGS); exit $${failed:-0}
 
@@ -248,6 +248,9 @@ debian-servers:
 
 debian-sshd:
 	@scripts/debian-unpack sshd openssh-server libwrap0
+
+released-latest: setup-go
+	@scripts/released "$$(awk '/^v/ {commit = $$2} END {print commit}' scripts/releases.txt)" >/dev/null
 
 released: setup-go
 	@for commit in $$(awk '/^v/ {print $$2}' scripts/releases.txt); do scripts/released $$commit >/dev/null; done

@@ -37,7 +37,7 @@ test-wan: setup-machines images ## Clusters behind NAT and on slow links, in a s
 	@scripts/setup vde-switch vde-wirefilter tcpdump
 	go test -tags e2e,long -skip '^TestConformance$$' -count 1 -v -timeout 60m ./integration/e2e/wan -soak 10m $(ARGS)
 
-test-closed: setup-machines images released ## What an installed cluster exposes, and its switch to WireGuard; ARGS=-guest runs one node with IPVS under QEMU; needs root
+test-closed: setup-machines images released-latest ## What an installed cluster exposes, and its switch to WireGuard; ARGS=-guest runs one node with IPVS under QEMU; needs root
 	@$(if $(findstring -guest,$(ARGS)),$(MAKE) setup-vm && scripts/setup mmdebstrap && scripts/vm-host amd64)
 	go test -tags e2e,long -count 1 -v -timeout 60m ./integration/e2e/closed $(ARGS)
 
