@@ -65,8 +65,9 @@ func readObjects(t *testing.T, path string) []object {
 		t.Fatal(err)
 	}
 	objects = slices.DeleteFunc(objects, func(o object) bool {
-		// A restore may create a new CA, which kube-root-ca.crt publishes.
-		return slices.Contains(transientKinds, o.key.kind) || o.key.name == "kube-root-ca.crt"
+		// A restore may create a new CA, which kube-root-ca.crt publishes. It also creates a new data directory, whose ID is in
+		// muster-server-settings.
+		return slices.Contains(transientKinds, o.key.kind) || o.key.name == "kube-root-ca.crt" || o.key.name == "muster-server-settings"
 	})
 	if len(objects) < 100 {
 		t.Fatalf("%s has only %d objects to compare", path, len(objects))
