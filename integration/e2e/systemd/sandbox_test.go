@@ -104,6 +104,7 @@ func TestDoctorUpdatesAnOutdatedUnit(t *testing.T) {
 	t.Parallel()
 	m := machines.New(t).BootBare(t, "first", "10.0.0.1")
 	m.Install(t, harness.Muster(), machines.Release(t, harness.ReleaseCommit("v0.2.0")))
+	m.Must(t, "echo 'overlay: vxlan' >>/etc/muster/muster.yaml") // That sandbox denies wireguard-go its device, so an upgraded node keeps VXLAN.
 	m.Must(t, "systemctl start muster; "+loadBusybox+"\n"+machines.Admin+"kubectl apply -l pod -f "+testdata+"/features.yaml")
 	all := m.Must(t, "grep CapEff /proc/$(systemctl show --property=MainPID --value containerd)/status")
 	m.Wait(t, machines.Admin+"kubectl logs privileged -c all", all)
