@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/agent/network/proxy/ipvs"
 	"github.com/musterhq/muster/agent/network/proxy/nftables"
 	"github.com/musterhq/muster/agent/network/sysctl"
+	"github.com/musterhq/muster/agent/network/wireguard"
 )
 
 func networkDir(dataDir string) string { return filepath.Join(dataDir, "network") }
@@ -47,6 +48,7 @@ func Remove(ctx context.Context, dataDir string) error {
 	if err := podnetwork.Remove(podnetwork.DefaultBridge, networkDir(dataDir)); err != nil {
 		return err
 	}
+	wireguard.RemoveSocketDir()
 	kept, err := podnetwork.Kept()
 	if err != nil {
 		return err

@@ -178,3 +178,6 @@ func RemoveStaleSockets() {
 		}
 	}
 }
+
+// RemoveSocketDir deletes the directory of the control sockets, unless another node or program has a socket there.
+func RemoveSocketDir() { _ = os.Remove(socketDir) }
