@@ -29,7 +29,7 @@ func TestMisspelledAccessAnnotationsFailClosed(t *testing.T) {
 			nginx.ingress.kubernetes.io.auth-url nginx.ingress.kubernetes.io-auht-url kubernetes.io/whitelist-source-range allowlist-source-range
 			muster.io/rate-limit muster.io/limit-rps mustr.io/rate-limits musterio/auth-url muster.io.rate-limits muster.io/request-header-secret
 			~limit-rps=10r/s ~limit-rpm=-1 ~limit-connections=many ~force-ssl-redirect=yes ~auth-type=basic;~auth-secret=missing`,
-		false: `~limit-rpm= ~force-ssl-redirect= ~proxy-body-sise ~ssl-redirct ~rewrite-targe ~add-base-url ~secure-backends ~cors-allow-header muster.io/compresssion
+		false: `~limit-rpm= ~force-ssl-redirect= ~proxy-body-sise ~ssl-redirct ~rewrite-targe ~add-base-url ~secure-backends ~cors-allow-header muster.io/compreszion
 			muster.io/certificate=a muster.io/certificate-retry author auth example.com/auth-url kubernetes.io/tls-acme kubernetes.io/author
 			ingress.kubernetes.io/force-ssl-redirect mustermann.de/rate-limits nginx.ingress.k8s.io/limit-rps=1;~limit-rps=1`,
 	} {
