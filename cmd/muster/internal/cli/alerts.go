@@ -89,7 +89,7 @@ on standard input. The URL is stored in a Secret in kube-system, and is never sh
 	c.Flags().StringVar(&request.Severity, "severity", "", "send only the alerts with at least this `SEVERITY`: warning or critical")
 	c.Flags().StringVar(&caFile, "ca-file", "", "verify the receiver's TLS certificate with the CA in this PEM `FILE`")
 	c.Flags().BoolVar(&request.IncludeLog, "include-log", false,
-		"add a failing container's last log line, and the output of its probes and commands, to this receiver's messages; an existing pod's Secret values are redacted, but other secrets are not")
+		"add a failing container's last log line, and the output of its probes and commands, to this receiver's messages; the pod's Secret values are redacted, but other secrets are not")
 	c.Flags().BoolVar(&request.SkipTest, "skip-test", false, "add the receiver without sending a test message")
 	return c
 }

@@ -80,6 +80,10 @@ func TestReplacedRunsHaveALog(t *testing.T) {
 	if len(found) != 1 || len(found[0].GetLogLines()) != 1 {
 		t.Errorf("got %v", found)
 	}
+	alerts := new(diagnosis.Finder).Report(source, nil, now).Problems
+	if len(alerts) != 1 || alerts[0].Log != nil {
+		t.Errorf("want one alert without the log, which cannot be redacted; got %+v", alerts)
+	}
 }
 
 func TestReplacedRunsHaveFailed(t *testing.T) {

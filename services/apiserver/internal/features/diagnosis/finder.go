@@ -91,7 +91,7 @@ func (f *Finder) Report(source Source, controlPlane *viewv1.GetControlPlaneRespo
 			Effects:    p.effects,
 			Victims:    victims,
 			Nodes:      impact.nodesOf(p, victims),
-			Log:        p.log,
+			Log:        redactable(p.log),
 			Output:     output,
 		})
 	}

@@ -50,6 +50,15 @@ func (s *scan) gitFailure(runner ref, f *gitstatus.Failure) string {
 	return s.quoting(runner, text, summary, text)
 }
 
+// redactable returns a log that an alert may quote, or nil. The agent forgets a pod's Secret values with the pod, so it
+// cannot redact the archived log of a deleted pod.
+func redactable(log *Log) *Log {
+	if log == nil || log.Workload.Name != "" {
+		return nil
+	}
+	return log
+}
+
 // separateOutput returns the output that a search for alerts has kept out of a problem. It also removes the output of a
 // backup hook, which stored messages contain.
 func (s *scan) separateOutput(p *problem) string {

@@ -60,7 +60,7 @@ type Found struct {
 	Nodes map[Victim][][]string
 	// Output is what a program has printed or was started with. It may contain secrets, so no other text has it.
 	Output string
-	// Log is the failing container's log, or nil.
+	// Log is the failing container's log, or nil. It is never the log of a deleted pod.
 	Log *Log
 	// LastLogLine returns the last line of Log, or "". The caller of Report sets it. It may be nil, and may block briefly.
 	LastLogLine func() string
