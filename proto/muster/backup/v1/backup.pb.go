@@ -1553,11 +1553,9 @@ func (*ConfirmKeyResponse) Descriptor() ([]byte, []int) {
 	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{19}
 }
 
-// SaveRequest holds the preconditions of a backup.
+// SaveRequest is empty.
 type SaveRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// only_if_fetched is ignored. Clients before v0.7.0 set it.
-	OnlyIfFetched bool `protobuf:"varint,1,opt,name=only_if_fetched,json=onlyIfFetched,proto3" json:"only_if_fetched,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1590,13 +1588,6 @@ func (x *SaveRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use SaveRequest.ProtoReflect.Descriptor instead.
 func (*SaveRequest) Descriptor() ([]byte, []int) {
 	return file_muster_backup_v1_backup_proto_rawDescGZIP(), []int{20}
-}
-
-func (x *SaveRequest) GetOnlyIfFetched() bool {
-	if x != nil {
-		return x.OnlyIfFetched
-	}
-	return false
 }
 
 // SaveResponse holds the next chunk of the file.
@@ -1772,9 +1763,8 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\x04file\x18\x04 \x01(\tR\x04file\"*\n" +
 	"\x11ConfirmKeyRequest\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\"\x14\n" +
-	"\x12ConfirmKeyResponse\"5\n" +
-	"\vSaveRequest\x12&\n" +
-	"\x0fonly_if_fetched\x18\x01 \x01(\bR\ronlyIfFetched\"[\n" +
+	"\x12ConfirmKeyResponse\"$\n" +
+	"\vSaveRequestJ\x04\b\x01\x10\x02R\x0fonly_if_fetched\"[\n" +
 	"\fSaveResponse\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\fR\acontent\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1f\n" +
