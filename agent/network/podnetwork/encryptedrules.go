@@ -120,7 +120,7 @@ func serverChains() chains {
 	return out
 }
 
-// ClampServerConnections prepares a node with clusternetwork.OverlayWireGuard for its first connection to a server, which precedes
+// ClampServerConnections prepares a node with WireGuard for its first connection to a server, which precedes
 // Setup. It does nothing if the node's rules exist.
 func ClampServerConnections(nodeIP netip.Addr, logger *slog.Logger) error {
 	f := nft.FamilyOf(nodeIP)

@@ -65,14 +65,14 @@ type Config struct {
 	NodeIP   netip.Addr // of the primary family
 	MTU      int        // of pods; if zero, derived from the interface that has NodeIP
 	StateDir string     // addresses are recorded in files here
-	Overlay  string     // clusternetwork.OverlayVXLAN if empty
+	Overlay  string     // VXLAN if empty
 	VNI      int        // 1 if zero
 	Port     int        // VXLANPort if zero
 	// Trusted lists the networks outside the cluster that may connect to pod IPs and cluster IPs. See Network.Trust.
 	Trusted []netip.Prefix
 	// IsRouter reports whether a pod may send packets from other addresses than its own. It may be nil.
 	IsRouter func(podUID string) bool
-	// PrivateKey returns the node's current key, for clusternetwork.OverlayWireGuard. SyncPeers calls it.
+	// PrivateKey returns the node's current key, for WireGuard. SyncPeers calls it.
 	PrivateKey func() wgtypes.Key
 	// Userspace selects wireguard-go even if the kernel has WireGuard.
 	Userspace bool

@@ -10,7 +10,7 @@ import (
 	"github.com/musterhq/muster/internal/linux/netlist"
 )
 
-// VXLANDevice carries pod traffic between nodes with clusternetwork.OverlayVXLAN.
+// VXLANDevice carries pod traffic between nodes that use VXLAN.
 const VXLANDevice = vxlanDevice
 
 // VXLANPortInUse returns the UDP port of the node's VXLAN interface, or 0 if there is no such interface.
