@@ -173,6 +173,21 @@ func TestEditorOperatesAPrivilegedWorkloadButDoesNotChangeIt(t *testing.T) {
 	x.editor.send("DELETE", "application/json", pod, "{}", "")
 }
 
+func TestEditorEntersAPodOnceItsPrivilegedInitContainerHasFinished(t *testing.T) {
+	x := newTenancy(t)
+	const pod = corePath + "pods/meshed"
+	x.admin.create(corePath+"pods", `{metadata: {name: meshed}, spec: {nodeName: n1, `+plainSpec+`,
+  initContainers: [{name: mesh, image: a, securityContext: {privileged: true}}]}}`, "")
+	for exitCode, wantDenied := range []bool{false, true} {
+		x.admin.patch(pod+"/status", fmt.Sprintf(`{status: {initContainerStatuses: [{name: mesh, state: {terminated: {exitCode: %d}}}]}}`, exitCode), "")
+		exec := x.editor.client.CoreV1().RESTClient().Post().AbsPath(pod + "/exec")
+		err := exec.Param("container", "a").Param("command", "id").Param("stdout", "true").Do(t.Context()).Error()
+		if isDenied := strings.Contains(fmt.Sprint(err), labelAdvice); isDenied != wantDenied {
+			t.Errorf("after exit code %d: got %v", exitCode, err)
+		}
+	}
+}
+
 func TestOnlyUsersWhoRunPodsEverywhereLabelANamespaceAsPrivileged(t *testing.T) {
 	x := newTenancy(t)
 	x.admin.create("/apis/rbac.authorization.k8s.io/v1/clusterroles",

@@ -28,6 +28,8 @@ const (
 	bindings     = "rolebindings.rbac.authorization.k8s.io"
 	roles        = "roles.rbac.authorization.k8s.io"
 	enforceLabel = "pod-security.kubernetes.io/enforce"
+
+	shareAnnotation = "muster.io/share-backends-with"
 )
 
 // history is a cluster whose namespace shop has the users alice and bob, and the ServiceAccount app with a token Secret.
@@ -47,6 +49,7 @@ func newHistory(t *testing.T) *history {
 	h.put(auth.TokenTable, "", "bob", []byte("{}"))
 	h.put(enrollment.NodesTable, "", "n1", []byte(`{"generation":1}`))
 	h.label("privileged")
+	h.share("blog")
 	h.put("serviceaccounts", "shop", "app", must((&corev1.ServiceAccount{ObjectMeta: meta("app")}).Marshal()))
 	secret := &corev1.Secret{ObjectMeta: meta("token"), Type: corev1.SecretTypeServiceAccountToken, Data: map[string][]byte{"token": []byte("old")}}
 	secret.Annotations = map[string]string{corev1.ServiceAccountNameKey: "app", corev1.ServiceAccountUIDKey: "app"}
@@ -72,6 +75,12 @@ func (h *history) put(resource, namespace, name string, value []byte) {
 func (h *history) label(podSecurity string) {
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop", UID: "shop", Labels: map[string]string{enforceLabel: podSecurity}}}
 	h.put("namespaces", "", "shop", must(namespace.Marshal()))
+}
+
+func (h *history) share(namespaces string) {
+	service := &corev1.Service{ObjectMeta: meta("web")}
+	service.Annotations = map[string]string{shareAnnotation: namespaces}
+	h.put("services", "shop", "web", must(service.Marshal()))
 }
 
 func (h *history) allow(verbs ...string) {
@@ -146,6 +155,7 @@ func (h *history) valid() (all []string) {
 	var account corev1.ServiceAccount
 	var secret corev1.Secret
 	var namespace corev1.Namespace
+	var service corev1.Service
 	h.get(bindings, "shop", "team", &binding)
 	for _, s := range binding.Subjects {
 		all = append(all, "binding "+s.Name)
@@ -157,6 +167,7 @@ func (h *history) valid() (all []string) {
 		"secret":     h.get("secrets", "shop", "token", &secret) && secret.Annotations[corev1.ServiceAccountUIDKey] == string(account.UID),
 		"old secret": len(secret.Data) > 0,
 		"privileged": h.get("namespaces", "", "shop", &namespace) && namespace.Labels[enforceLabel] == "privileged",
+		"shared":     h.get("services", "shop", "web", &service) && service.Annotations[shareAnnotation] == "blog",
 		"node":       must(enrollment.Get(h.store.View(), enrollment.NodesTable, "n1")).Generation == 1,
 	} {
 		if isValid {
@@ -195,13 +206,14 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 		"deleted role":  {func(h *history) { h.put(roles, "shop", "team", nil) }, []string{"binding alice", "binding app", "binding bob"}, ""},
 		"token Secret":  {func(h *history) { h.put("secrets", "shop", "token", nil) }, []string{"old secret", "secret"}, "shop/token stays deleted"},
 		"pod security":  {func(h *history) { h.label("baseline") }, []string{"privileged"}, "namespace shop"},
+		"backend grant": {func(h *history) { h.share("") }, []string{"shared"}, "kubectl annotate -n shop service web"},
 		"deleted namespace": {func(h *history) {
 			for e := range h.store.View().All() {
 				if e.Key.Namespace == "shop" || e.Key.Name == "shop" {
 					h.put(e.Key.Resource, e.Key.Namespace, e.Key.Name, nil)
 				}
 			}
-		}, []string{"binding alice", "binding bob", "old UID", "old secret"}, "user alice, user bob"},
+		}, []string{"binding alice", "binding bob", "old UID", "old secret", "shared"}, "user alice, user bob"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHistory(t)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/internal/model/level"
@@ -49,6 +50,17 @@ func (c oldCluster) create(namespace string, texts ...string) {
 		if _, err := c.Create(objectstest.As(pki.AdminIdentity()), target, obj, false); err != nil {
 			c.t.Fatal(err)
 		}
+	}
+}
+
+// finish marks a pod as succeeded.
+func (c oldCluster) finish(namespace, name string) {
+	c.t.Helper()
+	k, _ := c.Kinds().ByShortName("pod")
+	target := objects.Target{Kind: k, Namespace: namespace, Name: name, Subresource: "status"}
+	patch := objects.Patch{Type: types.MergePatchType, Data: []byte(`{"status": {"phase": "Succeeded"}}`)}
+	if _, err := c.Patch(objectstest.As(pki.AdminIdentity()), target, patch, false); err != nil {
+		c.t.Fatal(err)
 	}
 }
 
@@ -98,6 +110,7 @@ func TestOnlyNamespacesThatNeedItBecomePrivileged(t *testing.T) {
 		"explicit":        {label: "baseline", want: "baseline", objects: []string{workload, editor}},
 		"ordinary":        {objects: []string{`pod {metadata: {name: a}, spec: {containers: [{name: a, image: a}]}}`, editor}},
 		"history":         {objects: []string{history, editor}},
+		"finished":        {objects: []string{hostPod, editor}},
 		"no-users":        {objects: []string{workload}},
 		"reader":          {objects: []string{workload, bind("read", `{kind: User, name: ann}`)}},
 		"operator":        {objects: []string{workload, bind("write", `{kind: User, name: operator}`)}},
@@ -116,6 +129,7 @@ func TestOnlyNamespacesThatNeedItBecomePrivileged(t *testing.T) {
 		c.create("", fmt.Sprintf("namespace {metadata: {name: %s, labels: {%s}}}", name, labels))
 		c.create(name, test.objects...)
 	}
+	c.finish("finished", "a")
 
 	c.migrate(level.First, level.NamespaceBoundary-1)
 	c.migrate(level.NamespaceBoundary, level.NamespaceBoundary+1)
