@@ -25,7 +25,7 @@ const (
 	// hostSuffix marks Muster's locks. restic tests a lock of its own host by sending SIGHUP to the process, so the
 	// hostname must differ.
 	hostSuffix = " (Muster)"
-	// unlockTimeout bounds the removal of a lock, which outlives the caller's context.
+	// unlockTimeout bounds the removal of a lock once the caller's context has ended.
 	unlockTimeout = 5 * time.Second
 )
 
@@ -86,6 +86,7 @@ func (r *Repository) locked(ctx context.Context, mode lockMode, fn func(context.
 	if exclusive {
 		refresh, limit = pruneRefresh, pruneLost
 	}
+	caller := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	lost := time.AfterFunc(limit, func() { cancel(errLockLost) })
@@ -94,7 +95,7 @@ func (r *Repository) locked(ctx context.Context, mode lockMode, fn func(context.
 	if err != nil {
 		return err
 	}
-	defer func() { r.removeLock(ctx, held) }()
+	defer func() { r.removeLock(caller, held) }()
 	// Of two processes that each save a lock and then list the locks, at least one sees the other.
 	if err := r.checkLocks(ctx, held, mode); err != nil {
 		return err
@@ -131,9 +132,15 @@ func (r *Repository) saveLock(ctx context.Context, exclusive bool) (ID, error) {
 }
 
 func (r *Repository) removeLock(ctx context.Context, id ID) {
+	if ctx.Err() == nil {
+		err := r.remove(ctx, locksDir, id)
+		if err == nil || ctx.Err() == nil {
+			return // A lock that remains becomes stale.
+		}
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockTimeout)
 	defer cancel()
-	_ = r.remove(ctx, locksDir, id) // A lock that remains becomes stale.
+	_ = r.remove(ctx, locksDir, id)
 }
 
 // checkLocks fails if another lock conflicts, and removes stale locks.

@@ -15,16 +15,11 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/musterhq/muster/internal/transport/egress"
 	"github.com/musterhq/muster/internal/userfile"
 )
 
-const (
-	// maxAttempts is how often a request is sent. Callers retry later.
-	maxAttempts = 4
-	// maxFileSize limits the credentials file and the CA file, in bytes.
-	maxFileSize = 1 << 20
-)
+// maxFileSize limits the credentials file and the CA file, in bytes.
+const maxFileSize = 1 << 20
 
 // S3Config configures access to a bucket. There is no default endpoint, and credentials come from the
 // environment or a cloud metadata service only with CredentialChain.
@@ -33,7 +28,7 @@ type S3Config struct {
 	Endpoint string
 	// Region of the bucket; if empty, it is queried from the endpoint.
 	Region string
-	// CredentialsFile has the format of ~/.aws/credentials, with one profile. It is read on each use.
+	// CredentialsFile has the format of ~/.aws/credentials. It is read on each use.
 	CredentialsFile string
 	// CredentialChain uses the default credential chain of the AWS SDKs instead of CredentialsFile.
 	CredentialChain bool
@@ -52,8 +47,14 @@ func (c S3Config) HasCredentials() bool {
 
 // HasSessionToken reports whether Credentials are temporary.
 func (c S3Config) HasSessionToken() bool {
-	keys, _ := parseCredentials(c.Credentials)
+	keys, _ := parseCredentials(c.Credentials, "")
 	return keys[keyToken] != ""
+}
+
+// ProfileRegion returns the region that the credentials' profile names, or "".
+func (c S3Config) ProfileRegion() string {
+	keys, _ := c.keys() // Any use of the credentials reports the error.
+	return keys[keyRegion]
 }
 
 // Inline returns the configuration with the content of its files instead of their paths, for use on another machine.
@@ -89,16 +90,7 @@ func AWSEndpoint(region string) string {
 }
 
 // awsRegion does not match the regions of most other providers, such as fr-par, nyc3 or us-west-004.
-var awsRegion = regexp.MustCompile(`^[a-z]{2}(-gov)?-[a-z]{4,}-[1-9]$`)
-
-// FormatCredentials returns the content of a credentials file. The session token may be empty.
-func FormatCredentials(id, secret, token string) string {
-	text := fmt.Sprintf("%s = %s\n%s = %s\n", keyID, id, keySecret, secret)
-	if token != "" {
-		text += keyToken + " = " + token + "\n"
-	}
-	return text
-}
+var awsRegion = regexp.MustCompile(`^[a-z]{2}(-gov)?-[a-z]{4,}-[1-9][0-9]?$`)
 
 // addressing maps S3Config.Addressing to the client's setting.
 var addressing = map[string]minio.BucketLookupType{
@@ -153,39 +145,12 @@ func (c S3Config) keys() (map[string]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read S3 credentials: %w", err)
 	}
-	keys, err := parseCredentials(string(text))
+	keys, err := parseCredentials(string(text), os.Getenv("AWS_PROFILE"))
 	if err != nil {
 		err = fmt.Errorf("read S3 credentials from %s: %w", cmp.Or(c.CredentialsFile, "backup-s3-credentials-file"), err)
 		return nil, &Fault{Field: FieldCredentials, Reason: "the credentials need an access key and a secret key", Err: err}
 	}
 	return keys, nil
-}
-
-// connect returns a client, and a function that closes its connections.
-func (c S3Config) connect(endpoint *url.URL) (*minio.Client, func(), error) {
-	keys, err := c.credentials()
-	if err != nil {
-		return nil, nil, err
-	}
-	secure := endpoint.Scheme == "https"
-	transport, err := minio.DefaultTransport(secure)
-	if err != nil {
-		return nil, nil, err
-	}
-	transport.Proxy = egress.Proxy
-	if c.CAFile+c.CA != "" {
-		if _, transport.TLSClientConfig.RootCAs, err = c.authorities(); err != nil {
-			return nil, nil, err
-		}
-	}
-	client, err := minio.New(endpoint.Host, &minio.Options{
-		Creds: keys, BucketLookup: addressing[c.Addressing], Secure: secure, Region: c.Region, Transport: transport, MaxRetries: maxAttempts,
-	})
-	if err != nil {
-		return nil, nil, err
-	}
-	client.SetS3EnableDualstack(false) // It would contact Amazon hosts other than the configured one.
-	return client, transport.CloseIdleConnections, nil
 }
 
 // authorities returns the text and the certificates of CA, or else of CAFile.
@@ -213,35 +178,4 @@ func contentOrFile(content, path string) ([]byte, error) {
 	defer file.Close()
 	raw, err := io.ReadAll(io.LimitReader(file, maxFileSize))
 	return userfile.Text(raw), err
-}
-
-// The keys in a credentials file.
-const (
-	keyID     = "aws_access_key_id"
-	keySecret = "aws_secret_access_key"
-	keyToken  = "aws_session_token"
-)
-
-// parseCredentials reads NAME = VALUE lines. The S3 client's own parser would run programs named in the file.
-// Errors quote nothing, because any line may be a secret.
-func parseCredentials(text string) (map[string]string, error) {
-	keys := map[string]string{}
-	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || strings.ContainsAny(line[:1], "#;[") {
-			continue
-		}
-		name, value, _ := strings.Cut(line, "=")
-		name = strings.ToLower(strings.TrimSpace(strings.TrimPrefix(userfile.ASCII(name), "export ")))
-		if name != keyID && name != keySecret && name != keyToken {
-			return nil, fmt.Errorf("line %d is not `NAME = VALUE` for %s, %s or %s", i+1, keyID, keySecret, keyToken)
-		}
-		if _, twice := keys[name]; twice {
-			return nil, fmt.Errorf("line %d repeats %s: keep only one profile", i+1, name)
-		}
-		keys[name] = strings.Trim(strings.TrimSpace(value), `"'`)
-	}
-	if keys[keyID] == "" || keys[keySecret] == "" {
-		return nil, fmt.Errorf("the file needs the lines `%s = …` and `%s = …`", keyID, keySecret)
-	}
-	return keys, nil
 }

@@ -155,15 +155,32 @@ func TestOnlyTheGivenCredentialsCount(t *testing.T) {
 	for text, want := range map[string]string{
 		"aws_access_key_id = bob\naws_secret_access_key = hush": "S3 error InvalidAccessKeyId",
 		"":                          "the file needs the lines",
-		"hush":                      "line 1 is not",
-		"credential_process = hush": "line 1 is not",
-		"aws_access_key_id = hush\n[other]\naws_access_key_id = b": "keep only one profile",
+		"hush":                      "a line is neither",
+		"credential_process = hush": "the file needs the lines",
+		"[a]\n" + storage.FormatCredentials("hush", "hush", "") + "[b]\n" + storage.FormatCredentials("hush", "hush", ""): `profiles ["a" "b"]`,
 	} {
 		config := good
 		config.CredentialsFile = write(t, text)
 		err := open(t, "s3://backups", config).Put(t.Context(), "a", content([]byte("a"), nil))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestCredentialsFileIsReadAsAWSWritesIt(t *testing.T) {
+	const profiles = "[work]\naws_access_key_id = bob\naws_secret_access_key = b\n\n" +
+		"[default]\nregion = eu-west-1\ns3 =\n  max_concurrent_requests = 4\naws_access_key_id = alice\naws_secret_access_key = a#;b=\n"
+	for _, c := range []struct{ text, profile, id, secret, region string }{
+		{profiles, "", "alice", "a#;b=", "eu-west-1"},
+		{profiles, "work", "bob", "b", ""},
+		{"export AWS_ACCESS_KEY_ID='carol'\nexport AWS_SECRET_ACCESS_KEY=\"c\"", "work", "carol", "c", ""},
+	} {
+		t.Setenv("AWS_PROFILE", c.profile)
+		config := storage.S3Config{CredentialsFile: write(t, c.text)}
+		got, err := config.Inline()
+		if err != nil || got.Credentials != storage.FormatCredentials(c.id, c.secret, "") || config.ProfileRegion() != c.region {
+			t.Errorf("%+v: got %q in region %q, %v", c, got.Credentials, config.ProfileRegion(), err)
 		}
 	}
 }

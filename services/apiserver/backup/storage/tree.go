@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"strings"
@@ -40,16 +41,18 @@ func checkName(name string) error {
 	return nil
 }
 
+var errSpan = errors.New("invalid range")
+
 // span returns how many bytes Load reads from a file of the given size.
 func span(name string, size, offset, length int64) (int64, error) {
 	if offset < 0 || length < 0 {
-		return 0, fmt.Errorf("read %s: invalid range of %d bytes at offset %d", name, length, offset)
+		return 0, fmt.Errorf("read %s: %w: %d bytes at offset %d", name, errSpan, length, offset)
 	}
 	if rest := max(0, size-offset); length == 0 || length > rest {
 		length = rest
 	}
 	if length > maxTreeFile {
-		return 0, fmt.Errorf("%s has %d bytes, and the limit is %d", name, length, maxTreeFile)
+		return 0, fmt.Errorf("read %s: %w: it has %d bytes, and the limit is %d", name, errSpan, length, maxTreeFile)
 	}
 	return length, nil
 }

@@ -63,7 +63,7 @@ func (f *BucketFlags) Resolve(c *cobra.Command, location string) (storage.Config
 // complete reads the files, and takes what the flags omit from the environment or a prompt.
 func (f *BucketFlags) complete(c *cobra.Command) (err error) {
 	if f.s3.Endpoint == "" {
-		f.s3.Region = cmp.Or(f.s3.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
+		f.s3.Region = cmp.Or(f.s3.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), f.s3.ProfileRegion())
 		f.s3.Endpoint = cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), storage.AWSEndpoint(f.s3.Region))
 	}
 	if f.s3.Endpoint == "" {

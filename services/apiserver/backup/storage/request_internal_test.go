@@ -1,0 +1,64 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+func TestPatienceIsForAnEndpointThatHasWorked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r requester
+		expect := func(ctx context.Context, least, most time.Duration, wantStalled bool) {
+			t.Helper()
+			begin := time.Now()
+			err := r.retry(ctx, func() error { return io.ErrUnexpectedEOF })
+			took := time.Since(begin)
+			if took < least || took > most || !errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, ErrStalled) != wantStalled {
+				t.Errorf("got %v after %v", err, took)
+			}
+		}
+		succeed := func() { _ = r.retry(t.Context(), func() error { return nil }) }
+		expect(t.Context(), 0, 0, false)
+		succeed()
+		expect(t.Context(), patience, patience+time.Minute, true)
+		expect(t.Context(), 0, 0, false)
+		succeed()
+		short, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		expect(short, 30*time.Second, 50*time.Second, false)
+	})
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+func TestUnknownAmazonRegionGetsItsOwnRequests(t *testing.T) {
+	for host, want := range map[string]string{
+		"backups." + fallbackHost: "backups.s3.ap-southeast-19.amazonaws.com",
+		fallbackHost:              "s3.ap-southeast-19.amazonaws.com",
+	} {
+		var sent *http.Request
+		record := roundTripper(func(r *http.Request) (*http.Response, error) {
+			sent = r
+			return &http.Response{Body: http.NoBody}, nil
+		})
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+host+"/a", nil)
+		response, err := regional{record, credentials.NewStaticV4("a", "b", ""), "ap-southeast-19"}.RoundTrip(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = response.Body.Close()
+		if sent.URL.Host != want || sent.Host != want || !strings.Contains(sent.Header.Get("Authorization"), "/ap-southeast-19/s3/") {
+			t.Errorf("%s: sent to %s with %v", host, sent.URL, sent.Header)
+		}
+	}
+}
