@@ -186,6 +186,29 @@ func TestFilesOfOthersAreNotReplaced(t *testing.T) {
 	}
 }
 
+func TestKeysAreFoundAnywhereInAText(t *testing.T) {
+	keys := []backup.Key{must(backup.NewKey()), must(backup.NewKey())}
+	file := string(backup.FormatKeys("c", keys))
+	for name, text := range map[string]string{
+		"joined by spaces": strings.ReplaceAll(file, "\n", " "),
+		"joined":           strings.ReplaceAll(file, "\n", ""),
+		"wrapped":          strings.Replace(file, string(keys[0]), string(keys[0][:40]+"\r\n  "+keys[0][40:]), 1),
+		"in a note":        "Our backups:\n" + file + "Ask the administrator.",
+	} {
+		got, err := backup.ParseKeys(strings.NewReader(text), keyring.Files{})
+		if err != nil || !slices.Equal(got, keys) {
+			t.Errorf("%s: %d keys, %v", name, len(got), err)
+		}
+	}
+	note := filepath.Join(t.TempDir(), "note")
+	if err := os.WriteFile(note, []byte("Our backups:\n"+file), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if backup.CheckReplaceKeys(note, keys) == nil {
+		t.Error("a note with the keys may be overwritten")
+	}
+}
+
 func FuzzParseKeys(f *testing.F) {
 	key := must(backup.NewKey())
 	file := string(backup.FormatKeys("c", []backup.Key{key}))

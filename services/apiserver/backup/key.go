@@ -8,8 +8,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"filippo.io/age"
 
@@ -45,10 +47,12 @@ func (k Key) ID() string {
 	return hex.EncodeToString(sum[:6])
 }
 
+var errNotAKey = errors.New("not a recovery key: a key begins with AGE-SECRET-KEY-1 and ends in a checksum")
+
 func (k Key) parse() (*age.X25519Identity, error) {
 	identity, err := age.ParseX25519Identity(string(k))
 	if err != nil { // It may quote the key.
-		return nil, errors.New("not a recovery key: a key begins with AGE-SECRET-KEY-1 and ends in a checksum")
+		return nil, errNotAKey
 	}
 	return identity, nil
 }
@@ -62,26 +66,42 @@ func FormatKeys(cluster string, keys []Key) []byte {
 	return text
 }
 
-// ParseKeys parses the output of FormatKeys, even after an editor has saved it or a server has wrapped it.
+// keyText matches a key, also an incomplete one.
+var keyText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`AGE-SECRET-KEY-1[0-9A-Z]{0,58}`) })
+
+// ParseKeys finds the keys in the output of FormatKeys, even after a server has wrapped it, or a password manager has
+// joined or broken its lines.
 func ParseKeys(from io.Reader, wrapping keyring.Files) (keys []Key, err error) {
-	text, err := io.ReadAll(io.LimitReader(from, maxKeyFileSize))
+	content, err := io.ReadAll(io.LimitReader(from, maxKeyFileSize))
 	if err == nil {
-		text, err = wrapping.Unwrap(text)
+		content, err = wrapping.Unwrap(content)
 	}
 	if err != nil {
 		return nil, err
 	}
-	for i, line := range strings.Split(string(userfile.Text(text)), "\n") {
-		// A key is ASCII, and its checksum verifies the result.
-		if line = userfile.ASCII(userfile.Trim(line)); line == "" || line[0] == '#' {
-			continue
+	// A key is ASCII, and its checksum verifies the result.
+	words := strings.Fields(userfile.ASCII(string(userfile.Text(content))))
+	for i, found := range keyText().FindAllString(strings.Join(words, ""), -1) {
+		if _, err := Key(found).parse(); err != nil {
+			return nil, fmt.Errorf("key %d is %w", i+1, err)
 		}
-		if _, err := Key(line).parse(); err != nil {
-			return nil, fmt.Errorf("line %d is %w", i+1, err)
-		}
-		keys = append(keys, Key(line))
+		keys = append(keys, Key(found))
+	}
+	if len(keys) == 0 && !hasOnly(content, nil) {
+		return nil, fmt.Errorf("the text is %w", errNotAKey)
 	}
 	return keys, nil
+}
+
+// hasOnly reports whether each line of a file is empty, a comment or one of the keys.
+func hasOnly(content []byte, keys []Key) bool {
+	for line := range strings.Lines(string(userfile.Text(content))) {
+		line = userfile.ASCII(userfile.Trim(line))
+		if line != "" && line[0] != '#' && !slices.Contains(keys, Key(line)) {
+			return false
+		}
+	}
+	return true
 }
 
 // ReadKeys reads a file of keys.
@@ -109,11 +129,20 @@ func CheckReplaceKeys(path string, keys []Key) error {
 	case !info.Mode().IsRegular():
 		return fmt.Errorf("%s is not a regular file; choose another name, or - for standard output", path)
 	}
-	old, err := ReadKeys(path, keyring.Files{})
-	if err != nil || len(old) == 0 && info.Size() > 0 || slices.ContainsFunc(old, func(k Key) bool { return !slices.Contains(keys, k) }) {
+	if info.Size() > 0 && !isKeyFileOf(path, keys) {
 		return fmt.Errorf("%s contains something other than this cluster's recovery keys and was not overwritten; choose another name", path)
 	}
 	return nil
+}
+
+// isKeyFileOf reports whether a file has some of the keys, and nothing else but comments.
+func isKeyFileOf(path string, keys []Key) bool {
+	old, err := ReadKeys(path, keyring.Files{})
+	if err != nil || len(old) == 0 || slices.ContainsFunc(old, func(k Key) bool { return !slices.Contains(keys, k) }) {
+		return false
+	}
+	content, err := os.ReadFile(path)
+	return err == nil && hasOnly(content, keys)
 }
 
 // KeyFiles names the files of the key that wraps a server's keys.
