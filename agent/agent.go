@@ -27,6 +27,7 @@ import (
 	"github.com/musterhq/muster/agent/podscrape"
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/agent/stats"
+	"github.com/musterhq/muster/agent/volume/nodebackup"
 	"github.com/musterhq/muster/agent/volume/persistent"
 	"github.com/musterhq/muster/agent/volume/snapshot"
 	"github.com/musterhq/muster/agent/volume/transfer"
@@ -71,6 +72,7 @@ type Agent struct {
 	snapshots  *snapshot.Manager
 	replicas   replicas
 	transfers  *transfer.Service
+	backups    *nodebackup.Service
 	// podConfig is set once pods run. Halt needs it after Run has returned.
 	podConfig atomic.Pointer[pod.Config]
 	// manager is set once pods run.
@@ -138,6 +140,7 @@ func New(cfg Config) (*Agent, error) {
 	a.snapshots = a.newSnapshots()
 	a.replicas = a.newReplicas()
 	a.transfers = a.newTransfers()
+	a.backups = a.newBackups()
 	a.stats = a.newStats()
 	a.archive = a.newLogArchive()
 	a.logReader = logReader{pods: a.pods, runtime: a.cfg.Runtime, runtimeName: cfg.RuntimeName, store: a.logs()}
@@ -199,6 +202,7 @@ func (a *Agent) Run(ctx context.Context) (err error) {
 	group.Go(func() error { return a.stats.Run(ctx) })
 	group.Go(func() error { return a.snapshots.Run(ctx) })
 	group.Go(func() error { return a.trash.Run(ctx) })
+	group.Go(func() error { return a.backups.Run(ctx) })
 	group.Go(func() error { return a.archive.Run(ctx) })
 	group.Go(func() error { return a.recordHistory(ctx, a.history) })
 	err = group.Wait()

@@ -19,12 +19,12 @@ const runningTimeout = 10 * time.Second
 
 func (a *Agent) newBackups() *nodebackup.Service {
 	return nodebackup.New(nodebackup.Config{
-		Local: localVolumes(a.cfg.DataDir), Capture: a.snapshots.CaptureWith, Fill: a.snapshots.Space().Fill, Replacing: a.replicas.Replacing,
+		Local: localVolumes(a.cfg.DataDir), Capture: a.snapshots.CaptureWith, Resume: a.snapshots.Space().Resume, Replacing: a.replicas.Replacing,
 		InUse: func(handle string) bool {
 			volumes := a.volumes.Load()
 			return volumes == nil || volumes.Writable(handle, a.mayBeRunning)
 		},
-		Intact: a.replicas.Intact,
+		Intact: a.replicas.Intact, Logger: a.cfg.Logger,
 		Host: nodebackup.Host{
 			DataDir: a.cfg.DataDir, Pods: func() []*corev1.Pod { return a.pods.List() }, MayBeRunning: a.mayBeRunning,
 			BackedUp: a.localNode.backedUp(),

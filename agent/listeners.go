@@ -37,7 +37,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	podscrapev1.RegisterPodScrapeServiceServer(both.GRPC, a.scraper)
 	agentv1.RegisterAgentServiceServer(polled, &service{agent: a, streams: streams})
 	volumev1.RegisterSnapshotServiceServer(both.GRPC, snapshot.Service{Manager: a.snapshots})
-	volumev1.RegisterNodeBackupServiceServer(both.GRPC, a.newBackups())
+	volumev1.RegisterNodeBackupServiceServer(both.GRPC, a.backups)
 	volumev1.RegisterReplicaServiceServer(both.GRPC, a.replicas.Node)
 	transferv1.RegisterNodeTransferServiceServer(both.GRPC, a.transfers)
 	trashv1.RegisterNodeTrashServiceServer(both.GRPC, a.trash)

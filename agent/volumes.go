@@ -62,7 +62,7 @@ func VolumesWithData(dataDir string) ([]string, error) {
 // temporary copies of volumes.
 func DiscardCaptures(dataDir string) error {
 	local := localVolumes(dataDir)
-	return errors.Join(snapshot.Recover(local), local.Clean(), local.FinishDeletions())
+	return errors.Join(snapshot.Recover(local), local.Clean(), local.RemoveInterrupted(), local.FinishDeletions())
 }
 
 func kubeletPods(dataDir, kubeletDir string) kubeletdir.Pods {

@@ -1,6 +1,7 @@
 package restic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path"
@@ -26,17 +27,26 @@ func (r *Repository) Restore(ctx context.Context, snapshot ID, dir string) error
 		if err != nil {
 			return err
 		}
-		return r.RestoreTree(ctx, s.Tree, dir, func(Progress) {})
+		return r.restore(ctx, s.Tree, "", dir, filetree.NewBuilder, func(Progress) {})
 	})
 }
 
 // RestoreTree is like Restore for a snapshot's tree, and takes no lock. progress is called often, and must not block.
+//
+// dir may have the files of an interrupted restore. Their content is kept as far as it matches the tree, and everything else
+// in dir is deleted.
 func (r *Repository) RestoreTree(ctx context.Context, tree ID, dir string, progress func(Progress)) error {
 	return r.RestoreSubtree(ctx, tree, "", dir, progress)
 }
 
 // RestoreSubtree is like RestoreTree for the directory at a clean relative path.
 func (r *Repository) RestoreSubtree(ctx context.Context, tree ID, subdirectory, dir string, progress func(Progress)) error {
+	return r.restore(ctx, tree, subdirectory, dir, filetree.NewUpdater, progress)
+}
+
+func (r *Repository) restore(
+	ctx context.Context, tree ID, subdirectory, dir string, newBuilder func(dir string) (*filetree.Builder, error), progress func(Progress),
+) error {
 	memory := budget.Open(ctx)
 	defer memory.Close()
 	rd, err := r.newReader(ctx, memory)
@@ -47,13 +57,19 @@ func (r *Repository) RestoreSubtree(ctx context.Context, tree ID, subdirectory, 
 	if err != nil {
 		return err
 	}
-	builder, err := filetree.NewBuilder(dir)
+	builder, err := newBuilder(dir)
 	if err != nil {
 		return err
 	}
 	defer builder.Close()
+	earlier, err := openEarlier(dir)
+	if err != nil {
+		return err
+	}
+	defer earlier.close()
 	group, ctx := errgroup.WithContext(ctx)
 	p := &planner{reader: rd, group: group, batches: make(chan *batch, batchesAhead), next: new(batch), links: map[inode]string{}, zeros: zeroIDs{}}
+	p.earlier = earlier
 	group.Go(func() error {
 		defer close(p.batches)
 		if err := p.visit(ctx, filetree.Root, top); err != nil {
@@ -80,11 +96,13 @@ func (r *reader) nodes(ctx context.Context, tree ID) (nodes []*node, weight int6
 	return nodes, weight, err
 }
 
-// step creates an entry, or else appends a blob or a hole to the latest entry.
+// step creates an entry, or else appends a blob, a hole or kept bytes to the latest entry.
 type step struct {
 	entry *filetree.Entry
-	blob  location
-	hole  int64
+	// edit is set if the entry's file exists, and keeps its content.
+	edit       bool
+	blob       location
+	hole, kept int64
 }
 
 // batch is a sequence of steps whose blobs are loaded together.
@@ -104,6 +122,7 @@ type planner struct {
 	next    *batch
 	links   map[inode]string
 	zeros   zeroIDs
+	earlier *earlierRestore
 	// order rejects invalid entries before the planner descends into them.
 	order filetree.Order
 }
@@ -127,7 +146,7 @@ func (p *planner) visit(ctx context.Context, at string, n *node) error {
 		return damaged("the mode of %.200q does not match its type", at)
 	}
 	p.next.size += int64(len(at)) + n.attributeWeight()
-	if err := p.add(ctx, step{entry: &e}); err != nil {
+	if err := p.add(ctx, step{entry: &e, edit: p.earlier.open(e)}); err != nil {
 		return err
 	}
 	if e.HasContent() {
@@ -172,9 +191,14 @@ func (p *planner) addContent(ctx context.Context, at string, n *node) error {
 func (p *planner) addRun(ctx context.Context, l location, count int64) (err error) {
 	size := l.plainSize()
 	if size == 0 || (size == smallZeros || size == largeZeros) && l.ID == p.zeros.of(size) {
+		p.earlier.skip(size * count)
 		return p.add(ctx, step{hole: size * count})
 	}
 	for ; count > 0 && err == nil; count-- {
+		if p.earlier.has(l.ID, size) {
+			err = p.add(ctx, step{kept: size})
+			continue
+		}
 		p.next.wanted, p.next.size = append(p.next.wanted, l), p.next.size+size
 		err = p.add(ctx, step{blob: l})
 	}
@@ -206,44 +230,71 @@ func (p *planner) flush(ctx context.Context) error {
 
 // build performs the steps.
 func build(ctx context.Context, builder *filetree.Builder, batches <-chan *batch, progress func(Progress)) (err error) {
-	var (
-		file   *filetree.File
-		offset int64
-		done   Progress
-	)
-	// closeFile keeps the first error.
-	closeFile := func() {
-		if file != nil {
-			if closeErr := file.Close(); err == nil {
-				err = closeErr
-			}
-		}
-		file, offset = nil, 0
-	}
-	defer closeFile()
+	w := treeWriter{builder: builder}
+	defer func() { err = cmp.Or(err, w.closeFile()) }()
 	for b := range batches {
-		var blobs map[blobKey][]byte
-		if blobs, err = receive(ctx, b.loaded); err != nil {
+		blobs, err := receive(ctx, b.loaded)
+		if err != nil {
 			return err
 		}
 		for _, s := range b.steps {
-			if s.entry == nil && s.blob.blob == nil {
-				offset, done.Bytes = offset+s.hole, done.Bytes+s.hole
-			} else if s.entry == nil {
-				_, err = file.WriteAt(blobs[s.blob.blobKey], offset)
-				offset, done.Bytes = offset+s.blob.plainSize(), done.Bytes+s.blob.plainSize()
-			} else if closeFile(); err == nil {
-				if done.Files++; s.entry.HasContent() {
-					file, err = builder.Create(*s.entry)
-				} else {
-					err = builder.Add(*s.entry)
-				}
-			}
-			if err != nil {
+			if err := w.perform(s, blobs); err != nil {
 				return err
 			}
 		}
-		progress(done)
+		progress(w.done)
 	}
 	return nil
+}
+
+// treeWriter is the state of build.
+type treeWriter struct {
+	builder *filetree.Builder
+	// file is the latest entry if that has content, and offset is where its next step writes.
+	file   *filetree.File
+	offset int64
+	done   Progress
+}
+
+func (w *treeWriter) perform(s step, blobs map[blobKey][]byte) (err error) {
+	length := s.kept
+	switch {
+	case s.entry != nil:
+		return w.begin(*s.entry, s.edit)
+	case s.blob.blob != nil:
+		length = s.blob.plainSize()
+		_, err = w.file.WriteAt(blobs[s.blob.blobKey], w.offset)
+	case s.hole > 0:
+		length = s.hole
+		err = w.file.Punch(w.offset, s.hole)
+	}
+	w.offset += length
+	w.done.Bytes += length
+	return err
+}
+
+func (w *treeWriter) begin(e filetree.Entry, edit bool) (err error) {
+	if err := w.closeFile(); err != nil {
+		return err
+	}
+	w.done.Files++
+	switch {
+	case edit:
+		w.file, err = w.builder.Edit(e)
+	case e.HasContent():
+		w.file, err = w.builder.Create(e)
+	default:
+		err = w.builder.Add(e)
+	}
+	return err
+}
+
+func (w *treeWriter) closeFile() error {
+	file := w.file
+	w.file = nil
+	w.offset = 0
+	if file == nil {
+		return nil
+	}
+	return file.Close()
 }

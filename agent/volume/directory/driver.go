@@ -27,6 +27,8 @@ const Made = "made"
 const (
 	deletingPrefix = ".gone-"
 	creatingPrefix = ".new-"
+	// resumablePrefix is for the directories of Resume, which outlast an agent.
+	resumablePrefix = creatingPrefix + ".restore-"
 )
 
 // Driver creates a directory under Dir for each volume, named after its handle. The data is kept until
@@ -135,7 +137,14 @@ func (d Driver) Delete(handle string) error {
 
 // Clean hands what an interrupted Stage or Fill left to FinishDeletions. It must not run concurrently with other
 // methods.
-func (d Driver) Clean() error { return d.forEach(creatingPrefix, d.Discard) }
+func (d Driver) Clean() error {
+	return d.forEach(creatingPrefix, func(path string) error {
+		if strings.HasPrefix(filepath.Base(path), resumablePrefix) {
+			return nil
+		}
+		return d.Discard(path)
+	})
+}
 
 // FinishDeletions removes what an interrupted Delete left. It may take a long time.
 func (d Driver) FinishDeletions() error { return d.forEach(deletingPrefix, Remove) }

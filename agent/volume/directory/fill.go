@@ -22,13 +22,8 @@ var ErrHasData = errors.New("the volume already has data")
 // it is complete and durable. If the volume has data, the error is ErrHasData. An empty volume is replaced, so
 // no pod may be using it.
 func (d Driver) Fill(handle string, size int64, fill func(dir string) error) error {
-	if err := CheckHandle(handle); err != nil {
+	if err := d.checkEmpty(handle); err != nil {
 		return err
-	}
-	if has, err := d.HasData(handle); err != nil {
-		return err
-	} else if has {
-		return ErrHasData
 	}
 	tmp := d.Path(creatingPrefix + rand.Text())
 	err := d.Prepare(tmp, size)
@@ -42,6 +37,48 @@ func (d Driver) Fill(handle string, size int64, fill func(dir string) error) err
 		return errors.Join(err, Remove(tmp))
 	}
 	return nil
+}
+
+// Resume is like Fill, but keeps the directory after an error for which isTemporary is true. The next call for the volume
+// passes that directory to fill, unless RemoveInterrupted has deleted it. Calls for one volume must not overlap.
+func (d Driver) Resume(handle string, size int64, fill func(dir string) error, isTemporary func(error) bool) error {
+	if err := d.checkEmpty(handle); err != nil {
+		return err
+	}
+	tmp := d.Path(resumablePrefix + handle)
+	_, err := os.Lstat(tmp)
+	if errors.Is(err, os.ErrNotExist) {
+		err = d.Prepare(tmp, size)
+	} else {
+		_ = limit(tmp, size) // As in Prepare. The volume may have been expanded.
+	}
+	if err == nil {
+		err = fill(tmp)
+		if err != nil && isTemporary(err) {
+			return err
+		}
+	}
+	if err == nil {
+		err = d.Install(tmp, handle)
+	}
+	if err != nil {
+		return errors.Join(err, Remove(tmp))
+	}
+	return nil
+}
+
+// RemoveInterrupted deletes the directories that Resume has kept. It must not run concurrently with Resume.
+func (d Driver) RemoveInterrupted() error { return d.forEach(resumablePrefix, Remove) }
+
+func (d Driver) checkEmpty(handle string) error {
+	if err := CheckHandle(handle); err != nil {
+		return err
+	}
+	has, err := d.HasData(handle)
+	if err == nil && has {
+		return ErrHasData
+	}
+	return err
 }
 
 // HasData reports whether a volume has a directory that is not empty.

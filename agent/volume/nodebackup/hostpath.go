@@ -123,35 +123,53 @@ func (h Host) checkWhole(path, resolved string) error {
 	return nil
 }
 
-// restore fills a new directory, and then gives it the name of the host path.
-func (h Host) restore(ctx context.Context, session *remote.Session, request *volumev1.TransferRestore) error {
+// restore fills a new directory, and then gives it the name of the host path. It adds a directory that it leaves for the
+// next attempt to partials.
+func (h Host) restore(ctx context.Context, session *remote.Session, request *volumev1.TransferRestore, partials map[string]bool) error {
 	v := request.GetVolume()
 	target, err := h.prepareTarget(v.GetHostPath())
 	if err != nil {
-		return err
-	}
-	partial := filepath.Join(filepath.Dir(target), "."+filepath.Base(target)+partialSuffix)
-	if err := safedir.Remove(partial); err != nil { // An agent was killed during an earlier attempt.
-		return err
-	}
-	if err := checkSpace(filepath.Dir(target), request.GetSize()); err != nil {
 		return err
 	}
 	repo, err := restic.OpenWithKey(ctx, session, v.GetKey())
 	if err != nil {
 		return err
 	}
-	if err := os.Mkdir(partial, 0o700); err != nil {
+	partial := filepath.Join(filepath.Dir(target), "."+filepath.Base(target)+partialSuffix)
+	if err := preparePartial(partial, request.GetSize()); err != nil {
 		return err
 	}
 	tree := restic.ID(v.GetTree())
-	if err = repo.RestoreSubtree(ctx, tree, request.GetSubdirectory(), partial, session.Report); err == nil {
+	err = repo.RestoreSubtree(ctx, tree, request.GetSubdirectory(), partial, session.Report)
+	if err != nil && !errors.Is(err, unix.ENOSPC) && !errors.Is(err, fs.ErrNotExist) {
+		partials[partial] = true
+		return err
+	}
+	if err == nil {
 		err = h.commit(partial, v.GetHostPath(), target)
 	}
 	if err != nil {
 		return errors.Join(err, safedir.Remove(partial))
 	}
 	return session.Finish(tree, nil)
+}
+
+// preparePartial creates the directory for a restore of a size, unless an earlier attempt has left it.
+func preparePartial(partial string, size int64) error {
+	// Only a complete restore changes the owner and the mode. Anything else under that name is not trusted.
+	var found unix.Stat_t
+	err := unix.Lstat(partial, &found)
+	if err == nil && found.Mode == unix.S_IFDIR|0o700 && int(found.Uid) == os.Geteuid() {
+		used, _ := safedir.Usage(partial) // What cannot be measured counts as missing.
+		return checkSpace(filepath.Dir(partial), size-used.Bytes)
+	}
+	if err := safedir.Remove(partial); err != nil {
+		return err
+	}
+	if err := checkSpace(filepath.Dir(partial), size); err != nil {
+		return err
+	}
+	return os.Mkdir(partial, 0o700)
 }
 
 // prepareTarget creates the parent of a host path, and returns the path without symlinks.

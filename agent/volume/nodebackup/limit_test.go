@@ -28,7 +28,7 @@ func TestOneBackupAndOneRestoreAtATime(t *testing.T) {
 		}
 		conn, _ := connect(t, nodebackup.New(nodebackup.Config{
 			Local: n.local,
-			Fill: func(context.Context, string, int64, func(context.Context, string) error) error {
+			Resume: func(context.Context, string, int64, func(context.Context, string) error) error {
 				return take(&restores)
 			},
 			Capture: func(context.Context, []string, snapshot.Options) ([]snapshot.Tree, func(), error) {

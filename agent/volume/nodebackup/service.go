@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 
 	"google.golang.org/grpc/codes"
@@ -15,6 +16,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/agent/volume/snapshot"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
@@ -26,14 +28,15 @@ type Config struct {
 	Host  Host
 	// Capture is snapshot.Manager.CaptureWith.
 	Capture func(ctx context.Context, handles []string, options snapshot.Options) ([]snapshot.Tree, func(), error)
-	// Fill is space.Keeper's method.
-	Fill func(ctx context.Context, handle string, size int64, fill func(ctx context.Context, dir string) error) error
+	// Resume is space.Keeper's method.
+	Resume func(ctx context.Context, handle string, size int64, fill func(ctx context.Context, dir string) error) error
 	// Intact, if set, returns a driver.ErrLost for a volume whose directory exists, but is not its data.
 	Intact func(handle string) error
 	// InUse reports whether a pod may be using a volume.
 	InUse func(handle string) bool
 	// Replacing, if set, is called before a volume gets the data of a backup. An error ends the restore.
 	Replacing func(handle string) error
+	Logger    *slog.Logger
 }
 
 // Service implements NodeBackupService.
@@ -43,11 +46,18 @@ type Service struct {
 	// backups and restores each admit one transfer, which bounds the agent's memory. A restore, for which pods wait,
 	// does not queue behind a backup.
 	backups, restores chan struct{}
+	// restored is notified at the end of each restore.
+	restored chan struct{}
+	// partialHostDirs has the directories that restores of host paths may have left. The slot of restores guards it.
+	partialHostDirs map[string]bool
 }
 
 // New returns a Service.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, backups: make(chan struct{}, 1), restores: make(chan struct{}, 1)}
+	return &Service{
+		cfg: cfg, backups: make(chan struct{}, 1), restores: make(chan struct{}, 1),
+		restored: make(chan struct{}, 1), partialHostDirs: map[string]bool{},
+	}
 }
 
 // Transfer implements NodeBackupService.
@@ -68,13 +78,14 @@ func (s *Service) Transfer(stream volumev1.NodeBackupService_TransferServer) err
 		case <-ctx.Done():
 			return statusOf(context.Cause(ctx))
 		}
+		if request.GetRestore() == nil {
+			return statusOf(s.backUp(ctx, session, volumes, request.GetBackup().GetBarrier()))
+		}
+		defer wait.Notify(s.restored)
 		if request.GetRestore().GetVolume().GetHostPath() != "" {
-			return statusOf(s.cfg.Host.restore(ctx, session, request.GetRestore()))
+			return statusOf(s.cfg.Host.restore(ctx, session, request.GetRestore(), s.partialHostDirs))
 		}
-		if request.GetRestore() != nil {
-			return statusOf(s.restore(ctx, session, request.GetRestore()))
-		}
-		return statusOf(s.backUp(ctx, session, volumes, request.GetBackup().GetBarrier()))
+		return statusOf(s.restore(ctx, session, request.GetRestore()))
 	})
 }
 
@@ -167,14 +178,14 @@ func save(ctx context.Context, session *remote.Session, v *volumev1.TransferVolu
 func (s *Service) restore(ctx context.Context, session *remote.Session, request *volumev1.TransferRestore) error {
 	v := request.GetVolume()
 	tree := restic.ID(v.GetTree())
-	// Fill replaces an empty directory, which must not be mounted.
+	// Resume replaces an empty directory, which must not be mounted.
 	unused := func() error {
 		if s.cfg.InUse(v.GetHandle()) {
 			return errors.New("the volume is empty, but a pod may be using it: stop the pod")
 		}
 		return nil
 	}
-	err := s.cfg.Fill(ctx, v.GetHandle(), request.GetSize(), func(ctx context.Context, dir string) error {
+	err := s.cfg.Resume(ctx, v.GetHandle(), request.GetSize(), func(ctx context.Context, dir string) error {
 		if err := unused(); err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,6 +55,7 @@ func connect(t testing.TB, service volumev1.NodeBackupServiceServer) (*grpc.Clie
 
 // node is an agent whose volumes are at rest.
 type node struct {
+	service     *nodebackup.Service
 	local       directory.Driver
 	conn        *grpc.ClientConn
 	server      *grpc.Server
@@ -64,10 +66,10 @@ type node struct {
 
 func newNode(t testing.TB) *node {
 	n := &node{local: directory.Driver{Dir: t.TempDir()}, released: make(chan struct{}, 100)}
-	n.conn, n.server = connect(t, nodebackup.New(nodebackup.Config{
+	n.service = nodebackup.New(nodebackup.Config{
 		Local: n.local, InUse: func(handle string) bool { return handle == "mounted" },
-		Host: nodebackup.Host{DataDir: n.local.Dir, Pods: func() []*corev1.Pod { return n.pods }, MayBeRunning: func(string) bool { return true }},
-		Fill: space.New(space.Config{Local: n.local}).Fill,
+		Host:   nodebackup.Host{DataDir: n.local.Dir, Pods: func() []*corev1.Pod { return n.pods }, MayBeRunning: func(string) bool { return true }},
+		Resume: space.New(space.Config{Local: n.local}).Resume,
 		Intact: func(handle string) error {
 			if handle == "replaced" {
 				return driver.ErrLost
@@ -81,7 +83,8 @@ func newNode(t testing.TB) *node {
 			}
 			return trees, func() { n.released <- struct{}{} }, nil
 		},
-	}))
+	})
+	n.conn, n.server = connect(t, n.service)
 	return n
 }
 
@@ -162,9 +165,45 @@ func TestDamagedBackupLeavesNoVolume(t *testing.T) {
 	}
 	target := newNode(t)
 	err = remote.Restore(t.Context(), target.conn, v, 1<<30, nil)
-	if left, _ := os.ReadDir(target.local.Dir); !errors.Is(err, restic.ErrDamaged) || len(left) > 0 {
+	if left, _ := target.local.Volumes(); !errors.Is(err, restic.ErrDamaged) || len(left) > 0 {
 		t.Errorf("Restore = %v, and left %v", err, left)
 	}
+}
+
+func TestInterruptedRestoreWaitsForTheNextAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, target, m := newNode(t), newNode(t), restictest.NewMemory()
+		go func() { _ = target.service.Run(t.Context()) }()
+		v, content := n.volume(t, "a", 40<<20, m)
+		v.Snapshot = remote.Backup(t.Context(), n.conn, []remote.Volume{v}, nil)[0].Snapshot.ID
+		// restore is cut after a number of downloads.
+		restore := func(handle string, downloads int32) error {
+			var count atomic.Int32
+			m.Before = func(operation, name string) error {
+				if operation == "load" && strings.HasPrefix(name, "data/") && count.Add(1) > downloads {
+					time.Sleep(time.Second)
+					return errors.New("cut")
+				}
+				return nil
+			}
+			v.Handle = handle
+			return remote.Restore(t.Context(), target.conn, v, 1<<30, nil)
+		}
+		if restore("a", 18) == nil || restore("abandoned", 18) == nil {
+			t.Fatal("one attempt was enough")
+		}
+		check(t, target.local.Clean()) // The agent has restarted.
+		time.Sleep(time.Hour)
+		check(t, restore("a", 18))
+		restored, err := os.ReadFile(filepath.Join(target.local.Path("a"), "file"))
+		if err != nil || !bytes.Equal(restored, content) {
+			t.Errorf("restored %d bytes, %v", len(restored), err)
+		}
+		time.Sleep(7 * time.Hour)
+		if left, _ := os.ReadDir(target.local.Dir); len(left) != 1 {
+			t.Errorf("the node has %v", left)
+		}
+	})
 }
 
 func TestSlowCaptureAndDestination(t *testing.T) {
@@ -265,7 +304,7 @@ func TestRestoreEndsAtItsTimeLimit(t *testing.T) {
 			}
 			err := remote.Restore(t.Context(), target.conn, v, 10<<20, nil)
 			synctest.Wait()
-			left, _ := os.ReadDir(target.local.Dir)
+			left, _ := target.local.Volumes()
 			if (err != nil) != c.fails || c.fails && (len(left) > 0 || !strings.Contains(err.Error(), "time limit of 12h0m10s")) {
 				t.Errorf("%+v: Restore = %v, and left %v", c, err, left)
 			}

@@ -4,6 +4,7 @@ package space
 
 import (
 	"context"
+	"errors"
 	"os"
 	"sync"
 
@@ -101,12 +102,13 @@ func (k *Keeper) Write(ctx context.Context, r Request, do func(context.Context) 
 	return lease.End()
 }
 
-// Fill is directory.Driver.Fill under a lease.
-func (k *Keeper) Fill(ctx context.Context, handle string, size int64, fill func(ctx context.Context, dir string) error) error {
-	return k.cfg.Local.Fill(handle, size, func(dir string) error {
+// Resume is directory.Driver.Resume under a lease. Data that does not fit is not kept.
+func (k *Keeper) Resume(ctx context.Context, handle string, size int64, fill func(ctx context.Context, dir string) error) error {
+	leased := func(dir string) error {
 		request := Request{Kind: Volume, Handle: handle, Paths: []string{dir}}
 		return k.Write(ctx, request, func(ctx context.Context) error { return fill(ctx, dir) })
-	})
+	}
+	return k.cfg.Local.Resume(handle, size, leased, func(err error) bool { return !errors.Is(err, ErrNoSpace) })
 }
 
 // MayCache reports whether the cache may stay on the disk while it is not in use.

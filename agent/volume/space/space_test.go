@@ -131,7 +131,7 @@ func TestABorrowerMakesWayForAVolume(t *testing.T) {
 func TestAStalledUploadLeavesGrantedSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, map[string]int64{"a": 300, "new": 10})
-		err := r.Fill(t.Context(), "new", 0, func(ctx context.Context, dir string) error {
+		err := r.Resume(t.Context(), "new", 0, func(ctx context.Context, dir string) error {
 			r.write(filepath.Base(dir), 150)
 			<-ctx.Done()
 			return ctx.Err()

@@ -26,6 +26,12 @@ type Builder struct{}
 // NewBuilder requires Linux.
 func NewBuilder(string) (*Builder, error) { return nil, errors.ErrUnsupported }
 
+// NewUpdater requires Linux.
+func NewUpdater(string) (*Builder, error) { return nil, errors.ErrUnsupported }
+
+// Edit requires Linux.
+func (*Builder) Edit(Entry) (*File, error) { return nil, errors.ErrUnsupported }
+
 // Add requires Linux.
 func (*Builder) Add(Entry) error { return errors.ErrUnsupported }
 
@@ -49,6 +55,21 @@ func (*File) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupport
 
 // Close requires Linux.
 func (*File) Close() error { return errors.ErrUnsupported }
+
+// Punch requires Linux.
+func (*File) Punch(int64, int64) error { return errors.ErrUnsupported }
+
+// Reader requires Linux.
+type Reader struct{}
+
+// NewReader requires Linux.
+func NewReader(string) (*Reader, error) { return nil, errors.ErrUnsupported }
+
+// Open requires Linux.
+func (*Reader) Open(string) (*os.File, Entry, error) { return nil, Entry{}, errors.ErrUnsupported }
+
+// Close does nothing.
+func (*Reader) Close() {}
 
 // Extractor requires Linux.
 type Extractor struct {
