@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/space"
+	"github.com/musterhq/muster/internal/linux/filetree"
 )
 
 // Tree is a volume's content at one instant.
@@ -26,6 +27,8 @@ type Tree struct {
 	Pause time.Duration
 	// Version identifies the content for Unchanged. It is opaque.
 	Version string
+	// Changes is set by CaptureChanges, unless the node does not know them.
+	Changes filetree.Changes
 
 	// inPlace is true if Dir is the volume itself.
 	inPlace bool
@@ -38,6 +41,11 @@ type Tree struct {
 // does not take the volumes' locks, so the caller may hold them.
 func (m *Manager) Capture(ctx context.Context, handles []string) (trees []Tree, release func(), err error) {
 	return m.CaptureWith(ctx, handles, Options{})
+}
+
+// CaptureChanges is like Capture, and also returns what has changed in the trees since its previous call.
+func (m *Manager) CaptureChanges(ctx context.Context, handles []string) (trees []Tree, release func(), err error) {
+	return m.CaptureWith(ctx, handles, Options{takesChanges: true})
 }
 
 // HostDir is a directory outside the volumes directory.
@@ -53,6 +61,8 @@ type Options struct {
 	// Barrier names the call of Synchronize that aligns the capture with those of other nodes. If there is no
 	// such call, the node captures alone.
 	Barrier string
+
+	takesChanges bool
 }
 
 // CaptureWith is Capture with options.
@@ -86,6 +96,9 @@ func (m *Manager) CaptureWith(ctx context.Context, handles []string, options Opt
 	for _, t := range targets {
 		tree := t.Tree
 		tree.lease = lease
+		if options.takesChanges {
+			tree.Changes = t.mirror.TakeChanges()
+		}
 		trees = append(trees, tree)
 	}
 	return trees, sync.OnceFunc(func() {

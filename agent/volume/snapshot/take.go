@@ -23,6 +23,8 @@ const (
 	maxPasses = 8
 	// maxPauses bounds the pauses of one capture.
 	maxPauses = 2
+	// A pass that writes less than fewBytes, and creates less than fewFiles, spends little time on that.
+	fewBytes, fewFiles = 32 << 20, 100
 )
 
 var errNewWriter = errors.New("a new pod, or a process outside its pods, used the volume while it was captured; try again")
@@ -140,26 +142,31 @@ type passes struct {
 	last  time.Duration
 }
 
-// approach copies changes while the pods run, until a pass is short or no longer shrinks. With idle, the copies are complete.
+// approach copies changes while the pods run, until another pass would not shorten the pause. With idle, the copies are complete.
 func (m *Manager) approach(ctx context.Context, targets []*target, done *passes) (idle bool, err error) {
-	for {
-		if confirmUnchanged(ctx, targets) {
-			return true, nil
+	for isReady := false; !confirmUnchanged(ctx, targets); {
+		if isReady {
+			return false, nil
 		}
 		begin := time.Now()
+		var written, created int64
 		for _, t := range targets {
-			if err := t.advance(ctx); err != nil {
+			stats, err := t.advance(ctx)
+			if err != nil {
 				return false, &remote.VolumeError{Handle: t.Handle, Err: fmt.Errorf("copy volume %s: %w", t.Handle, err)}
 			}
+			written += stats.Written + stats.Cloned
+			created += stats.Created
 		}
 		took := time.Since(begin)
 		shrinks := done.count == 0 || took < done.last*3/4
 		done.count++
 		done.last = took
-		if took <= m.cfg.PauseLimit/10 || !shrinks || done.count >= maxPasses {
-			return false, nil
-		}
+		// Such a pass has spent its time comparing busy files, which the next pass would compare again.
+		onlyCompared := written < fewBytes && created < fewFiles && took < m.cfg.PauseLimit/2
+		isReady = took <= m.cfg.PauseLimit/10 || onlyCompared || !shrinks || done.count >= maxPasses
 	}
+	return true, nil
 }
 
 // confirmUnchanged reports whether nothing has changed since the last pass. The copies then show the volumes as they are now.

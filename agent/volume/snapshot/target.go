@@ -40,9 +40,9 @@ func (m *Manager) newTarget(handle, dir string) *target {
 }
 
 // advance does, while the pods run, what would otherwise make cut slow.
-func (t *target) advance(ctx context.Context) error {
+func (t *target) advance(ctx context.Context) (filetree.Stats, error) {
 	if t.subvolume {
-		return directory.Sync(t.source)
+		return filetree.Stats{}, directory.Sync(t.source)
 	}
 	return t.pass(ctx, t.mirror.Sync)
 }
@@ -50,7 +50,8 @@ func (t *target) advance(ctx context.Context) error {
 // cut makes the tree equal to the volume. Unless that is a subvolume, nothing may write to it.
 func (t *target) cut(ctx context.Context) error {
 	if !t.subvolume {
-		return t.pass(ctx, t.mirror.SyncFrozen)
+		_, err := t.pass(ctx, t.mirror.SyncFrozen)
+		return err
 	}
 	if err := errors.Join(ctx.Err(), directory.Remove(t.Dir)); err != nil {
 		return err
@@ -58,13 +59,12 @@ func (t *target) cut(ctx context.Context) error {
 	return btrfs.Snapshot(t.source, t.Dir)
 }
 
-func (t *target) pass(ctx context.Context, sync func(context.Context) (filetree.Stats, error)) error {
+func (t *target) pass(ctx context.Context, sync func(context.Context) (filetree.Stats, error)) (filetree.Stats, error) {
 	t.Version = ""
 	if err := os.MkdirAll(t.Dir, 0o700); err != nil {
-		return err
+		return filetree.Stats{}, err
 	}
-	_, err := sync(ctx)
-	return err
+	return sync(ctx)
 }
 
 // unchanged reports whether the tree is certain to equal the volume.

@@ -87,6 +87,9 @@ func (c *copier) clone(to *File, from *os.File, x Extent) bool {
 	} else if err == nil {
 		c.cloned.Add(x.Length)
 	}
+	if !c.noReflink.Load() { // A failed call may have cloned a part.
+		to.change.abandon()
+	}
 	return err == nil
 }
 
@@ -116,6 +119,7 @@ func (c *copier) compare(ctx context.Context, to *File, from *os.File, x Extent,
 					}
 				}
 				c.written.Add(int64(j - i))
+				to.change.add(offset+int64(i), int64(j-i))
 				_, err := to.file.WriteAt(want[i:j], offset+int64(i))
 				return err
 			})

@@ -8,11 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	pageSize = 4 << 10
-	// extentAlignment is a multiple of every file system's block size, as reflinks require.
-	extentAlignment = 64 << 10
-)
+// extentAlignment is a multiple of every file system's block size, as reflinks require.
+const extentAlignment = 64 << 10
 
 // Extents divides the first size bytes of f into data and holes, at multiples
 // of 64 KiB. Smaller holes count as data. It moves the offset of f.
@@ -51,6 +48,8 @@ type File struct {
 	entry Entry
 	// blank is true if the ranges that will be written are holes.
 	blank bool
+	// change records the writes of a Mirror. It may be nil.
+	change *Change
 }
 
 var errRange = errors.New("range is outside the file")
@@ -108,6 +107,7 @@ func (f *File) Punch(offset, length int64) error {
 	if errors.Is(err, unix.ENXIO) || err == nil && start >= offset+length {
 		return nil
 	}
+	f.change.abandon()
 	err = unix.Fallocate(int(f.file.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, offset, length)
 	if errors.Is(err, unix.ENOTSUP) {
 		zeros := make([]byte, extentAlignment)

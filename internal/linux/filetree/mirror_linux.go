@@ -8,6 +8,7 @@ import (
 	"errors"
 	"hash"
 	"io"
+	"maps"
 	"os"
 	"sync"
 	"time"
@@ -39,12 +40,16 @@ type Mirror struct {
 	digest []byte
 	// ended is the kernel's time at the end of the last pass.
 	ended time.Time
+	// changes is nil until the first call of TakeChanges.
+	changes Changes
 }
 
 // Stats describes a pass, even one that failed.
 type Stats struct {
 	// Entries counts the names in the source, and Files the regular files that were compared or cloned.
 	Entries, Files int64
+	// Created counts those of the Files that the copy lacked.
+	Created int64
 	// Written and Cloned count bytes of content.
 	Written, Cloned int64
 }
@@ -71,6 +76,30 @@ func (m *Mirror) Unchanged(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	return !w.raced && string(digest.Sum(nil)) == string(m.digest), nil
+}
+
+// TakeChanges returns what the passes since its previous call have written. Its first call starts the recording.
+func (m *Mirror) TakeChanges() Changes {
+	taken := m.changes
+	m.changes = Changes{}
+	maps.DeleteFunc(taken, func(_ uint64, c *Change) bool { return c.isUnknown })
+	return taken
+}
+
+// changeOf returns the record for a file of the copy that is about to be edited to a size, or nil.
+func (m *Mirror) changeOf(old *Entry, size int64) *Change {
+	if m.changes == nil {
+		return nil
+	}
+	c := m.changes[old.Inode]
+	if c == nil {
+		c = &Change{Since: old.Stamp(), words: map[int64]uint64{}}
+		m.changes[old.Inode] = c
+	}
+	if size < old.Size {
+		c.abandon()
+	}
+	return c
 }
 
 func addStamp(digest hash.Hash, e Entry) {
@@ -191,21 +220,28 @@ func (p *pass) visitFile(ctx context.Context, e Entry, source place, stats *Stat
 		return err
 	}
 	var to *File
+	var change *Change
 	if reuse {
+		change = p.changeOf(old, e.Size)
 		to, err = target.edit(e)
 	} else {
+		stats.Created++
 		to, err = target.create(old, e)
 	}
 	// A new file may have the inode number of a removed one, even if it is incomplete.
 	created, statErr := target.stat(target.name)
 	id := created.id()
 	p.forget(id)
+	if !reuse {
+		delete(p.changes, created.Inode)
+	}
 	if err == nil && statErr != nil {
 		err = errors.Join(statErr, to.file.Close())
 	}
 	if err != nil {
 		return wrap("create", e.Path, errors.Join(err, from.Close()))
 	}
+	to.change = change
 	p.claimed[id] = true
 	stats.Files++
 	p.files.Go(func() error {

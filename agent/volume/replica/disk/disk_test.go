@@ -21,7 +21,7 @@ import (
 // atRest captures a directory that nothing writes to.
 type atRest string
 
-func (dir atRest) Capture(context.Context, []string) ([]snapshot.Tree, func(), error) {
+func (dir atRest) CaptureChanges(context.Context, []string) ([]snapshot.Tree, func(), error) {
 	return []snapshot.Tree{{Dir: string(dir)}}, func() {}, nil
 }
 

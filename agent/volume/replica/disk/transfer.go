@@ -26,7 +26,7 @@ const blockSize = 4 << 10
 
 // Snapshots is the part of snapshot.Manager that Disk uses.
 type Snapshots interface {
-	Capture(ctx context.Context, handles []string) (trees []snapshot.Tree, release func(), err error)
+	CaptureChanges(ctx context.Context, handles []string) (trees []snapshot.Tree, release func(), err error)
 	Unchanged(ctx context.Context, tree snapshot.Tree) bool
 }
 
@@ -40,7 +40,7 @@ type capture struct {
 
 // Capture implements replica.Disk.
 func (d Disk) Capture(ctx context.Context, handles []string, base replica.Capture) (replica.Capture, error) {
-	trees, release, err := d.Snapshots.Capture(ctx, handles)
+	trees, release, err := d.Snapshots.CaptureChanges(ctx, handles)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,8 @@ func (d Disk) Capture(ctx context.Context, handles []string, base replica.Captur
 }
 
 func (c *capture) Send(ctx context.Context, i int, peer io.ReadWriter) (err error) {
-	c.indexes[i], _, err = delta.Send(ctx, peer, c.trees[i].Dir, c.indexes[i])
+	c.indexes[i], _, err = delta.Send(ctx, peer, c.trees[i].Dir, c.indexes[i], c.trees[i].Changes)
+	c.trees[i].Changes = nil // The capture outlives its transfer.
 	if err != nil {
 		return cmp.Or(c.trees[i].Evicted(), err)
 	}

@@ -18,13 +18,17 @@ import (
 )
 
 func transfer(t *testing.T, source string, base *delta.Index, to delta.Destination) (*delta.Index, delta.Stats, error) {
+	return transferChanges(t, source, base, nil, to)
+}
+
+func transferChanges(t *testing.T, source string, base *delta.Index, changes filetree.Changes, to delta.Destination) (*delta.Index, delta.Stats, error) {
 	a, b := net.Pipe()
 	received := make(chan error)
 	go func() {
 		_, err := delta.Receive(t.Context(), b, to)
 		received <- errors.Join(err, b.Close())
 	}()
-	index, stats, err := delta.Send(t.Context(), a, source, base)
+	index, stats, err := delta.Send(t.Context(), a, source, base, changes)
 	return index, stats, errors.Join(err, a.Close(), <-received)
 }
 
@@ -54,7 +58,7 @@ func TestGenerationsSurviveInterruptedApply(t *testing.T) {
 			base = nil
 		}
 		before := treetest.Describe(t, to.Dir)
-		base, _, err = transfer(t, m.Copy, base, to)
+		base, _, err = transferChanges(t, m.Copy, base, m.TakeChanges(), to)
 		treetest.Must(t, err)
 		if treetest.Describe(t, to.Dir) != before {
 			t.Fatal("Receive changed the copy")

@@ -18,6 +18,15 @@ type Index struct {
 	files map[[16]byte]struct{}
 }
 
+func (x Index) has(path string, stamp filetree.Stamp) bool {
+	_, ok := x.files[fileKey(path, stamp)]
+	return ok
+}
+
+func fileKey(path string, stamp filetree.Stamp) [16]byte {
+	return hashKey(fmt.Append(nil, stamp, path))
+}
+
 func hashKey(b []byte) [16]byte {
 	sum := sha256.Sum256(b)
 	return [16]byte(sum[:16])
@@ -30,8 +39,10 @@ func hashKey(b []byte) [16]byte {
 // the Index of an earlier Send only if the receiver's copy is exactly that
 // generation. Otherwise, and after any error, pass nil: both sides then read
 // everything, but still transfer only the differences of large files.
-func Send(ctx context.Context, stream io.ReadWriter, dir string, base *Index) (*Index, Stats, error) {
-	s := sender{out: encoder{w: stream}, in: decoder{r: stream}, next: &Index{files: map[[16]byte]struct{}{}}}
+//
+// Of a file whose change began at the base, Send reads only the changed pages. changes may be nil.
+func Send(ctx context.Context, stream io.ReadWriter, dir string, base *Index, changes filetree.Changes) (*Index, Stats, error) {
+	s := sender{out: encoder{w: stream}, in: decoder{r: stream}, changes: changes, next: &Index{files: map[[16]byte]struct{}{}}}
 	if base != nil {
 		s.base = *base
 	}
@@ -42,12 +53,13 @@ func Send(ctx context.Context, stream io.ReadWriter, dir string, base *Index) (*
 }
 
 type sender struct {
-	out    encoder
-	in     decoder
-	base   Index
-	next   *Index
-	stats  Stats
-	window []byte
+	out     encoder
+	in      decoder
+	base    Index
+	changes filetree.Changes
+	next    *Index
+	stats   Stats
+	window  []byte
 }
 
 func (s *sender) run(ctx context.Context, dir string) error {
@@ -68,9 +80,8 @@ func (s *sender) run(ctx context.Context, dir string) error {
 			return err
 		}
 		s.stats.Size += e.Size
-		key := hashKey(fmt.Append(nil, e.Stamp(), e.Path))
-		s.next.files[key] = struct{}{}
-		if _, ok := s.base.files[key]; ok {
+		s.next.files[fileKey(e.Path, e.Stamp())] = struct{}{}
+		if s.base.has(e.Path, e.Stamp()) {
 			return s.out.write(record{kind: kindUnchanged, entry: e})
 		}
 		f, err := open()
@@ -95,6 +106,16 @@ func (s *sender) file(ctx context.Context, e filetree.Entry, f *os.File) (err er
 		return err
 	}
 	query := e.Size > smallFile
+	change := s.changes[e.Inode]
+	if query && change != nil && s.base.has(e.Path, change.Since) {
+		query, err = s.receiverHasFile()
+		if err != nil {
+			return err
+		}
+		if query {
+			return s.sendChange(ctx, e, f, change)
+		}
+	}
 	for x := range filetree.Extents(f, e.Size) {
 		if x.Hole {
 			if err := s.out.write(record{kind: kindHole, offset: x.Offset, length: x.Length}); err != nil {
@@ -109,6 +130,33 @@ func (s *sender) file(ctx context.Context, e filetree.Entry, f *os.File) (err er
 			if query, err = s.sendWindow(f, x.Offset+done, min(x.Length-done, windowSize), query); err != nil {
 				return fmt.Errorf("file %.200q: %w", e.Path, err)
 			}
+		}
+	}
+	return nil
+}
+
+// receiverHasFile reports whether the receiver edits an old version of the current file. Otherwise it creates an empty one.
+func (s *sender) receiverHasFile() (bool, error) {
+	if err := s.out.send(record{kind: kindQuery, length: 1}); err != nil {
+		return false, err
+	}
+	r, err := s.in.expect(kindHashes)
+	return len(r.data) > 0, err
+}
+
+// sendChange sends the pages in which a file differs from the base.
+func (s *sender) sendChange(ctx context.Context, e filetree.Entry, f *os.File, change *filetree.Change) error {
+	for x := range change.Ranges(e.Size) {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		s.window = grow(s.window, x.Length)
+		if _, err := f.ReadAt(s.window, x.Offset); err != nil {
+			return fmt.Errorf("file %.200q: %w", e.Path, err)
+		}
+		s.stats.Transferred += x.Length
+		if err := s.out.write(record{kind: kindData, offset: x.Offset, length: x.Length, data: s.window}); err != nil {
+			return err
 		}
 	}
 	return nil
