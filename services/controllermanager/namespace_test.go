@@ -1,7 +1,9 @@
 package controllermanager_test
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,5 +46,38 @@ func TestNamespaceIsPopulatedAndEmptied(t *testing.T) {
 		if n := len(list[*corev1.Pod](w)) + len(list[*corev1.ConfigMap](w)) + len(list[*corev1.ServiceAccount](w)); n != 0 {
 			t.Errorf("%d objects are left", n)
 		}
+	})
+}
+
+func TestDefaultObjectsDoNotWaitForDeletedNamespaces(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, stop := w.manage("a")
+		defer stop()
+		create(w, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default"}})
+		hasCertificate := func() bool {
+			_, err := sdk.Get[*corev1.ConfigMap](w.ctx, w.client, "default", "kube-root-ca.crt")
+			return err == nil
+		}
+		w.within(time.Second, "the root certificate", hasCertificate)
+		w.cluster.Fail(func(method string, _ any) error {
+			if strings.HasSuffix(method, "List") {
+				time.Sleep(200 * time.Millisecond)
+			}
+			return nil
+		})
+		for i := range 20 {
+			meta := metav1.ObjectMeta{Name: fmt.Sprint("old-", i), Finalizers: []string{"test/hold"}}
+			create(w, &corev1.Namespace{ObjectMeta: meta, Spec: corev1.NamespaceSpec{Finalizers: []corev1.FinalizerName{corev1.FinalizerKubernetes}}})
+			if err := sdk.Delete[*corev1.Namespace](w.ctx, w.client, "", meta.Name, sdk.DeleteOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Second)
+		if err := sdk.Delete[*corev1.ConfigMap](w.ctx, w.client, "default", "kube-root-ca.crt", sdk.DeleteOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		w.within(time.Second, "the restored root certificate", hasCertificate)
+		w.cluster.Fail(nil)
+		time.Sleep(time.Second)
 	})
 }

@@ -66,7 +66,7 @@ func (c *Controller) Inputs() []controller.Input {
 		controller.ForSelected(rootCAMaps(), func(m *corev1.ConfigMap) []controller.Request { return ofNamed(m, rootCAMap) }),
 		c.rootCA.Input(func() (all []controller.Request) {
 			for _, ns := range c.namespaces.List() {
-				all = append(all, controller.Request{Name: ns.Name})
+				all = append(all, defaultsOf(ns.Name))
 			}
 			return all
 		}),
@@ -77,7 +77,13 @@ func ofNamed(obj metav1.Object, name string) []controller.Request {
 	if obj.GetName() != name {
 		return nil
 	}
-	return []controller.Request{{Name: obj.GetNamespace()}}
+	return []controller.Request{defaultsOf(obj.GetNamespace())}
+}
+
+// defaultsOf returns the request that only restores a namespace's default objects. Requests take turns by their namespace,
+// so this one does not wait behind the deletions of other namespaces, which list every kind.
+func defaultsOf(namespace string) controller.Request {
+	return controller.Request{Namespace: namespace, Name: namespace}
 }
 
 // Outputs implements controller.Controller.
@@ -89,7 +95,7 @@ func (c *Controller) Outputs() []string {
 func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (controller.Result, error) {
 	ns, ok := c.namespaces.Get("", req.Name)
 	switch {
-	case !ok:
+	case !ok, ns.DeletionTimestamp != nil && req == defaultsOf(ns.Name):
 		return controller.Result{}, nil
 	case ns.DeletionTimestamp != nil:
 		return c.empty(ctx, ns)
