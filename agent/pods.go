@@ -64,6 +64,7 @@ func (a *Agent) runPods(ctx context.Context, net pod.Network, registrar *node.Re
 	group.Go(func() error { return images.Run(ctx) })
 	group.Go(func() error { return config.Archives.Run(ctx) })
 	group.Go(func() error { return a.runEvictor(ctx, manager, images, registrar) })
+	group.Go(func() error { return a.stopOverruns(ctx, manager, volumes) })
 	group.Go(func() error { return a.watchPods(ctx, manager) })
 	return group.Wait()
 }

@@ -99,6 +99,12 @@ func RequestBufferFloor(capacity int64) int64 {
 // write while the copy is being deleted for them. Package agent/volume/space adds the space granted to volumes.
 func VolumeCopyFloor(capacity int64) int64 { return min(capacity/20, 1<<30) }
 
+// OverrunFloor returns where a node stops the pods of a volume that grows beyond its size. It is below the eviction threshold,
+// so that everything else has given way, and the node accepts no replacement of those pods.
+func OverrunFloor(capacity, threshold int64) int64 {
+	return min(max(threshold/2, VolumeCopyFloor(capacity), 2*RaftFloor), capacity/4)
+}
+
 // TrashFloor returns where a node deletes volumes from its trash. threshold is the disk's eviction threshold in bytes.
 // The margin exceeds all other margins, except on a disk so small that this would leave no trash.
 func TrashFloor(capacity, threshold int64) int64 {
