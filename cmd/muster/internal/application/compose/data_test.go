@@ -35,6 +35,15 @@ volumes: {%[1]s: , tools: , media: {external: %[3]v}}`
 	})
 }
 
+func TestDownKeepsAVolumeWithTheKeepAnnotation(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.must(c.up(`{services: {db: {image: runs, volumes: ["data:/a", "cache:/b"]}}, volumes: {data: , cache: }}`, options{}))
+		disablePruning[*corev1.PersistentVolumeClaim]("data")(c)
+		c.down(nil, compose.DownOptions{Volumes: true})
+		c.equal(names[*corev1.PersistentVolumeClaim](c), "data")
+	})
+}
+
 func TestRenamedServiceDoesNotRunTwice(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		const file = "services: {%s: {image: '%s', volumes: ['data:/data']}}\nvolumes: {data: }"

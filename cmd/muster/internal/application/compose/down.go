@@ -200,6 +200,9 @@ func (c *Client) claimsToDelete(s watched.Snapshot, file *File, removed []*unit.
 		mount := claim.Annotations[translate.AnnotationMount]
 		switch {
 		case bool(volume.External), len(o.Services) > 0 && !usedByRemoved:
+		case prune.IsKept(claim):
+			c.Report.Warnf("volume %s is kept, because an annotation exempts it from pruning: delete it with `kubectl delete -n %s pvc %[1]s`",
+				claim.Name, c.Namespace)
 		case otherUser != "":
 			c.Report.Warnf("volume %s is kept, because %s uses it", claim.Name, otherUser)
 		case mount == translate.MountBind, mount == translate.MountFile:
