@@ -55,12 +55,16 @@ func (r *Restore) open(ctx context.Context, name string) (io.ReadCloser, error) 
 	return place.Open(ctx, name)
 }
 
-func (r *Restore) describe(ctx context.Context, name string) (*backup.Contents, error) {
+func (r *Restore) source(ctx context.Context, name string) backup.Source {
 	_, byServer := backup.ParseName(name)
-	return r.read(backup.Source{
+	return backup.Source{
 		Name: r.url(name), Keys: r.keys(), Encrypted: byServer || len(r.Keys) > 0,
 		Open: func() (io.ReadCloser, error) { return r.open(ctx, name) },
-	})
+	}
+}
+
+func (r *Restore) describe(ctx context.Context, name string) (*backup.Contents, error) {
+	return r.read(r.source(ctx, name))
 }
 
 const keyRemedy = "set --key-file to the file that `muster backup setup` or `muster backup key` saved for that cluster"
@@ -122,6 +126,14 @@ func (r *Restore) listNewestFirst(ctx context.Context) (all []backup.Name, err e
 		return nil, fmt.Errorf("%s has no backups: give the lost cluster's destination, with its prefix", r.place.Location)
 	}
 	slices.SortStableFunc(all, func(a, b backup.Name) int { return b.Time.Compare(a.Time) })
+	sources := make([]backup.Source, len(all))
+	for i, name := range all {
+		sources[i] = r.source(ctx, name.String())
+	}
+	backup.SortByRevision(sources)
+	for i, source := range sources {
+		all[i], _ = backup.ParseName(path.Base(source.Name))
+	}
 	return all, nil
 }
 
