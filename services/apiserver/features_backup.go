@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/agentclient"
 	"github.com/musterhq/muster/services/apiserver/internal/features/clustersettings"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/autobackup"
@@ -28,6 +29,9 @@ import (
 
 // BackupConfig configures the schedule and destination of automatic backups.
 type BackupConfig = autobackup.Settings
+
+// DefaultBackupInterval is the value of BackupConfig.Every that lets the retention decide.
+const DefaultBackupInterval = autobackup.DefaultEvery
 
 func (s *Server) wireBackups() (err error) {
 	s.features.backups, err = autobackup.New(autobackup.Config{
@@ -41,6 +45,7 @@ func (s *Server) wireBackups() (err error) {
 		Data: autobackup.Volumes{
 			Backup:      volumeAgents{s.agents}.backUp,
 			Capture:     instant.Coordinator{Agents: s.agents, Logger: s.config.Logger.With("component", "backup")}.Capture,
+			Evaluate:    volumeAgents{s.agents}.evaluateHostPath,
 			Pinned:      restore.Pinned,
 			ImagesDir:   filepath.Join(s.config.DataDir, "images"),
 			FetchImages: func(ctx context.Context) error { return s.features.images.FetchMissing(ctx) },
@@ -126,6 +131,15 @@ func (n volumeAgents) InspectHostPath(ctx context.Context, node *corev1.Node, pa
 	}
 	defer conn.Close()
 	return remote.InspectHostPath(ctx, conn, path)
+}
+
+func (n volumeAgents) evaluateHostPath(ctx context.Context, node *corev1.Node, path string) (*volumev1.EvaluateHostPathResponse, error) {
+	conn, err := n.connect(node)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return remote.EvaluateHostPath(ctx, conn, path)
 }
 
 func (n volumeAgents) Restore(

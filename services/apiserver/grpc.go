@@ -3,6 +3,8 @@ package apiserver
 import (
 	"context"
 	"crypto/tls"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -99,10 +101,22 @@ func (s *Server) registerReflection() {
 	reflectionv1alpha.RegisterServerReflectionServer(s.grpc, reflection.NewServer(options))
 }
 
+// longCallTimeout limits a call that copies or reads the data of volumes.
+const longCallTimeout = 2 * time.Hour
+
 // withCallTimeout limits the duration of a call. Without a deadline, it would block for as long as there is
-// no quorum.
-func withCallTimeout(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	ctx, cancel := context.WithTimeout(ctx, rpc.CallTimeout)
+// no quorum. A caller that works with volumes or backups can choose a longer deadline.
+func withCallTimeout(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	timeout := rpc.CallTimeout
+	if _, hasDeadline := ctx.Deadline(); hasDeadline && handlesData(info.FullMethod) {
+		timeout = longCallTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return handler(ctx, request)
+}
+
+func handlesData(method string) bool {
+	api, _, _ := strings.Cut(strings.TrimPrefix(method, "/muster."), ".")
+	return slices.Contains([]string{"backup", "recovery", "trash", "volume"}, api)
 }

@@ -176,9 +176,10 @@ func TestInterruptedRestoreWaitsForTheNextAttempt(t *testing.T) {
 		go func() { _ = target.service.Run(t.Context()) }()
 		v, content := n.volume(t, "a", 40<<20, m)
 		v.Snapshot = remote.Backup(t.Context(), n.conn, []remote.Volume{v}, nil)[0].Snapshot.ID
+		var count atomic.Int32
 		// restore is cut after a number of downloads.
 		restore := func(handle string, downloads int32) error {
-			var count atomic.Int32
+			count.Store(0)
 			m.Before = func(operation, name string) error {
 				if operation == "load" && strings.HasPrefix(name, "data/") && count.Add(1) > downloads {
 					time.Sleep(time.Second)
@@ -189,18 +190,20 @@ func TestInterruptedRestoreWaitsForTheNextAttempt(t *testing.T) {
 			v.Handle = handle
 			return remote.Restore(t.Context(), target.conn, v, 1<<30, nil)
 		}
-		if restore("a", 18) == nil || restore("abandoned", 18) == nil {
+		check(t, restore("whole", 1000))
+		most := count.Load() * 3 / 4
+		if restore("a", most) == nil || restore("abandoned", most) == nil {
 			t.Fatal("one attempt was enough")
 		}
 		check(t, target.local.Clean()) // The agent has restarted.
 		time.Sleep(time.Hour)
-		check(t, restore("a", 18))
+		check(t, restore("a", most))
 		restored, err := os.ReadFile(filepath.Join(target.local.Path("a"), "file"))
 		if err != nil || !bytes.Equal(restored, content) {
 			t.Errorf("restored %d bytes, %v", len(restored), err)
 		}
 		time.Sleep(7 * time.Hour)
-		if left, _ := os.ReadDir(target.local.Dir); len(left) != 1 {
+		if left, _ := os.ReadDir(target.local.Dir); len(left) != 2 {
 			t.Errorf("the node has %v", left)
 		}
 	})

@@ -202,7 +202,7 @@ func (c Captures) cost(ctx context.Context, handles []string, force bool) (need 
 }
 
 // findSpace declines a capture that would displace other data than earlier captures of the same PVCs. It evicts those if
-// that is necessary and sufficient.
+// that is necessary and sufficient, but never the last good capture for that of a failed revision.
 func (c Captures) findSpace(ctx context.Context, entries []*trashv1.Entry, need safedir.Size, dryRun bool) error {
 	t := c.Trash
 	disk, err := t.cfg.Disk(t.cfg.Local.Dir)
@@ -220,12 +220,16 @@ func (c Captures) findSpace(ctx context.Context, entries []*trashv1.Entry, need 
 	if missing() <= 0 {
 		return nil
 	}
-	isEarlier := func(e *trashv1.Entry) bool {
-		return isCaptured(e) && slices.ContainsFunc(entries, func(next *trashv1.Entry) bool { return sameClaim(e, next) })
-	}
 	all, err := t.expiring()
 	if err != nil {
 		return err
+	}
+	good := lastGood(all)
+	isEarlier := func(e *trashv1.Entry) bool {
+		return isCaptured(e) && slices.ContainsFunc(entries, func(next *trashv1.Entry) bool {
+			isBetter := hasFailed(next) && slices.Contains(good, e.GetId())
+			return sameClaim(e, next) && !isBetter
+		})
 	}
 	earlier := slices.DeleteFunc(all, func(e *trashv1.Entry) bool { return !isEarlier(e) })
 	if short := missing() - t.yield(earlier); short > 0 {

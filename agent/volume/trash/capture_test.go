@@ -36,10 +36,13 @@ func (n *node) captures(volumes ...*corev1.PersistentVolume) trash.Captures {
 	return trash.Captures{Trash: n.Trash, Snapshots: manager, Volumes: func() []*corev1.PersistentVolume { return volumes }}
 }
 
+// firstFailed is the first of the revisions that count as failed.
+const firstFailed = 100
+
 func requestFor(revision int32, volumes ...*corev1.PersistentVolume) *trashv1.CaptureVolumesRequest {
 	r := &trashv1.CaptureVolumesRequest{}
 	for _, pv := range volumes {
-		r.Volumes = append(r.Volumes, &trashv1.CapturedVolume{Uid: string(pv.UID), Moment: &trashv1.Moment{Id: "moment", Revision: revision}})
+		r.Volumes = append(r.Volumes, &trashv1.CapturedVolume{Uid: string(pv.UID), Moment: &trashv1.Moment{Id: "moment", Revision: revision, Failed: revision >= firstFailed}})
 	}
 	return r
 }
@@ -96,6 +99,22 @@ func TestAPVCKeepsTheCapturesOfItsLastRevisions(t *testing.T) {
 		}
 		if got != "134567" {
 			n.Errorf("the revisions are %s", got)
+		}
+	})
+}
+
+func TestFailedRevisionsDoNotDisplaceTheLastGoodCapture(t *testing.T) {
+	simulate(t, func(n *node) {
+		n.locked(func() { n.spacious = true })
+		for _, revision := range []int32{1, 2, 100, 101, 102, 103, 104, 105} {
+			n.capture(revision, n.live("data"))
+		}
+		var got []int32
+		for _, e := range n.entries() {
+			got = append(got, e.GetMoment().GetRevision())
+		}
+		if !slices.Equal(got, []int32{1, 2, 103, 104, 105}) {
+			n.Errorf("the revisions are %v", got)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package trash
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"slices"
 
@@ -77,16 +78,46 @@ func surplus(entries []*trashv1.Entry) map[string]bool {
 	return ids
 }
 
-// leastUseful prefers an entry whose revision was captured again, so that the attempts of one update do not displace the
-// moments before other updates. Otherwise it returns the oldest.
+// leastUseful returns the entry that a PVC's newest capture displaces, so that the attempts of one update do not displace the
+// moments before other updates. That is an entry whose revision was captured again, or else the oldest entry of a failed
+// revision, or else the oldest entry.
 func leastUseful(captured []*trashv1.Entry) int {
-	for i, e := range captured[:len(captured)-1] {
+	earlier := captured[:len(captured)-1]
+	for i, e := range earlier {
 		this, next := e.GetMoment(), captured[i+1].GetMoment()
 		if this.GetRevision() != 0 && this.GetRevision() == next.GetRevision() && this.GetApplication() == next.GetApplication() {
 			return i
 		}
 	}
-	return 0
+	return max(0, slices.IndexFunc(earlier, hasFailed))
+}
+
+func hasFailed(e *trashv1.Entry) bool { return e.GetMoment().GetFailed() }
+
+// lastGood returns the IDs of each PVC's newest captured entry whose revision had not failed. entries are ordered oldest first.
+func lastGood(entries []*trashv1.Entry) []string {
+	byClaim := map[string]string{}
+	for _, e := range entries {
+		if isCaptured(e) && !hasFailed(e) && !e.GetEvicted() {
+			byClaim[e.GetClaim().GetUid()] = e.GetId()
+		}
+	}
+	return slices.Collect(maps.Values(byClaim))
+}
+
+// byEviction returns entries, which are ordered oldest first, in the order in which they give way.
+func byEviction(entries []*trashv1.Entry) []*trashv1.Entry {
+	good := lastGood(entries)
+	rank := func(e *trashv1.Entry) int {
+		switch {
+		case !isCaptured(e):
+			return 2
+		case slices.Contains(good, e.GetId()):
+			return 1
+		}
+		return 0
+	}
+	return slices.SortedStableFunc(slices.Values(entries), func(a, b *trashv1.Entry) int { return rank(a) - rank(b) })
 }
 
 // yield returns how many bytes the eviction of entries would free. The captures of a volume count once if they share blocks.

@@ -192,15 +192,13 @@ func (t *Trash) evictWhile(ctx context.Context, why string, selected func(*trash
 	return evicted
 }
 
-// evictNext evicts the oldest captured entry, or else the oldest entry. It returns nil if no selected entry can be evicted.
+// evictNext evicts the first entry of byEviction. It returns nil if no selected entry can be evicted.
 func (t *Trash) evictNext(selected func(*trashv1.Entry) bool) (*trashv1.Entry, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	entries, err := t.scan()
 	awaited, _ := t.cfg.Awaited()
-	captured := slices.DeleteFunc(slices.Clone(entries), func(e *trashv1.Entry) bool { return !isCaptured(e) })
-	others := slices.DeleteFunc(slices.Clone(entries), isCaptured)
-	for _, e := range slices.Concat(captured, others) {
+	for _, e := range byEviction(entries) {
 		if e.GetEvicted() || !selected(e) || slices.Contains(awaited, e.GetId()) {
 			continue
 		}

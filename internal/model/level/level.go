@@ -87,6 +87,9 @@ const (
 	NamespaceBoundary = 7
 	// Revocations are recorded at the backup destination, which an older server would not keep current.
 	Revocations = 7
+	// DefaultProtection covers the host paths that backups include automatically, and the records of missing and incomplete
+	// backups and of failed revisions' captures.
+	DefaultProtection = 7
 )
 
 // Feature is an entry of the manual's table.
@@ -145,5 +148,6 @@ func Features() []Feature {
 		{NetworkSettings, "The settings `overlay` and `trusted-networks`, and [WireGuard as the default](../how-to/encrypt-pod-network.md)"},
 		{NamespaceBoundary, "the [limits of a namespace's users](access-control.md#limits-of-a-namespaces-users)"},
 		{Revocations, "[revocations that outlast a restore](restores.md#revocations)"},
+		{DefaultProtection, "[backups of host paths by default](backups.md#host-paths)"},
 	}
 }

@@ -10,7 +10,7 @@ import (
 // Defaults returns the default of each flag whose default is not empty. An unset backup-keep means more than a number.
 func Defaults() Values {
 	return Values{
-		"backup-every":                         "12h",
+		"backup-every":                         "1h",
 		"backup-verify-mib":                    "1024",
 		"backup-volumes":                       "true",
 		"dashboard-issuer":                     "letsencrypt",

@@ -165,6 +165,21 @@ func InspectHostPath(ctx context.Context, conn grpc.ClientConnInterface, path st
 	return response.GetExists(), response.GetHasData(), nil
 }
 
+// EvaluateHostPath reports whether a backup of a path on the agent's node is likely to succeed.
+func EvaluateHostPath(ctx context.Context, conn grpc.ClientConnInterface, path string) (*volumev1.EvaluateHostPathResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
+	defer cancel()
+	response, err := volumev1.NewNodeBackupServiceClient(conn).EvaluateHostPath(ctx, &volumev1.EvaluateHostPathRequest{Path: path})
+	if status.Code(err) == codes.Unimplemented {
+		return nil, errors.New("the node's agent is too old: upgrade the node")
+	}
+	if err != nil {
+		return nil, streamError(err)
+	}
+	response.Obstacle = printable(response.GetObstacle())
+	return response, nil
+}
+
 // streamError converts the status with which a call ended.
 func streamError(err error) error {
 	s := status.Convert(err)

@@ -25,13 +25,13 @@ func newBackup() *cobra.Command {
 		Use:        "backup",
 		SuggestFor: []string{"restore", "etcd-snapshot"},
 		Short:      "Set up, take, list and restore backups",
-		Long: `By default, the servers back up the cluster twice a day and keep backups for a month. Each
+		Long: `By default, the servers back up the cluster every hour and keep backups for a month. Each
 server writes to its own disk until you choose a destination with muster backup setup.
 Every backup is verified by a test restore before an older backup is deleted.
 
 A backup contains all objects, the CA and the cluster's other keys. With a
-destination, it also contains the data of local volumes and the images of the
-built-in registry.
+destination, it also contains the data of local volumes and host paths, and the
+images of the built-in registry.
 
 Backups are encrypted with the cluster's recovery key. Fetch the key once, and store
 it somewhere that survives the loss of all servers.`,
@@ -64,7 +64,7 @@ func (f *accessFlags) backups(do func(backupv1.BackupServiceClient) error) error
 
 func (f *accessFlags) backupStatus(ctx context.Context, volumes bool) (s *backupv1.GetStatusResponse, err error) {
 	err = f.backups(func(client backupv1.BackupServiceClient) error {
-		s, err = backupclient.Call(ctx, "get backup status", client.GetStatus, &backupv1.GetStatusRequest{Volumes: volumes, HostPaths: volumes})
+		s, err = backupclient.Call(ctx, "get backup status", client.GetStatus, &backupv1.GetStatusRequest{Volumes: volumes, HostPaths: volumes, Check: true})
 		return err
 	})
 	return s, err
@@ -236,6 +236,9 @@ func printBackupFiles(out io.Writer, listed []backupclient.Entry) error {
 		volumes := "-"
 		if f.Volumes > 0 {
 			volumes = fmt.Sprintf("%d (%s)", f.Volumes, bytesize.Format(f.VolumesSize))
+		}
+		if f.VolumesFailed > 0 {
+			volumes = fmt.Sprintf("incomplete: %d failed", f.VolumesFailed)
 		}
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", backupTime(timestamppb.New(f.Taken)), cmp.Or(f.Server, "-"), bytesize.Format(f.Size), volumes, f.Trial, f.File)
 	}

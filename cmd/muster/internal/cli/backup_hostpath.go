@@ -23,10 +23,11 @@ func newBackupHostPath() *cobra.Command {
 	c := &cobra.Command{
 		Use:        "host-path",
 		SuggestFor: []string{"hostpath", "host-paths"},
-		Short:      "Include the nodes' directories in backups",
+		Short:      "Choose which of the nodes' directories are backed up",
 		Long: `A host path is a directory of a node that a pod mounts: a hostPath volume, or an
-absolute path in a Compose file. Backups omit a host path until you include it, and it
-counts as unprotected until you include or exclude it.`,
+absolute path in a Compose file. Backups include each directory that a workload can
+write to, until you exclude it. A path whose backup would fail, such as a single file,
+is omitted, and counts as unprotected until you include or exclude it.`,
 		Example: `  muster backup host-path list
   muster backup host-path include /srv/postgres
   muster backup host-path exclude /mnt/media
@@ -52,7 +53,8 @@ cache. If the path was included, its data expires with the backups that have it.
 		Use:   "reset PATH",
 		Short: "Withdraw the inclusion or exclusion of a host path",
 		Long: `Withdraw the inclusion or exclusion of a host path, for example after its node has left
-the cluster. If the path was included, its data expires with the backups that have it.`,
+the cluster. If a workload can write to the path, the next backup includes it. Otherwise
+its data expires with the backups that have it.`,
 	}))
 	return c
 }

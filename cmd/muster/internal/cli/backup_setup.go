@@ -39,7 +39,7 @@ func newBackupSetup() *cobra.Command {
 		SuggestFor: []string{"configure", "enable", "init"},
 		Short:      "Set up backups to S3 or a network share, and alerts",
 		Long: `Send the cluster's backups to DESTINATION: s3://BUCKET/PREFIX, or a directory on the
-servers. Backups then include local volumes and the built-in registry.
+servers. Backups then include local volumes, host paths and the built-in registry.
 
 Each server tests the destination. The command then saves the recovery key, adds the
 receiver of alerts, stores the destination in the cluster's settings, and takes the first
@@ -106,9 +106,11 @@ func (s *backupSetup) run(c *cobra.Command, conn grpc.ClientConnInterface, kubec
 		return fmt.Errorf("--key-file: %w", err)
 	}
 	_, _ = fmt.Fprintf(cmdline.Progress(c), "Testing %s from the servers.\n", s.to.Location)
-	if _, err := backupclient.Configure(c.Context(), client, s.to, true); err != nil {
+	tested, err := backupclient.Configure(c.Context(), client, s.to, true)
+	if err != nil {
 		return fmt.Errorf("%w\nNothing was changed", err)
 	}
+	_, _ = fmt.Fprint(c.OutOrStdout(), backupclient.DescribeIncluded(tested.GetHostPaths()))
 	if err := backupclient.SaveKeys(c.Context(), client, s.keyFile, keys); err != nil {
 		return err
 	}

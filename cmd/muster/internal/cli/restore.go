@@ -113,7 +113,7 @@ func (f *restoreFlags) run(c *cobra.Command, args []string) error {
 	case f.list:
 		return f.output.Print(c.OutOrStdout(), timeline, func(out io.Writer) error { return restore.PrintMoments(out, timeline, time.Now()) })
 	}
-	return f.restore(c, client, timeline)
+	return f.restore(c, client, timeline, gaps)
 }
 
 // printGaps says which restore points may be missing. A missing permission matters only to a user who is searching.
@@ -150,8 +150,10 @@ func (f *restoreFlags) selection() restore.At {
 }
 
 // prepare returns restore.ErrChoose if the restore would replace something with a state that the user has not chosen.
-func (f *restoreFlags) prepare(c *cobra.Command, client history.Client, timeline *recoveryv1.Timeline) (*restore.Plan, error) {
-	moment, err := restore.Choose(timeline, f.selection())
+func (f *restoreFlags) prepare(c *cobra.Command, client history.Client, timeline *recoveryv1.Timeline, gaps []*recoveryv1.Gap) (*restore.Plan, error) {
+	at := f.selection()
+	at.Gaps = gaps
+	moment, err := restore.Choose(timeline, at)
 	if err != nil {
 		return nil, err
 	}
@@ -163,8 +165,8 @@ func (f *restoreFlags) prepare(c *cobra.Command, client history.Client, timeline
 	return plan, err
 }
 
-func (f *restoreFlags) restore(c *cobra.Command, client history.Client, timeline *recoveryv1.Timeline) error {
-	plan, err := f.prepare(c, client, timeline)
+func (f *restoreFlags) restore(c *cobra.Command, client history.Client, timeline *recoveryv1.Timeline, gaps []*recoveryv1.Gap) error {
+	plan, err := f.prepare(c, client, timeline, gaps)
 	if errors.Is(err, restore.ErrChoose) {
 		_ = restore.PrintMoments(c.ErrOrStderr(), timeline, time.Now()) // The error follows in any case.
 		return fmt.Errorf("%w: muster restore %s --at ID", err, printable.Escape(restore.Argument(timeline.GetTarget())))

@@ -73,7 +73,8 @@ func (f *restoreFlags) backupsOf(c *cobra.Command, dir string) (*recoveryv1.Time
 		return nil, err
 	}
 	defer client.Close()
-	status, err := backupclient.Call(c.Context(), "list backups", backupv1.NewBackupServiceClient(client.Conn()).GetStatus, &backupv1.GetStatusRequest{})
+	service := backupv1.NewBackupServiceClient(client.Conn())
+	status, err := backupclient.Call(c.Context(), "list backups", service.GetStatus, &backupv1.GetStatusRequest{Check: true})
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ function Result({ places, request, stored }: Requested & { places: backup.Place[
 }
 
 function Volumes({ refresh }: { refresh: number }) {
-  const everything = { volumes: true, hostPaths: true }
+  const everything = { volumes: true, hostPaths: true, check: true }
   const status = useRpc('muster.backup.v1.BackupService/GetStatus', everything, { refresh })
   const isProtected = ({ state }: backup.Volume) => Number(state === 'VOLUME_STATE_PROTECTED')
   const volumes = status.data?.volumes.toSorted((a, b) => isProtected(a) - isProtected(b)) ?? []

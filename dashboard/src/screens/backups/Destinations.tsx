@@ -8,8 +8,11 @@ import { Age } from '../../ui/Time'
 
 const shownFiles = 5
 
-function TestRestore({ tried, trialError }: backup.File) {
+function TestRestore({ tried, trialError, volumesFailed }: backup.File) {
   if (trialError) return <Status health="HEALTH_FAILING">Failed: {trialError}</Status>
+  if (volumesFailed) {
+    return <Status health="HEALTH_DEGRADED">Incomplete: {count(volumesFailed, 'volume')} failed</Status>
+  }
   return tried ? <Status health="HEALTH_HEALTHY">Passed</Status> : <Status health="HEALTH_INACTIVE">Not tested</Status>
 }
 
@@ -24,7 +27,7 @@ function Destination({ name, every, keep, byAge, next, running, progress, proble
         </div>
         <p className="muted small">
           {interval ? `Every ${formatPeriod(interval)}` : 'On request only'} · keeps{' '}
-          {byAge ? 'recent, daily and weekly backups' : count(keep, 'backup')}
+          {byAge ? 'hourly, daily and weekly backups' : count(keep, 'backup')}
           {files.length > shownFiles && ` · the newest ${shownFiles} of ${files.length} are shown`}
           {files.length === 0 && ' · none taken yet'}
           {next && ` · next on ${formatDateTime(next)}`}

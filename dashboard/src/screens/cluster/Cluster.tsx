@@ -35,7 +35,8 @@ function Summary({ raft, backups, upgrade }: ControlPlane) {
   const members = raft?.members ?? []
   const { tolerates, explanation } = quorumOf(members)
   const versions = [...new Set(members.map(({ version }) => version).filter(Boolean))]
-  const files = backups?.places.flatMap((place) => place.files).filter((file) => file.tried && !file.trialError) ?? []
+  const listed = backups?.places.flatMap((place) => place.files) ?? []
+  const files = listed.filter((file) => file.tried && !file.trialError && !file.volumesFailed)
   const [newest] = files.sort((a, b) => Date.parse(b.taken ?? '') - Date.parse(a.taken ?? ''))
   return (
     <div className="columns figures cluster-figures">

@@ -157,7 +157,9 @@ type GetStatusRequest struct {
 	// host_paths requests the status of each host path that has data or a policy.
 	HostPaths bool `protobuf:"varint,2,opt,name=host_paths,json=hostPaths,proto3" json:"host_paths,omitempty"`
 	// destination requests the settings of the destination.
-	Destination   bool `protobuf:"varint,3,opt,name=destination,proto3" json:"destination,omitempty"`
+	Destination bool `protobuf:"varint,3,opt,name=destination,proto3" json:"destination,omitempty"`
+	// check makes the server list its destination first, so that the response omits the backups that have just vanished.
+	Check         bool `protobuf:"varint,4,opt,name=check,proto3" json:"check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -209,6 +211,13 @@ func (x *GetStatusRequest) GetHostPaths() bool {
 func (x *GetStatusRequest) GetDestination() bool {
 	if x != nil {
 		return x.Destination
+	}
+	return false
+}
+
+func (x *GetStatusRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
 	}
 	return false
 }
@@ -685,7 +694,7 @@ type Place struct {
 	Every *durationpb.Duration `protobuf:"bytes,3,opt,name=every,proto3" json:"every,omitempty"`
 	// keep is the number of backups to retain.
 	Keep uint32 `protobuf:"varint,4,opt,name=keep,proto3" json:"keep,omitempty"`
-	// files are the backups that existed after the last backup, newest first.
+	// files are the backups that the destination had when it was last listed, newest first.
 	Files []*File `protobuf:"bytes,5,rep,name=files,proto3" json:"files,omitempty"`
 	// next is when the next attempt is scheduled. It is unset if none is.
 	Next *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=next,proto3" json:"next,omitempty"`
@@ -699,7 +708,7 @@ type Place struct {
 	Location string `protobuf:"bytes,10,opt,name=location,proto3" json:"location,omitempty"`
 	// progress describes the running backup of volumes, if there is one.
 	Progress string `protobuf:"bytes,11,opt,name=progress,proto3" json:"progress,omitempty"`
-	// by_age is set if the destination keeps recent, daily and weekly backups. keep is then their maximum.
+	// by_age is set if the destination keeps hourly, daily and weekly backups. keep is then their maximum.
 	ByAge bool `protobuf:"varint,12,opt,name=by_age,json=byAge,proto3" json:"by_age,omitempty"`
 	// fallback is set if the destination is a server's own disk, although the cluster has or had another destination.
 	// It says what to do. Unless other servers still use such a destination, it is also reported as the problem.
@@ -854,7 +863,9 @@ type File struct {
 	// volumes is the number of volumes whose data the backup includes.
 	Volumes uint32 `protobuf:"varint,6,opt,name=volumes,proto3" json:"volumes,omitempty"`
 	// volumes_size is the total size of the files in these volumes, in bytes.
-	VolumesSize   int64 `protobuf:"varint,7,opt,name=volumes_size,json=volumesSize,proto3" json:"volumes_size,omitempty"`
+	VolumesSize int64 `protobuf:"varint,7,opt,name=volumes_size,json=volumesSize,proto3" json:"volumes_size,omitempty"`
+	// volumes_failed is the number of volumes whose backup has failed. The backup has their earlier data, or none.
+	VolumesFailed uint32 `protobuf:"varint,8,opt,name=volumes_failed,json=volumesFailed,proto3" json:"volumes_failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -934,6 +945,13 @@ func (x *File) GetVolumes() uint32 {
 func (x *File) GetVolumesSize() int64 {
 	if x != nil {
 		return x.VolumesSize
+	}
+	return 0
+}
+
+func (x *File) GetVolumesFailed() uint32 {
+	if x != nil {
+		return x.VolumesFailed
 	}
 	return 0
 }
@@ -1101,7 +1119,9 @@ type ConfigureResponse struct {
 	// warnings describe the risks of the destination, and the servers that were not tested.
 	Warnings []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// previous are the other directories or buckets that servers used until now. Their backups stay.
-	Previous      []string `protobuf:"bytes,3,rep,name=previous,proto3" json:"previous,omitempty"`
+	Previous []string `protobuf:"bytes,3,rep,name=previous,proto3" json:"previous,omitempty"`
+	// host_paths are the host paths that the next backup adds, with their present sizes. They are set only in a dry run.
+	HostPaths     []*Volume `protobuf:"bytes,4,rep,name=host_paths,json=hostPaths,proto3" json:"host_paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1153,6 +1173,13 @@ func (x *ConfigureResponse) GetWarnings() []string {
 func (x *ConfigureResponse) GetPrevious() []string {
 	if x != nil {
 		return x.Previous
+	}
+	return nil
+}
+
+func (x *ConfigureResponse) GetHostPaths() []*Volume {
+	if x != nil {
+		return x.HostPaths
 	}
 	return nil
 }
@@ -1658,12 +1685,13 @@ var File_muster_backup_v1_backup_proto protoreflect.FileDescriptor
 
 const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1dmuster/backup/v1/backup.proto\x12\x10muster.backup.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"m\n" +
+	"\x1dmuster/backup/v1/backup.proto\x12\x10muster.backup.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bmuster/access/v1/role.proto\"\x83\x01\n" +
 	"\x10GetStatusRequest\x12\x18\n" +
 	"\avolumes\x18\x01 \x01(\bR\avolumes\x12\x1d\n" +
 	"\n" +
 	"host_paths\x18\x02 \x01(\bR\thostPaths\x12 \n" +
-	"\vdestination\x18\x03 \x01(\bR\vdestination\"\xd4\x02\n" +
+	"\vdestination\x18\x03 \x01(\bR\vdestination\x12\x14\n" +
+	"\x05check\x18\x04 \x01(\bR\x05check\"\xd4\x02\n" +
 	"\x11GetStatusResponse\x12\x1a\n" +
 	"\binactive\x18\x01 \x01(\tR\binactive\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12;\n" +
@@ -1716,7 +1744,7 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\bprogress\x18\v \x01(\tR\bprogress\x12\x15\n" +
 	"\x06by_age\x18\f \x01(\bR\x05byAge\x12\x1a\n" +
 	"\bfallback\x18\r \x01(\tR\bfallback\x12\x19\n" +
-	"\bown_disk\x18\x0e \x01(\bR\aownDisk\"\xf0\x01\n" +
+	"\bown_disk\x18\x0e \x01(\bR\aownDisk\"\x97\x02\n" +
 	"\x04File\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\x05taken\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05taken\x12\x12\n" +
@@ -1725,7 +1753,8 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\vtrial_error\x18\x05 \x01(\tR\n" +
 	"trialError\x12\x18\n" +
 	"\avolumes\x18\x06 \x01(\rR\avolumes\x12!\n" +
-	"\fvolumes_size\x18\a \x01(\x03R\vvolumesSize\"\xda\x01\n" +
+	"\fvolumes_size\x18\a \x01(\x03R\vvolumesSize\x12%\n" +
+	"\x0evolumes_failed\x18\b \x01(\rR\rvolumesFailed\"\xda\x01\n" +
 	"\vDestination\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x16\n" +
@@ -1738,11 +1767,13 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\x02ca\x18\a \x01(\tR\x02ca\"l\n" +
 	"\x10ConfigureRequest\x12?\n" +
 	"\vdestination\x18\x01 \x01(\v2\x1d.muster.backup.v1.DestinationR\vdestination\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"c\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x9c\x01\n" +
 	"\x11ConfigureResponse\x12\x16\n" +
 	"\x06tested\x18\x01 \x03(\tR\x06tested\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1a\n" +
-	"\bprevious\x18\x03 \x03(\tR\bprevious\"q\n" +
+	"\bprevious\x18\x03 \x03(\tR\bprevious\x127\n" +
+	"\n" +
+	"host_paths\x18\x04 \x03(\v2\x18.muster.backup.v1.VolumeR\thostPaths\"q\n" +
 	"\x16TestDestinationRequest\x12?\n" +
 	"\vdestination\x18\x01 \x01(\v2\x1d.muster.backup.v1.DestinationR\vdestination\x12\x16\n" +
 	"\x06marker\x18\x02 \x01(\tR\x06marker\"S\n" +
@@ -1851,30 +1882,31 @@ var file_muster_backup_v1_backup_proto_depIdxs = []int32{
 	24, // 11: muster.backup.v1.File.taken:type_name -> google.protobuf.Timestamp
 	24, // 12: muster.backup.v1.File.tried:type_name -> google.protobuf.Timestamp
 	11, // 13: muster.backup.v1.ConfigureRequest.destination:type_name -> muster.backup.v1.Destination
-	11, // 14: muster.backup.v1.TestDestinationRequest.destination:type_name -> muster.backup.v1.Destination
-	2,  // 15: muster.backup.v1.BackupService.GetStatus:input_type -> muster.backup.v1.GetStatusRequest
-	16, // 16: muster.backup.v1.BackupService.RequestBackup:input_type -> muster.backup.v1.RequestBackupRequest
-	12, // 17: muster.backup.v1.BackupService.Configure:input_type -> muster.backup.v1.ConfigureRequest
-	14, // 18: muster.backup.v1.BackupService.TestDestination:input_type -> muster.backup.v1.TestDestinationRequest
-	5,  // 19: muster.backup.v1.BackupService.ListHostPaths:input_type -> muster.backup.v1.ListHostPathsRequest
-	7,  // 20: muster.backup.v1.BackupService.SetHostPathPolicy:input_type -> muster.backup.v1.SetHostPathPolicyRequest
-	18, // 21: muster.backup.v1.BackupService.GetKey:input_type -> muster.backup.v1.GetKeyRequest
-	20, // 22: muster.backup.v1.BackupService.ConfirmKey:input_type -> muster.backup.v1.ConfirmKeyRequest
-	22, // 23: muster.backup.v1.BackupService.Save:input_type -> muster.backup.v1.SaveRequest
-	3,  // 24: muster.backup.v1.BackupService.GetStatus:output_type -> muster.backup.v1.GetStatusResponse
-	17, // 25: muster.backup.v1.BackupService.RequestBackup:output_type -> muster.backup.v1.RequestBackupResponse
-	13, // 26: muster.backup.v1.BackupService.Configure:output_type -> muster.backup.v1.ConfigureResponse
-	15, // 27: muster.backup.v1.BackupService.TestDestination:output_type -> muster.backup.v1.TestDestinationResponse
-	6,  // 28: muster.backup.v1.BackupService.ListHostPaths:output_type -> muster.backup.v1.ListHostPathsResponse
-	8,  // 29: muster.backup.v1.BackupService.SetHostPathPolicy:output_type -> muster.backup.v1.SetHostPathPolicyResponse
-	19, // 30: muster.backup.v1.BackupService.GetKey:output_type -> muster.backup.v1.GetKeyResponse
-	21, // 31: muster.backup.v1.BackupService.ConfirmKey:output_type -> muster.backup.v1.ConfirmKeyResponse
-	23, // 32: muster.backup.v1.BackupService.Save:output_type -> muster.backup.v1.SaveResponse
-	24, // [24:33] is the sub-list for method output_type
-	15, // [15:24] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	4,  // 14: muster.backup.v1.ConfigureResponse.host_paths:type_name -> muster.backup.v1.Volume
+	11, // 15: muster.backup.v1.TestDestinationRequest.destination:type_name -> muster.backup.v1.Destination
+	2,  // 16: muster.backup.v1.BackupService.GetStatus:input_type -> muster.backup.v1.GetStatusRequest
+	16, // 17: muster.backup.v1.BackupService.RequestBackup:input_type -> muster.backup.v1.RequestBackupRequest
+	12, // 18: muster.backup.v1.BackupService.Configure:input_type -> muster.backup.v1.ConfigureRequest
+	14, // 19: muster.backup.v1.BackupService.TestDestination:input_type -> muster.backup.v1.TestDestinationRequest
+	5,  // 20: muster.backup.v1.BackupService.ListHostPaths:input_type -> muster.backup.v1.ListHostPathsRequest
+	7,  // 21: muster.backup.v1.BackupService.SetHostPathPolicy:input_type -> muster.backup.v1.SetHostPathPolicyRequest
+	18, // 22: muster.backup.v1.BackupService.GetKey:input_type -> muster.backup.v1.GetKeyRequest
+	20, // 23: muster.backup.v1.BackupService.ConfirmKey:input_type -> muster.backup.v1.ConfirmKeyRequest
+	22, // 24: muster.backup.v1.BackupService.Save:input_type -> muster.backup.v1.SaveRequest
+	3,  // 25: muster.backup.v1.BackupService.GetStatus:output_type -> muster.backup.v1.GetStatusResponse
+	17, // 26: muster.backup.v1.BackupService.RequestBackup:output_type -> muster.backup.v1.RequestBackupResponse
+	13, // 27: muster.backup.v1.BackupService.Configure:output_type -> muster.backup.v1.ConfigureResponse
+	15, // 28: muster.backup.v1.BackupService.TestDestination:output_type -> muster.backup.v1.TestDestinationResponse
+	6,  // 29: muster.backup.v1.BackupService.ListHostPaths:output_type -> muster.backup.v1.ListHostPathsResponse
+	8,  // 30: muster.backup.v1.BackupService.SetHostPathPolicy:output_type -> muster.backup.v1.SetHostPathPolicyResponse
+	19, // 31: muster.backup.v1.BackupService.GetKey:output_type -> muster.backup.v1.GetKeyResponse
+	21, // 32: muster.backup.v1.BackupService.ConfirmKey:output_type -> muster.backup.v1.ConfirmKeyResponse
+	23, // 33: muster.backup.v1.BackupService.Save:output_type -> muster.backup.v1.SaveResponse
+	25, // [25:34] is the sub-list for method output_type
+	16, // [16:25] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_muster_backup_v1_backup_proto_init() }

@@ -261,6 +261,8 @@ type Moment struct {
 	Claims []string `protobuf:"bytes,6,rep,name=claims,proto3" json:"claims,omitempty"`
 	// inconsistent means that this entry may show another instant than the entries of other nodes.
 	Inconsistent bool `protobuf:"varint,7,opt,name=inconsistent,proto3" json:"inconsistent,omitempty"`
+	// failed is true if the revision had failed, and so may have damaged the data. It requires feature level 7.
+	Failed bool `protobuf:"varint,8,opt,name=failed,proto3" json:"failed,omitempty"`
 	// change is the ID of the change in the history that has replaced the Secrets of this data, or 0.
 	Change        uint64 `protobuf:"varint,20,opt,name=change,proto3" json:"change,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -342,6 +344,13 @@ func (x *Moment) GetClaims() []string {
 func (x *Moment) GetInconsistent() bool {
 	if x != nil {
 		return x.Inconsistent
+	}
+	return false
+}
+
+func (x *Moment) GetFailed() bool {
+	if x != nil {
+		return x.Failed
 	}
 	return false
 }
@@ -1114,7 +1123,7 @@ const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	" \x01(\v2\x17.muster.trash.v1.VolumeR\x06volume\x12+\n" +
 	"\x11earlier_namespace\x18\v \x01(\bR\x10earlierNamespace\x12\x14\n" +
 	"\x05empty\x18\f \x01(\bR\x05empty\x12/\n" +
-	"\x06moment\x18\r \x01(\v2\x17.muster.trash.v1.MomentR\x06moment\"\x8d\x02\n" +
+	"\x06moment\x18\r \x01(\v2\x17.muster.trash.v1.MomentR\x06moment\"\xa5\x02\n" +
 	"\x06Moment\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12 \n" +
@@ -1123,6 +1132,7 @@ const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	"\rrevision_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\frevisionTime\x12\x16\n" +
 	"\x06claims\x18\x06 \x03(\tR\x06claims\x12\"\n" +
 	"\finconsistent\x18\a \x01(\bR\finconsistent\x12\x16\n" +
+	"\x06failed\x18\b \x01(\bR\x06failed\x12\x16\n" +
 	"\x06change\x18\x14 \x01(\x04R\x06change\"\xe9\x02\n" +
 	"\x05Claim\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +

@@ -79,6 +79,116 @@ func (TransferVerb) EnumDescriptor() ([]byte, []int) {
 	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{0}
 }
 
+// EvaluateHostPathRequest names a path of the node.
+type EvaluateHostPathRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// path is absolute.
+	Path          string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EvaluateHostPathRequest) Reset() {
+	*x = EvaluateHostPathRequest{}
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EvaluateHostPathRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EvaluateHostPathRequest) ProtoMessage() {}
+
+func (x *EvaluateHostPathRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EvaluateHostPathRequest.ProtoReflect.Descriptor instead.
+func (*EvaluateHostPathRequest) Descriptor() ([]byte, []int) {
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *EvaluateHostPathRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+// EvaluateHostPathResponse describes a host path.
+type EvaluateHostPathResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// has_data is true unless the path is missing, or is an empty directory.
+	HasData bool `protobuf:"varint,1,opt,name=has_data,json=hasData,proto3" json:"has_data,omitempty"`
+	// size is the disk space of the path's files, in bytes. It is a lower bound for a path with very many files.
+	Size int64 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	// obstacle says why a backup would fail, or is empty.
+	Obstacle      string `protobuf:"bytes,3,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EvaluateHostPathResponse) Reset() {
+	*x = EvaluateHostPathResponse{}
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EvaluateHostPathResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EvaluateHostPathResponse) ProtoMessage() {}
+
+func (x *EvaluateHostPathResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EvaluateHostPathResponse.ProtoReflect.Descriptor instead.
+func (*EvaluateHostPathResponse) Descriptor() ([]byte, []int) {
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *EvaluateHostPathResponse) GetHasData() bool {
+	if x != nil {
+		return x.HasData
+	}
+	return false
+}
+
+func (x *EvaluateHostPathResponse) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *EvaluateHostPathResponse) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
 // HasDataRequest selects a volume.
 type HasDataRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -92,7 +202,7 @@ type HasDataRequest struct {
 
 func (x *HasDataRequest) Reset() {
 	*x = HasDataRequest{}
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[0]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -104,7 +214,7 @@ func (x *HasDataRequest) String() string {
 func (*HasDataRequest) ProtoMessage() {}
 
 func (x *HasDataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[0]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -117,7 +227,7 @@ func (x *HasDataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HasDataRequest.ProtoReflect.Descriptor instead.
 func (*HasDataRequest) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{0}
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *HasDataRequest) GetHandle() string {
@@ -147,7 +257,7 @@ type HasDataResponse struct {
 
 func (x *HasDataResponse) Reset() {
 	*x = HasDataResponse{}
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[1]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -159,7 +269,7 @@ func (x *HasDataResponse) String() string {
 func (*HasDataResponse) ProtoMessage() {}
 
 func (x *HasDataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[1]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -172,7 +282,7 @@ func (x *HasDataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HasDataResponse.ProtoReflect.Descriptor instead.
 func (*HasDataResponse) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{1}
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *HasDataResponse) GetHasData() bool {
@@ -206,7 +316,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[2]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -218,7 +328,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[2]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -231,7 +341,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{2}
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TransferRequest) GetMessage() isTransferRequest_Message {
@@ -312,7 +422,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[3]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -324,7 +434,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[3]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -337,7 +447,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{3}
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TransferResponse) GetVolume() uint32 {
@@ -419,7 +529,7 @@ type TransferBackup struct {
 
 func (x *TransferBackup) Reset() {
 	*x = TransferBackup{}
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[4]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -431,7 +541,7 @@ func (x *TransferBackup) String() string {
 func (*TransferBackup) ProtoMessage() {}
 
 func (x *TransferBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[4]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -444,7 +554,7 @@ func (x *TransferBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferBackup.ProtoReflect.Descriptor instead.
 func (*TransferBackup) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{4}
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TransferBackup) GetVolumes() []*TransferVolume {
@@ -476,7 +586,7 @@ type TransferRestore struct {
 
 func (x *TransferRestore) Reset() {
 	*x = TransferRestore{}
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[5]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -488,7 +598,7 @@ func (x *TransferRestore) String() string {
 func (*TransferRestore) ProtoMessage() {}
 
 func (x *TransferRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[5]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -501,7 +611,7 @@ func (x *TransferRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRestore.ProtoReflect.Descriptor instead.
 func (*TransferRestore) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{5}
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TransferRestore) GetVolume() *TransferVolume {
@@ -543,7 +653,7 @@ type TransferVolume struct {
 
 func (x *TransferVolume) Reset() {
 	*x = TransferVolume{}
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[6]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -555,7 +665,7 @@ func (x *TransferVolume) String() string {
 func (*TransferVolume) ProtoMessage() {}
 
 func (x *TransferVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[6]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -568,7 +678,7 @@ func (x *TransferVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferVolume.ProtoReflect.Descriptor instead.
 func (*TransferVolume) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{6}
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TransferVolume) GetHandle() string {
@@ -620,7 +730,7 @@ type TransferOperation struct {
 
 func (x *TransferOperation) Reset() {
 	*x = TransferOperation{}
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[7]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -632,7 +742,7 @@ func (x *TransferOperation) String() string {
 func (*TransferOperation) ProtoMessage() {}
 
 func (x *TransferOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[7]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -645,7 +755,7 @@ func (x *TransferOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferOperation.ProtoReflect.Descriptor instead.
 func (*TransferOperation) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{7}
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TransferOperation) GetId() uint64 {
@@ -709,7 +819,7 @@ type TransferReply struct {
 
 func (x *TransferReply) Reset() {
 	*x = TransferReply{}
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[8]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +831,7 @@ func (x *TransferReply) String() string {
 func (*TransferReply) ProtoMessage() {}
 
 func (x *TransferReply) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[8]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +844,7 @@ func (x *TransferReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferReply.ProtoReflect.Descriptor instead.
 func (*TransferReply) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{8}
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TransferReply) GetId() uint64 {
@@ -787,7 +897,7 @@ type TransferProgress struct {
 
 func (x *TransferProgress) Reset() {
 	*x = TransferProgress{}
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[9]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +909,7 @@ func (x *TransferProgress) String() string {
 func (*TransferProgress) ProtoMessage() {}
 
 func (x *TransferProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[9]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +922,7 @@ func (x *TransferProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferProgress.ProtoReflect.Descriptor instead.
 func (*TransferProgress) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{9}
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TransferProgress) GetFiles() int64 {
@@ -853,7 +963,7 @@ type TransferResult struct {
 
 func (x *TransferResult) Reset() {
 	*x = TransferResult{}
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[10]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -865,7 +975,7 @@ func (x *TransferResult) String() string {
 func (*TransferResult) ProtoMessage() {}
 
 func (x *TransferResult) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[10]
+	mi := &file_muster_volume_v1_nodebackup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -878,7 +988,7 @@ func (x *TransferResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResult.ProtoReflect.Descriptor instead.
 func (*TransferResult) Descriptor() ([]byte, []int) {
-	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{10}
+	return file_muster_volume_v1_nodebackup_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TransferResult) GetError() string {
@@ -913,7 +1023,13 @@ var File_muster_volume_v1_nodebackup_proto protoreflect.FileDescriptor
 
 const file_muster_volume_v1_nodebackup_proto_rawDesc = "" +
 	"\n" +
-	"!muster/volume/v1/nodebackup.proto\x12\x10muster.volume.v1\x1a\x1bmuster/access/v1/role.proto\"E\n" +
+	"!muster/volume/v1/nodebackup.proto\x12\x10muster.volume.v1\x1a\x1bmuster/access/v1/role.proto\"-\n" +
+	"\x17EvaluateHostPathRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\"e\n" +
+	"\x18EvaluateHostPathResponse\x12\x19\n" +
+	"\bhas_data\x18\x01 \x01(\bR\ahasData\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x1a\n" +
+	"\bobstacle\x18\x03 \x01(\tR\bobstacle\"E\n" +
 	"\x0eHasDataRequest\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\tR\x06handle\x12\x1b\n" +
 	"\thost_path\x18\x02 \x01(\tR\bhostPath\"D\n" +
@@ -969,10 +1085,11 @@ const file_muster_volume_v1_nodebackup_proto_rawDesc = "" +
 	"\x19TRANSFER_VERB_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12TRANSFER_VERB_LOAD\x10\x01\x12\x16\n" +
 	"\x12TRANSFER_VERB_LIST\x10\x02\x12\x16\n" +
-	"\x12TRANSFER_VERB_SAVE\x10\x032\xc8\x01\n" +
+	"\x12TRANSFER_VERB_SAVE\x10\x032\xba\x02\n" +
 	"\x11NodeBackupService\x12\\\n" +
 	"\bTransfer\x12!.muster.volume.v1.TransferRequest\x1a\".muster.volume.v1.TransferResponse\"\x05\xba\xeb\x18\x01\x03(\x010\x01\x12U\n" +
-	"\aHasData\x12 .muster.volume.v1.HasDataRequest\x1a!.muster.volume.v1.HasDataResponse\"\x05\xba\xeb\x18\x01\x03B<Z:github.com/musterhq/muster/proto/muster/volume/v1;volumev1b\x06proto3"
+	"\aHasData\x12 .muster.volume.v1.HasDataRequest\x1a!.muster.volume.v1.HasDataResponse\"\x05\xba\xeb\x18\x01\x03\x12p\n" +
+	"\x10EvaluateHostPath\x12).muster.volume.v1.EvaluateHostPathRequest\x1a*.muster.volume.v1.EvaluateHostPathResponse\"\x05\xba\xeb\x18\x01\x03B<Z:github.com/musterhq/muster/proto/muster/volume/v1;volumev1b\x06proto3"
 
 var (
 	file_muster_volume_v1_nodebackup_proto_rawDescOnce sync.Once
@@ -987,38 +1104,42 @@ func file_muster_volume_v1_nodebackup_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_volume_v1_nodebackup_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_volume_v1_nodebackup_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_muster_volume_v1_nodebackup_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_muster_volume_v1_nodebackup_proto_goTypes = []any{
-	(TransferVerb)(0),         // 0: muster.volume.v1.TransferVerb
-	(*HasDataRequest)(nil),    // 1: muster.volume.v1.HasDataRequest
-	(*HasDataResponse)(nil),   // 2: muster.volume.v1.HasDataResponse
-	(*TransferRequest)(nil),   // 3: muster.volume.v1.TransferRequest
-	(*TransferResponse)(nil),  // 4: muster.volume.v1.TransferResponse
-	(*TransferBackup)(nil),    // 5: muster.volume.v1.TransferBackup
-	(*TransferRestore)(nil),   // 6: muster.volume.v1.TransferRestore
-	(*TransferVolume)(nil),    // 7: muster.volume.v1.TransferVolume
-	(*TransferOperation)(nil), // 8: muster.volume.v1.TransferOperation
-	(*TransferReply)(nil),     // 9: muster.volume.v1.TransferReply
-	(*TransferProgress)(nil),  // 10: muster.volume.v1.TransferProgress
-	(*TransferResult)(nil),    // 11: muster.volume.v1.TransferResult
+	(TransferVerb)(0),                // 0: muster.volume.v1.TransferVerb
+	(*EvaluateHostPathRequest)(nil),  // 1: muster.volume.v1.EvaluateHostPathRequest
+	(*EvaluateHostPathResponse)(nil), // 2: muster.volume.v1.EvaluateHostPathResponse
+	(*HasDataRequest)(nil),           // 3: muster.volume.v1.HasDataRequest
+	(*HasDataResponse)(nil),          // 4: muster.volume.v1.HasDataResponse
+	(*TransferRequest)(nil),          // 5: muster.volume.v1.TransferRequest
+	(*TransferResponse)(nil),         // 6: muster.volume.v1.TransferResponse
+	(*TransferBackup)(nil),           // 7: muster.volume.v1.TransferBackup
+	(*TransferRestore)(nil),          // 8: muster.volume.v1.TransferRestore
+	(*TransferVolume)(nil),           // 9: muster.volume.v1.TransferVolume
+	(*TransferOperation)(nil),        // 10: muster.volume.v1.TransferOperation
+	(*TransferReply)(nil),            // 11: muster.volume.v1.TransferReply
+	(*TransferProgress)(nil),         // 12: muster.volume.v1.TransferProgress
+	(*TransferResult)(nil),           // 13: muster.volume.v1.TransferResult
 }
 var file_muster_volume_v1_nodebackup_proto_depIdxs = []int32{
-	5,  // 0: muster.volume.v1.TransferRequest.backup:type_name -> muster.volume.v1.TransferBackup
-	6,  // 1: muster.volume.v1.TransferRequest.restore:type_name -> muster.volume.v1.TransferRestore
-	9,  // 2: muster.volume.v1.TransferRequest.reply:type_name -> muster.volume.v1.TransferReply
-	8,  // 3: muster.volume.v1.TransferResponse.operation:type_name -> muster.volume.v1.TransferOperation
-	10, // 4: muster.volume.v1.TransferResponse.progress:type_name -> muster.volume.v1.TransferProgress
-	11, // 5: muster.volume.v1.TransferResponse.result:type_name -> muster.volume.v1.TransferResult
-	7,  // 6: muster.volume.v1.TransferBackup.volumes:type_name -> muster.volume.v1.TransferVolume
-	7,  // 7: muster.volume.v1.TransferRestore.volume:type_name -> muster.volume.v1.TransferVolume
+	7,  // 0: muster.volume.v1.TransferRequest.backup:type_name -> muster.volume.v1.TransferBackup
+	8,  // 1: muster.volume.v1.TransferRequest.restore:type_name -> muster.volume.v1.TransferRestore
+	11, // 2: muster.volume.v1.TransferRequest.reply:type_name -> muster.volume.v1.TransferReply
+	10, // 3: muster.volume.v1.TransferResponse.operation:type_name -> muster.volume.v1.TransferOperation
+	12, // 4: muster.volume.v1.TransferResponse.progress:type_name -> muster.volume.v1.TransferProgress
+	13, // 5: muster.volume.v1.TransferResponse.result:type_name -> muster.volume.v1.TransferResult
+	9,  // 6: muster.volume.v1.TransferBackup.volumes:type_name -> muster.volume.v1.TransferVolume
+	9,  // 7: muster.volume.v1.TransferRestore.volume:type_name -> muster.volume.v1.TransferVolume
 	0,  // 8: muster.volume.v1.TransferOperation.verb:type_name -> muster.volume.v1.TransferVerb
-	10, // 9: muster.volume.v1.TransferResult.total:type_name -> muster.volume.v1.TransferProgress
-	3,  // 10: muster.volume.v1.NodeBackupService.Transfer:input_type -> muster.volume.v1.TransferRequest
-	1,  // 11: muster.volume.v1.NodeBackupService.HasData:input_type -> muster.volume.v1.HasDataRequest
-	4,  // 12: muster.volume.v1.NodeBackupService.Transfer:output_type -> muster.volume.v1.TransferResponse
-	2,  // 13: muster.volume.v1.NodeBackupService.HasData:output_type -> muster.volume.v1.HasDataResponse
-	12, // [12:14] is the sub-list for method output_type
-	10, // [10:12] is the sub-list for method input_type
+	12, // 9: muster.volume.v1.TransferResult.total:type_name -> muster.volume.v1.TransferProgress
+	5,  // 10: muster.volume.v1.NodeBackupService.Transfer:input_type -> muster.volume.v1.TransferRequest
+	3,  // 11: muster.volume.v1.NodeBackupService.HasData:input_type -> muster.volume.v1.HasDataRequest
+	1,  // 12: muster.volume.v1.NodeBackupService.EvaluateHostPath:input_type -> muster.volume.v1.EvaluateHostPathRequest
+	6,  // 13: muster.volume.v1.NodeBackupService.Transfer:output_type -> muster.volume.v1.TransferResponse
+	4,  // 14: muster.volume.v1.NodeBackupService.HasData:output_type -> muster.volume.v1.HasDataResponse
+	2,  // 15: muster.volume.v1.NodeBackupService.EvaluateHostPath:output_type -> muster.volume.v1.EvaluateHostPathResponse
+	13, // [13:16] is the sub-list for method output_type
+	10, // [10:13] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
 	10, // [10:10] is the sub-list for extension extendee
 	0,  // [0:10] is the sub-list for field type_name
@@ -1029,12 +1150,12 @@ func file_muster_volume_v1_nodebackup_proto_init() {
 	if File_muster_volume_v1_nodebackup_proto != nil {
 		return
 	}
-	file_muster_volume_v1_nodebackup_proto_msgTypes[2].OneofWrappers = []any{
+	file_muster_volume_v1_nodebackup_proto_msgTypes[4].OneofWrappers = []any{
 		(*TransferRequest_Backup)(nil),
 		(*TransferRequest_Restore)(nil),
 		(*TransferRequest_Reply)(nil),
 	}
-	file_muster_volume_v1_nodebackup_proto_msgTypes[3].OneofWrappers = []any{
+	file_muster_volume_v1_nodebackup_proto_msgTypes[5].OneofWrappers = []any{
 		(*TransferResponse_Operation)(nil),
 		(*TransferResponse_Progress)(nil),
 		(*TransferResponse_Result)(nil),
@@ -1045,7 +1166,7 @@ func file_muster_volume_v1_nodebackup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_volume_v1_nodebackup_proto_rawDesc), len(file_muster_volume_v1_nodebackup_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

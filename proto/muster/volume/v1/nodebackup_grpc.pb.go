@@ -19,8 +19,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	NodeBackupService_Transfer_FullMethodName = "/muster.volume.v1.NodeBackupService/Transfer"
-	NodeBackupService_HasData_FullMethodName  = "/muster.volume.v1.NodeBackupService/HasData"
+	NodeBackupService_Transfer_FullMethodName         = "/muster.volume.v1.NodeBackupService/Transfer"
+	NodeBackupService_HasData_FullMethodName          = "/muster.volume.v1.NodeBackupService/HasData"
+	NodeBackupService_EvaluateHostPath_FullMethodName = "/muster.volume.v1.NodeBackupService/EvaluateHostPath"
 )
 
 // NodeBackupServiceClient is the client API for NodeBackupService service.
@@ -37,6 +38,8 @@ type NodeBackupServiceClient interface {
 	Transfer(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TransferRequest, TransferResponse], error)
 	// HasData reports whether a volume has data on the node, and thus needs no restore.
 	HasData(ctx context.Context, in *HasDataRequest, opts ...grpc.CallOption) (*HasDataResponse, error)
+	// EvaluateHostPath reports whether a backup of a host path is likely to succeed. It changes nothing.
+	EvaluateHostPath(ctx context.Context, in *EvaluateHostPathRequest, opts ...grpc.CallOption) (*EvaluateHostPathResponse, error)
 }
 
 type nodeBackupServiceClient struct {
@@ -70,6 +73,16 @@ func (c *nodeBackupServiceClient) HasData(ctx context.Context, in *HasDataReques
 	return out, nil
 }
 
+func (c *nodeBackupServiceClient) EvaluateHostPath(ctx context.Context, in *EvaluateHostPathRequest, opts ...grpc.CallOption) (*EvaluateHostPathResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EvaluateHostPathResponse)
+	err := c.cc.Invoke(ctx, NodeBackupService_EvaluateHostPath_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // NodeBackupServiceServer is the server API for NodeBackupService service.
 // All implementations must embed UnimplementedNodeBackupServiceServer
 // for forward compatibility.
@@ -84,6 +97,8 @@ type NodeBackupServiceServer interface {
 	Transfer(grpc.BidiStreamingServer[TransferRequest, TransferResponse]) error
 	// HasData reports whether a volume has data on the node, and thus needs no restore.
 	HasData(context.Context, *HasDataRequest) (*HasDataResponse, error)
+	// EvaluateHostPath reports whether a backup of a host path is likely to succeed. It changes nothing.
+	EvaluateHostPath(context.Context, *EvaluateHostPathRequest) (*EvaluateHostPathResponse, error)
 	mustEmbedUnimplementedNodeBackupServiceServer()
 }
 
@@ -99,6 +114,9 @@ func (UnimplementedNodeBackupServiceServer) Transfer(grpc.BidiStreamingServer[Tr
 }
 func (UnimplementedNodeBackupServiceServer) HasData(context.Context, *HasDataRequest) (*HasDataResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method HasData not implemented")
+}
+func (UnimplementedNodeBackupServiceServer) EvaluateHostPath(context.Context, *EvaluateHostPathRequest) (*EvaluateHostPathResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EvaluateHostPath not implemented")
 }
 func (UnimplementedNodeBackupServiceServer) mustEmbedUnimplementedNodeBackupServiceServer() {}
 func (UnimplementedNodeBackupServiceServer) testEmbeddedByValue()                           {}
@@ -146,6 +164,24 @@ func _NodeBackupService_HasData_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeBackupService_EvaluateHostPath_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EvaluateHostPathRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeBackupServiceServer).EvaluateHostPath(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeBackupService_EvaluateHostPath_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeBackupServiceServer).EvaluateHostPath(ctx, req.(*EvaluateHostPathRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // NodeBackupService_ServiceDesc is the grpc.ServiceDesc for NodeBackupService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -156,6 +192,10 @@ var NodeBackupService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "HasData",
 			Handler:    _NodeBackupService_HasData_Handler,
+		},
+		{
+			MethodName: "EvaluateHostPath",
+			Handler:    _NodeBackupService_EvaluateHostPath_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

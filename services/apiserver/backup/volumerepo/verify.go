@@ -14,6 +14,23 @@ import (
 type Budget struct {
 	Bytes int64
 	Time  time.Duration
+	// Monthly, if set, also limits the bytes to this many in 30 days, counted from the previous verification.
+	Monthly int64
+}
+
+// paced applies Monthly. Less than a pack is nothing, so that the time adds up.
+func (b Budget) paced(previous time.Time) Budget {
+	const month, packSize = 30 * 24 * time.Hour, 4 << 20
+	elapsed := time.Since(previous).Abs()
+	if b.Monthly == 0 || elapsed >= month {
+		return b
+	}
+	due := int64(float64(b.Monthly) * float64(elapsed) / float64(month))
+	if due < packSize {
+		due = 0
+	}
+	b.Bytes = min(b.Bytes, due)
+	return b
 }
 
 // turn is a repository that takes part in a verification.
@@ -30,6 +47,9 @@ func (s Set) Verify(ctx context.Context, budget Budget) (failures map[string]err
 	all, err := s.turns(ctx, failures)
 	if err != nil {
 		return failures, err
+	}
+	if len(all) > 0 {
+		budget = budget.paced(all[len(all)-1].LastRead())
 	}
 	end := time.Now().Add(budget.Time)
 	for queue := slices.Clone(all); len(queue) > 0 && budget.Bytes > 0 && time.Now().Before(end); queue = queue[1:] {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -21,11 +22,15 @@ const (
 	maxPath = 4096
 )
 
-// Policy is an administrator's decision about a path of a node, and about everything below that path.
+// Policy is a decision about a path of a node, and about everything below that path.
 type Policy struct {
 	Node    string `json:"node"`
 	Path    string `json:"path"`
 	Include bool   `json:"include"`
+	// Automatic is set if a backup has decided, and not an administrator. Obstacle is then why the path is not included.
+	// Both require level.DefaultProtection.
+	Automatic bool   `json:"automatic,omitempty"`
+	Obstacle  string `json:"obstacle,omitempty"`
 }
 
 // Title names a host path in messages.
@@ -83,6 +88,16 @@ func (all Policies) HandlesOf(node string, dirs []string) []string {
 	return handles
 }
 
+// SupersededBy returns the automatic policies below a path, which a decision about that path replaces.
+func (all Policies) SupersededBy(next Policy) Policies {
+	return slices.DeleteFunc(slices.Clone(all), func(p Policy) bool { return !next.supersedes(p) })
+}
+
+func (p Policy) supersedes(other Policy) bool {
+	isBelow := other.Node == p.Node && other.Path != p.Path && poddata.Within(other.Path, p.Path)
+	return isBelow && other.Automatic && p.Obstacle == ""
+}
+
 // Check returns why a policy cannot be added. A backup takes a whole directory, so no other policy may be below an
 // included one.
 func (all Policies) Check(next Policy) error {
@@ -91,7 +106,7 @@ func (all Policies) Check(next Policy) error {
 	}
 	for _, p := range all {
 		switch {
-		case p.Node != next.Node || p.Path == next.Path:
+		case p.Node != next.Node, p.Path == next.Path, next.supersedes(p):
 		case p.Include && poddata.Within(next.Path, p.Path):
 			return fmt.Errorf("backups include all of %s: to decide for its parts, first run `muster backup host-path reset %s --node %s`",
 				Title(p.Node, p.Path), p.Path, p.Node)

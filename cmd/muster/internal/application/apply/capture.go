@@ -33,17 +33,19 @@ func captureMode(manifests []manifest.Manifest) (mode capture.Mode, _ error) {
 }
 
 // captureData takes the moment before the update. The time that this takes does not count towards cfg.Timeout.
-func (cfg Config) captureData(ctx context.Context, manifests []manifest.Manifest) {
+func (cfg Config) captureData(ctx context.Context, manifests []manifest.Manifest) error {
 	if cfg.DryRun {
-		return
+		return nil
 	}
 	defer cfg.holdTimeout(ctx)()
 	repeatsTasks := slices.ContainsFunc(manifests, func(m manifest.Manifest) bool { return isHook(m) && skipsInRollback(m) })
-	captured := cfg.recorder.store.Capture(ctx, cfg.Request, cfg.recorder.content, repeatsTasks)
+	note := func(text string) { _, _ = fmt.Fprintf(cfg.Err, "Note: %s\n", text) }
+	captured, err := cfg.recorder.store.Capture(ctx, cfg.Request, cfg.recorder.content, repeatsTasks, note)
 	if captured.Note != "" {
-		_, _ = fmt.Fprintf(cfg.Err, "Note: %s\n", captured.Note)
+		note(captured.Note)
 	}
 	cfg.warn(captured.Warnings)
+	return err
 }
 
 // holdTimeout restarts the timeout every second, until release.

@@ -68,7 +68,9 @@ func (cfg Config) applyTracked(ctx context.Context, given, manifests []manifest.
 	if err != nil {
 		return fmt.Errorf("nothing was applied: %w%s", err, serviceHint(obsolete))
 	}
-	cfg.captureData(ctx, manifests)
+	if err := cfg.captureData(ctx, manifests); err != nil {
+		return fmt.Errorf("nothing was applied: %w", err)
+	}
 	err = cfg.recordAndApply(ctx, manifests, declared, predecessors)
 	if err := cfg.finishRevision(ctx, declared, err); err != nil {
 		err = fmt.Errorf("%w%s", err, serviceHint(obsolete))

@@ -119,22 +119,25 @@ func (d *deployment) claimContent(ctx context.Context, content revision.Content)
 	d.declared = keysOf(content)
 	request := d.request()
 	request.Before = d.client.observation(d.Before)
-	d.captureData(ctx, request, content)
+	if err := d.captureData(ctx, request, content); err != nil {
+		return err
+	}
 	d.claim, err = d.store.Claim(ctx, request, content)
 	d.remembered.recorded = d.claim != nil
 	return err
 }
 
 // captureData takes the moment before the update.
-func (d *deployment) captureData(ctx context.Context, request revision.Request, content revision.Content) {
+func (d *deployment) captureData(ctx context.Context, request revision.Request, content revision.Content) error {
 	repeatsTasks := !d.NoStart && slices.ContainsFunc(d.Units, func(u *unit.Unit) bool { return isTask(u.Workload) })
-	captured := d.store.Capture(ctx, request, content, repeatsTasks)
+	captured, err := d.store.Capture(ctx, request, content, repeatsTasks, d.Report.Note)
 	if captured.Note != "" {
 		d.Report.Note(captured.Note)
 	}
 	for _, warning := range captured.Warnings {
 		d.Report.Warnf("%s", warning)
 	}
+	return err
 }
 
 func keysOf(content revision.Content) map[watched.Key]bool {

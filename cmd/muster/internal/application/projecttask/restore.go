@@ -38,11 +38,11 @@ func (t *task) restore(ctx context.Context, r *projectv1.RestoreTargetRequest) e
 // planRestore describes the plan in the result.
 func (t *task) planRestore(ctx context.Context, r *projectv1.RestoreTargetRequest) (*restore.Plan, error) {
 	query := restore.Query{Kind: r.Target.Kind, Name: r.Target.Name, Namespace: r.Target.Namespace, Explicit: true}
-	timeline, _, err := restore.Find(ctx, t.api, query)
+	timeline, gaps, err := restore.Find(ctx, t.api, query)
 	if err != nil {
 		return nil, err
 	}
-	moment, err := restore.Choose(timeline, restore.At{Text: r.Moment})
+	moment, err := restore.Choose(timeline, restore.At{Text: r.Moment, Gaps: gaps})
 	if err != nil {
 		return nil, err
 	}

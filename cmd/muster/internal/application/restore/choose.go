@@ -28,11 +28,28 @@ type At struct {
 	Text string
 	// Time is the value of Text as a time, or zero.
 	Time time.Time
+	// Gaps says what the list of restore points may lack.
+	Gaps []*recoveryv1.Gap
+}
+
+// hidesPoints reports whether a usable restore point may be missing. The trash of a node that is down is not usable.
+func hidesPoints(gap *recoveryv1.Gap) bool {
+	return gap.GetCause() == recoveryv1.Cause_CAUSE_FAILED && gap.GetSource() != recoveryv1.Source_SOURCE_TRASH
 }
 
 // Choose returns the restore point that at selects. Only an ID selects replaced data, so that a repeated restore does not
-// reverse itself.
+// reverse itself. From an incomplete list, only an ID or the capture of a revision is chosen.
 func Choose(t *recoveryv1.Timeline, at At) (*recoveryv1.Moment, error) {
+	chosen, err := choose(t, at)
+	isCapture := strings.HasPrefix(at.Text, "revision/") && chosen.GetOccasion() == updateOccasion
+	isExact := err == nil && (hasID(chosen, at.Text) || isCapture)
+	if isExact || !slices.ContainsFunc(at.Gaps, hidesPoints) {
+		return chosen, err
+	}
+	return nil, fmt.Errorf("the list of restore points is incomplete: fix the cause and repeat the command, or %w", ErrChoose)
+}
+
+func choose(t *recoveryv1.Timeline, at At) (*recoveryv1.Moment, error) {
 	all := t.GetMoments()
 	if len(all) == 0 {
 		return nil, fmt.Errorf("%s has no restore points: updates, snapshots and backups create them", title(t.GetTarget()))

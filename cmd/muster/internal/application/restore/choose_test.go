@@ -36,6 +36,7 @@ func TestChoose(t *testing.T) {
 		moment("backup", 6, recoveryv1.Occasion_OCCASION_BACKUP, 1),
 		moment("update", 5, recoveryv1.Occasion_OCCASION_UPDATE, 1),
 	}}
+	noBackups := []*recoveryv1.Gap{{Source: recoveryv1.Source_SOURCE_BACKUP, Cause: recoveryv1.Cause_CAUSE_FAILED}}
 	for name, c := range map[string]struct {
 		timeline *recoveryv1.Timeline
 		at       restore.At
@@ -48,6 +49,10 @@ func TestChoose(t *testing.T) {
 		"time before the first":      {deployed, restore.At{Text: "four", Time: hour(4)}, "or earlier"},
 		"revision prefers an update": {deployed, restore.At{Text: "revision/1"}, "update"},
 		"unknown revision":           {deployed, restore.At{Text: "revision/9"}, "no restore point of revision 9"},
+		"time in an incomplete list": {deployed, restore.At{Text: "now", Time: hour(9), Gaps: noBackups}, "is incomplete"},
+		"unlisted ID":                {deployed, restore.At{Text: "unlisted", Gaps: noBackups}, "is incomplete"},
+		"ID in an incomplete list":   {deployed, restore.At{Text: "backup", Gaps: noBackups}, "backup"},
+		"capture without backups":    {deployed, restore.At{Text: "revision/1", Gaps: noBackups}, "update"},
 		"typo":                       {deployed, restore.At{Text: "bakup"}, "neither a time nor the ID"},
 		"no default while deployed":  {deployed, restore.At{}, "choose a restore point"},
 		"deleted once":               {&recoveryv1.Timeline{Deleted: true, Moments: []*recoveryv1.Moment{deletion}}, restore.At{}, "deletion"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -12,6 +13,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/capture"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/internal/model/application"
+	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/text/printable"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 )
@@ -22,6 +24,9 @@ const (
 	forcedTimeout  = time.Hour
 )
 
+// firstProgress is how long a capture takes before the user hears of it.
+const firstProgress = 10 * time.Second
+
 // Captured is what the user must learn about the moment before an update. It is empty if no moment was due.
 type Captured struct {
 	Note     string
@@ -29,31 +34,60 @@ type Captured struct {
 }
 
 // Capture takes the moment before a content replaces the newest revision, if policy/capture calls for one. Call it before
-// Claim: a retry then finds its content claimed, and does not capture what the first attempt has changed. A failure is only
-// a warning. An application without a revision may have data from an older client. repeatsTasks is as in capture.Update.
-func (s *Store) Capture(ctx context.Context, r Request, content Content, repeatsTasks bool) Captured {
+// Claim: a retry then finds its content claimed, and does not capture what the first attempt has changed. An application
+// without a revision may have data from an older client. repeatsTasks is as in capture.Update. progress is called while a
+// capture is slow.
+//
+// A failure is only a warning, unless the user has requested the capture with capture.Always. A rollback always continues,
+// because it may be what repairs the application.
+func (s *Store) Capture(ctx context.Context, r Request, content Content, repeatsTasks bool, progress func(note string)) (Captured, error) {
 	number, mode, isDue := s.planCapture(r, content, repeatsTasks)
 	if !isDue {
-		return Captured{}
+		return Captured{}, nil
 	}
+	response, err := s.requestCapture(ctx, number, mode, progress)
+	switch code := status.Code(err); {
+	case err == nil:
+	case ctx.Err() != nil, code == codes.Unimplemented, code == codes.Aborted: // Claim reports an interruption or a conflict.
+		return Captured{}, nil
+	case number == 0 && code == codes.PermissionDenied: // Every deployment of a user who may not write the record is the first.
+		return Captured{}, nil
+	default:
+		response = &recoveryv1.CaptureResponse{Skipped: recoveryv1.Skip_SKIP_FAILED, Detail: status.Convert(err).Message()}
+	}
+	isMissing := response.GetMoment() == "" && response.GetSkipped() != recoveryv1.Skip_SKIP_NOT_APPLICABLE
+	if isMissing && mode == capture.Always && r.Restores == 0 {
+		return Captured{}, fmt.Errorf("the data cannot be captured before this update: %s. To update without a restore point, set %s to auto",
+			printable.Escape(response.GetDetail()), s.captureSetting())
+	}
+	return s.describeCapture(response, r.Client.Client), nil
+}
+
+func (s *Store) requestCapture(ctx context.Context, number int, mode capture.Mode, progress func(string)) (*recoveryv1.CaptureResponse, error) {
 	timeout := captureTimeout
 	if mode == capture.Always {
 		timeout = forcedTimeout
 	}
-	limited, cancel := context.WithTimeout(ctx, timeout)
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	response, err := recoveryv1.NewCaptureServiceClient(s.API.Conn()).Capture(limited, &recoveryv1.CaptureRequest{
+	reporting.Go(func() {
+		begin := time.Now()
+		for delay := firstProgress; wait.Sleep(ctx, delay); delay = time.Minute {
+			progress(fmt.Sprintf("the update is waiting for a capture of the data (%v so far)", time.Since(begin).Round(time.Second)))
+		}
+	})
+	return recoveryv1.NewCaptureServiceClient(s.API.Conn()).Capture(ctx, &recoveryv1.CaptureRequest{
 		Namespace: s.ID.Namespace, Application: string(s.ID.Kind) + "/" + s.ID.Name, Revision: int32(number), Force: mode == capture.Always,
 	})
-	switch code := status.Code(err); {
-	case err == nil:
-		return s.describeCapture(response, r.Client.Client)
-	case ctx.Err() != nil, code == codes.Unimplemented, code == codes.Aborted: // Claim reports an interruption or a conflict.
-		return Captured{}
-	case number == 0 && code == codes.PermissionDenied: // Every deployment of a user who may not write the record is the first.
-		return Captured{}
+}
+
+func (s *Store) captureSetting() string {
+	if s.ID.Kind == application.Compose {
+		return "x-muster.capture_on_update"
 	}
-	return s.describeCapture(&recoveryv1.CaptureResponse{Skipped: recoveryv1.Skip_SKIP_FAILED, Detail: status.Convert(err).Message()}, r.Client.Client)
+	return "the annotation " + capture.Annotation
 }
 
 func (s *Store) planCapture(r Request, content Content, repeatsTasks bool) (number int, mode capture.Mode, isDue bool) {
@@ -97,11 +131,7 @@ func (s *Store) describeCapture(r *recoveryv1.CaptureResponse, client applicatio
 		c.Note = s.describeMoment(r, client)
 	case recoveryv1.Skip_SKIP_NOT_APPLICABLE:
 	case recoveryv1.Skip_SKIP_EXPENSIVE:
-		setting := "the annotation " + capture.Annotation
-		if s.ID.Kind == application.Compose {
-			setting = "x-muster.capture_on_update"
-		}
-		c.Note = fmt.Sprintf("%s; set %s to always or never", skipped, setting)
+		c.Note = fmt.Sprintf("%s; set %s to always or never", skipped, s.captureSetting())
 	case recoveryv1.Skip_SKIP_DISABLED:
 		c.Note = skipped
 	default:

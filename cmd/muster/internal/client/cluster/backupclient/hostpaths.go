@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/internal/model/poddata"
+	"github.com/musterhq/muster/internal/text/bytesize"
 	"github.com/musterhq/muster/internal/text/printable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/sdk"
@@ -55,12 +56,28 @@ func DescribeUnprotected(paths []*backupv1.Volume) string {
 	if len(paths) == 0 {
 		return ""
 	}
-	text := "\nUnprotected: backups omit the data in these host paths. To include or exclude them, see `muster backup host-path --help`.\n"
+	text := "\nUnprotected: backups omit the data in these host paths. For the reasons, run `muster backup`.\n"
 	for _, v := range paths[:min(len(paths), maxNoted)] {
 		text += "  " + withWorkloads(v.GetName(), v) + "\n"
 	}
 	if more := len(paths) - maxNoted; more > 0 {
 		text += fmt.Sprintf("  and %d more\n", more)
+	}
+	return text
+}
+
+// DescribeIncluded returns lines about the host paths that the next backup adds, or "".
+func DescribeIncluded(paths []*backupv1.Volume) string {
+	if len(paths) == 0 {
+		return ""
+	}
+	text := "Backups will include these host paths. To omit one, run `muster backup host-path exclude PATH`.\n"
+	for _, v := range paths {
+		text += "  " + printable.Escape(v.GetName())
+		if v.GetSize() > 0 {
+			text += " (" + bytesize.Format(v.GetSize()) + ")"
+		}
+		text += "\n"
 	}
 	return text
 }

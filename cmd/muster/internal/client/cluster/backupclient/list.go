@@ -25,6 +25,8 @@ type Entry struct {
 	// report them.
 	Volumes     uint32 `json:"volumes,omitempty"`
 	VolumesSize int64  `json:"volumesSize,omitempty"`
+	// VolumesFailed is how many volumes have only their earlier data in the backup, or none.
+	VolumesFailed uint32 `json:"volumesFailed,omitempty"`
 }
 
 // TestRestoreResult returns the value of Entry.Trial for a file.
@@ -50,6 +52,7 @@ func FromStatus(s *backupv1.GetStatusResponse) ([]Entry, error) {
 			listed = append(listed, Entry{
 				File: p.GetLocation() + "/" + file.GetName(), Server: name.Server, Taken: file.GetTaken().AsTime(), Size: file.GetSize(),
 				Trial: TestRestoreResult(file), TrialError: file.GetTrialError(), Volumes: file.GetVolumes(), VolumesSize: file.GetVolumesSize(),
+				VolumesFailed: file.GetVolumesFailed(),
 			})
 		}
 	}

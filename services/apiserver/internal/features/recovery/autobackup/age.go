@@ -6,12 +6,13 @@ import (
 )
 
 // A destination that keeps backups by age has at most maxByAge: the newest scheduled and the newest manual backups, one
-// backup for each of the newest days, and one for each of the weeks before those.
+// backup for each of the newest hours and of the newest days, and one for each of the weeks before those days.
 const (
 	keepRecent = 5
+	keepHours  = 24
 	keepDays   = 7
 	keepWeeks  = 4
-	maxByAge   = 2*keepRecent + keepDays + keepWeeks
+	maxByAge   = 2*keepRecent + keepHours + keepDays + keepWeeks
 )
 
 // expiredByAge returns the ordered files to prune. It counts only the days and weeks that have a backup, and reads no
@@ -26,26 +27,58 @@ func expiredByAge(files []file) (old []file) {
 		}
 	}
 	periods := periodsOf(good)
-	chosen := map[string]file{}
-	for _, f := range good {
-		// A period keeps its first scheduled backup, or else its first manual backup.
-		later, seen := chosen[periods[f.Name]]
-		if !seen || later.Manual || !f.Manual {
-			chosen[periods[f.Name]] = f
-		}
-	}
+	firstOfPeriod := firstOf(good, periods)
+	firstOfHour := firstOf(good, hoursOf(good))
 	newer := map[bool]int{} // by file.Manual
 	for _, f := range good {
-		period, inHistory := periods[f.Name]
-		recent := newer[f.Manual] < keepRecent
+		_, inHistory := periods[f.Name]
+		isRecent := newer[f.Manual] < keepRecent
 		newer[f.Manual]++
-		wanted := recent || chosen[period].Name == f.Name
-		if !inHistory || !wanted {
+		isWanted := isRecent || firstOfPeriod[f.Name] || firstOfHour[f.Name]
+		if !inHistory || !isWanted {
 			old = append(old, f)
 		}
 	}
 	room := max(0, keepRecent-len(good))
 	return append(old, untested[min(room, len(untested)):]...)
+}
+
+// firstOf returns the names of the ordered files that their periods keep: the first scheduled backup, or else the first
+// manual backup.
+func firstOf(files []file, periods map[string]string) map[string]bool {
+	chosen := map[string]file{}
+	for _, f := range files {
+		period, hasPeriod := periods[f.Name]
+		later, seen := chosen[period]
+		if hasPeriod && (!seen || later.Manual || !f.Manual) {
+			chosen[period] = f
+		}
+	}
+	names := map[string]bool{}
+	for _, f := range chosen {
+		names[f.Name] = true
+	}
+	return names
+}
+
+// hoursOf returns the hour of the newest scheduled files, by name. The hours are from the two newest days that have such a file.
+func hoursOf(files []file) map[string]string {
+	periods := map[string]string{}
+	days := map[string]bool{}
+	hours := map[string]bool{}
+	for _, f := range files {
+		if f.Manual {
+			continue
+		}
+		hour := f.Taken.UTC().Format("2006-01-02 15")
+		hours[hour] = true
+		days[f.Taken.UTC().Format(time.DateOnly)] = true
+		if len(hours) > keepHours || len(days) > 2 {
+			break
+		}
+		periods[f.Name] = hour
+	}
+	return periods
 }
 
 // periodsOf returns the day or week of each ordered file, by name. It omits the files that are older than all periods.

@@ -88,7 +88,23 @@ func TestUntestedBackupsDisplaceNone(t *testing.T) {
 	expect(t, "pruned among few", expiredByAge([]file{files[0], bad}), "[]")
 }
 
-func TestOnlyNewDestinationsKeepByAge(t *testing.T) {
+func TestEachHourOfTheLastDayKeepsABackup(t *testing.T) {
+	h := twoMonths()
+	h.take(150, 20*time.Minute, false)
+	for hours := range 24 {
+		hour := h.now.Add(-time.Duration(hours) * time.Hour).Format("01-02T15:00")
+		if !slices.Contains(h.names(false), hour) {
+			t.Errorf("%s is not among %v", hour, h.names(false))
+		}
+	}
+}
+
+func TestANumberOfBackupsKeepsItsHistory(t *testing.T) {
+	expect(t, "by age", Settings{Every: DefaultEvery}.interval(), "1h0m0s")
+	expect(t, "by number", Settings{Every: DefaultEvery, Keep: 28}.interval(), "12h0m0s")
+}
+
+func TestDestinationsKeepByAgeWithoutANumber(t *testing.T) {
 	for name, c := range map[string]struct {
 		level uint32
 		keep  int
@@ -96,7 +112,7 @@ func TestOnlyNewDestinationsKeepByAge(t *testing.T) {
 	}{
 		"new":                {level.Moments, 0, "[true 7]"},
 		"new, with a number": {level.Moments, 5, "[false 5]"},
-		"before an upgrade":  {level.Moments - 1, 0, "[false 5]"},
+		"before an upgrade":  {level.Moments - 1, 0, "[true 7]"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, c.level)

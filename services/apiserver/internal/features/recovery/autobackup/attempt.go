@@ -46,6 +46,7 @@ func (s *Service) attempt(ctx context.Context, p record[destination], task task,
 	p.value.requested = request > p.value.Served
 	p.value.Served = max(p.value.Served, request)
 	p.value.Failures++
+	p.value.ByAge = s.config.Replica.Store().View().Level() >= level.Moments
 	if _, err := s.apply(ctx, p.put(), s.acquire(record[lease]{key: leaseKey})); err != nil {
 		return err
 	}
@@ -181,7 +182,8 @@ func (s *Service) isMounted(ctx context.Context, t *target, p *destination) bool
 // name the previous snapshots of the unfinished volumes.
 func (s *Service) awaitVolumes(ctx context.Context, p *record[destination]) error {
 	done := make(chan error, 1)
-	go func() { done <- s.backUpVolumes(ctx) }()
+	isRequested := p.value.requested
+	go func() { done <- s.backUpVolumes(ctx, isRequested) }()
 	delay := min(interimAfter, cmp.Or(s.target().own.Every, interimAfter))
 	for {
 		select {
@@ -243,6 +245,9 @@ func (s *Service) put(ctx context.Context, last file) (file, error) {
 		name.Time = last.Taken.Add(time.Second)
 	}
 	f := file{Name: name.String(), Taken: name.Time, Images: s.imagesToKeep(view)}
+	if view.Level() >= level.DefaultProtection && s.backsUpVolumes() {
+		f.VolumesFailed = uint32(len(failedVolumes(view, s.target().own.Place)))
+	}
 	f.InventoryError = oneLine(s.saveInventory(ctx, view, name, &f))
 	key := read[backup.RecoveryKeys](view, keysKey).value.Current()
 	sum := sha256.New()

@@ -86,6 +86,10 @@ type Service struct {
 	clock      *retention.Clock
 	timeline   timeline
 	leaseWatch leaseWatch
+	// searched is the uptime of the last search for new data, and verified the time of the last verification. Only Run and
+	// its attempts use them.
+	searched time.Duration
+	verified time.Time
 	// polled caches the records that Run reads at every poll.
 	polled struct {
 		keys        record[backup.RecoveryKeys]
@@ -126,6 +130,7 @@ func (s *Service) Run(ctx context.Context) error {
 	var recording sync.WaitGroup
 	defer recording.Wait()
 	recording.Go(func() { s.recordAccess(ctx) })
+	recording.Go(func() { s.watchPresence(ctx) })
 	for {
 		if err := s.reconcile(ctx); err != nil && ctx.Err() == nil {
 			s.logger.Debug("backups are waiting for the cluster", "place", s.target().own.Place, "error", err)
@@ -189,7 +194,8 @@ func (s *Service) step(ctx context.Context) error {
 	}
 	request := read[struct{}](view, requestKey).revision
 	task, at := p.value.next(s.target().own.Every, request, s.config.Name, now)
-	if task == nothing || at.After(now) {
+	isDue := task != nothing && (!at.After(now) || s.isDueEarly(view, p.value, now, uptime))
+	if !isDue {
 		return nil
 	}
 	if s.uncopied {

@@ -67,6 +67,13 @@ func (s *Service) Configure(ctx context.Context, r *backupv1.ConfigureRequest) (
 		Warnings: s.warnings(to, outcomes, untested),
 		Previous: s.otherLocations(view, to.Location),
 	}
+	if storage.KeepsDeletedFiles(ctx, opened) {
+		out.Warnings = append(out.Warnings, "the bucket keeps the versions of deleted files, so old backups stay on your bill: "+
+			"add a lifecycle rule that expires noncurrent versions, for example after 30 days")
+	}
+	if r.GetDryRun() && s.target().Volumes {
+		out.HostPaths = s.previewHostPaths(ctx)
+	}
 	if r.GetDryRun() {
 		return out, nil
 	}
@@ -215,7 +222,7 @@ func (s *Service) warnings(to settings.Destination, outcomes []outcome, untested
 		warnings = append(warnings, "backups omit the data of volumes: include it with `muster settings set backup-volumes=true`")
 	}
 	if s.target().Every == 0 {
-		warnings = append(warnings, "backups run only on request: schedule them with `muster settings set backup-every=12h`")
+		warnings = append(warnings, "backups run only on request: schedule them with `muster settings set backup-every=1h`")
 	}
 	return warnings
 }

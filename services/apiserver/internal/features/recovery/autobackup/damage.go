@@ -12,10 +12,13 @@ import (
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
+	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
 const (
-	// verifyTime is how long the verification may delay the volumes' backups, for each GiB of its budget.
+	// verifyEvery is the least time between a server's scheduled verifications. It lets a backup every 12 hours be a little early.
+	verifyEvery = 11 * time.Hour
+	// verifyTime is how long the verification may delay a backup, for each GiB of its budget.
 	verifyTime = 2 * time.Minute
 	// inspectTimeout bounds the check of a volume's last snapshot after damage was found in another.
 	inspectTimeout = time.Minute
@@ -109,18 +112,24 @@ func (s *Service) reportDamage(ctx context.Context, v backup.Volume, cause error
 	s.warn(ctx, "BackupDamaged", v.Place+": "+message)
 }
 
-// verify reads a sample of the stored packs. It runs before the backups, which then replace what is damaged. The result
-// describes a failure other than damage.
-func (r *volumeRun) verify(ctx context.Context) (unverified error) {
+// verify reads a sample of the stored packs, and returns the handles whose damage it has recorded. It follows the backups,
+// so that it cannot use up a provider's daily limit before them. unverified describes a failure other than damage.
+func (r *volumeRun) verify(ctx context.Context, isRequested bool) (damaged []string, unverified error) {
 	budget := r.target().VerifyMiB
-	if budget == 0 {
-		return nil
+	isDue := isRequested || time.Since(r.verified) >= verifyEvery
+	if budget == 0 || !isDue || ctx.Err() != nil {
+		return nil, nil
 	}
+	r.verified = time.Now()
 	progress := "verifying stored data"
 	r.progress.Store(&progress)
 	gibibytes := (budget + 1023) / 1024
 	limit := min(verifyTime*time.Duration(gibibytes), r.volumesTimeout()/4)
-	failures, err := r.repositories.Verify(ctx, volumerepo.Budget{Bytes: int64(budget) << 20, Time: limit})
+	allowed := volumerepo.Budget{Bytes: int64(budget) << 20, Time: limit}
+	if !isRequested {
+		allowed.Monthly = storedSize(r.config.Replica.Store().View(), r.target().own.Place)
+	}
+	failures, err := r.repositories.Verify(ctx, allowed)
 	for _, handle := range slices.Sorted(maps.Keys(failures)) {
 		key := backup.Volume{Place: r.target().own.Place, Handle: handle}
 		stored := read[backup.Volume](r.config.Replica.Store().View(), key.Key())
@@ -132,12 +141,24 @@ func (r *volumeRun) verify(ctx context.Context) (unverified error) {
 			r.reportDamage(ctx, key, cause)
 		default:
 			r.recordDamage(ctx, stored.value, cause)
+			damaged = append(damaged, handle)
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", errUnverified, err)
+		return damaged, fmt.Errorf("%w: %w", errUnverified, err)
 	}
-	return nil
+	return damaged, nil
+}
+
+// storedSize returns the size of the volumes' last backups in a destination, and at least 1.
+func storedSize(view state.View, place string) int64 {
+	size := int64(1)
+	for _, v := range backup.AllVolumes(view) {
+		if v.Place == place {
+			size += v.Size
+		}
+	}
+	return size
 }
 
 // repair repairs the repository of a volume whose record reports damage. Afterwards the record's error describes what

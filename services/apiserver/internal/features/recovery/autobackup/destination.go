@@ -49,7 +49,7 @@ type destination struct {
 	Mount string `json:"mount,omitempty"`
 	// Tested is the time of the last backup that passed a test restore.
 	Tested time.Time `json:"proven,omitzero"`
-	// ByAge is set for a destination that was announced at level.Moments. It applies unless a server sets a number.
+	// ByAge is set from level.Moments. It applies unless a server sets a number.
 	ByAge bool `json:"byAge,omitempty"`
 	// Twin is the time of the newest backup by another cluster with the same ID. It requires level.Operations.
 	Twin time.Time `json:"twin,omitzero"`
@@ -70,6 +70,10 @@ type file struct {
 	// Volumes is how many volume snapshots the backup names, and VolumesSize the size of their files.
 	Volumes     uint32 `json:"volumes,omitempty"`
 	VolumesSize int64  `json:"volumesSize,omitempty"`
+	// VolumesFailed is how many volumes lack their current data. Missing is set while the destination does not list the
+	// file. Both require level.DefaultProtection.
+	VolumesFailed uint32 `json:"volumesFailed,omitempty"`
+	Missing       bool   `json:"missing,omitempty"`
 	// Images has the digests of the images that the backup needs, if it has no current snapshot of the built-in registry.
 	// The registry keeps them while this record exists.
 	Images string `json:"images,omitempty"`
@@ -119,6 +123,8 @@ func (p destination) next(every time.Duration, request uint64, server string, no
 		return backUp, now
 	case p.Failures == 0 && p.last().Taken.Sub(now) > retryAfter: // The clock stepped during the attempt.
 		return backUp, now
+	case p.Failures == 0 && p.last().Missing:
+		return backUp, now
 	case p.Failures == 0:
 		return backUp, p.due(every)
 	}
@@ -127,10 +133,16 @@ func (p destination) next(every time.Duration, request uint64, server string, no
 	if p.By == server {
 		retry = retry.Add(yieldFor)
 	}
-	if p.Open || p.Error != "" || !retry.Before(p.due(every)) {
+	if p.Open || p.Error != "" || p.last().Missing || !retry.Before(p.due(every)) {
 		return backUp, retry
 	}
 	return retest, retry
+}
+
+// hasNewFailure reports whether volumes have failed in the last backup, but not in the one before.
+func (p destination) hasNewFailure() bool {
+	hadFailure := len(p.Files) > 1 && p.Files[1].VolumesFailed > 0
+	return p.last().VolumesFailed > 0 && !hadFailure
 }
 
 // problem describes the current problem, or returns "".
@@ -140,6 +152,8 @@ func (p destination) problem(every time.Duration, running bool, now time.Time) s
 		return fmt.Sprintf("the last backup was interrupted: server %s stopped or lost contact with the other servers", p.By)
 	case p.Error != "":
 		return fmt.Sprintf("the last backup failed on server %s: %s", p.By, p.Error)
+	case p.last().Missing:
+		return "the last backup is no longer in the destination: find out what has deleted it, or mount the destination's disk"
 	case p.last().TrialError != "":
 		return "the last backup failed its test restore: " + p.last().TrialError
 	case every != 0 && !running && now.Sub(p.due(every)) > overdueAfter:
@@ -165,7 +179,9 @@ func (p destination) ordered(found []file) []file {
 	for _, f := range found {
 		i := slices.IndexFunc(p.Files, func(known file) bool { return known.Name == f.Name })
 		if i > 0 {
-			out = append(out, p.Files[i])
+			known := p.Files[i]
+			known.Missing = false
+			out = append(out, known)
 		} else if i < 0 {
 			out = append(out, f)
 		}

@@ -36,6 +36,12 @@ func decidedHostPaths(view state.View, policies hostpaths.Policies) []volume {
 	var volumes []volume
 	for _, p := range policies {
 		v := newHostPath(p.Node, p.Path)
+		if p.Obstacle != "" {
+			v.skipped = backupv1.VolumeState_VOLUME_STATE_UNPROTECTED
+			v.reason = p.Obstacle + "; see `muster backup host-path --help`"
+			volumes = append(volumes, v)
+			continue
+		}
 		if !p.Include {
 			v.skipped = backupv1.VolumeState_VOLUME_STATE_EXCLUDED
 			v.reason = "an administrator has excluded the host path"
@@ -138,6 +144,10 @@ func undecided(view state.View, use hostpaths.Use) volume {
 	v := newHostPath(use.Node, use.Path)
 	v.skipped = backupv1.VolumeState_VOLUME_STATE_UNPROTECTED
 	v.reason = "a host path of " + use.Workload() + ": include or exclude it with `muster backup host-path`"
+	if view.Level() >= level.DefaultProtection {
+		v.skipped = backupv1.VolumeState_VOLUME_STATE_PENDING
+		v.reason = "the next backup will include this host path of " + use.Workload()
+	}
 	var pv corev1.PersistentVolume
 	if load(view, "persistentvolumes", use.Volume, &pv) && localvolume.PolicyOf(pv.Annotations).SkipBackup {
 		v.skipped = backupv1.VolumeState_VOLUME_STATE_EXCLUDED
@@ -172,14 +182,14 @@ func (s *Service) SetHostPathPolicy(ctx context.Context, r *backupv1.SetHostPath
 		return nil, err
 	}
 	policy := hostpaths.Policy{Node: r.GetNode(), Path: path, Include: r.GetPolicy() == backupv1.HostPathPolicy_HOST_PATH_POLICY_INCLUDE}
-	operation := policy.Put()
+	store := s.storePolicy
 	switch r.GetPolicy() {
 	case backupv1.HostPathPolicy_HOST_PATH_POLICY_INCLUDE:
 		err = cmp.Or(checkPolicy(view, policy), s.checkDestination(policy.Node, path))
 	case backupv1.HostPathPolicy_HOST_PATH_POLICY_EXCLUDE:
 		err = checkPolicy(view, policy)
 	case backupv1.HostPathPolicy_HOST_PATH_POLICY_NONE:
-		operation = policy.Remove()
+		store = s.withdrawPolicy
 		if present, _ := hostpaths.PoliciesIn(view).For(policy.Node, path); present.Path != path {
 			err = fmt.Errorf("%s is neither included nor excluded: see `muster backup host-path list`", hostpaths.Title(policy.Node, path))
 		}
@@ -189,15 +199,31 @@ func (s *Service) SetHostPathPolicy(ctx context.Context, r *backupv1.SetHostPath
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
-	if err := s.storePolicy(ctx, policy, operation); err != nil {
+	if err := store(ctx, policy); err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	s.logger.Info("host path policy set", "node", policy.Node, "path", path, "policy", r.GetPolicy().String(), "caller", caller(ctx))
 	return &backupv1.SetHostPathPolicyResponse{}, nil
 }
 
-// storePolicy applies the operation of a policy. A path that is no longer included also loses its guard.
-func (s *Service) storePolicy(ctx context.Context, policy hostpaths.Policy, operation *storev1.Operation) error {
+// storePolicy stores a policy in place of the automatic policies below it.
+func (s *Service) storePolicy(ctx context.Context, policy hostpaths.Policy) error {
+	superseded := hostpaths.PoliciesIn(s.config.Replica.Store().View()).SupersededBy(policy)
+	for _, old := range superseded {
+		if err := s.withdrawPolicy(ctx, old); err != nil {
+			return err
+		}
+	}
+	return s.applyPolicy(ctx, policy, policy.Put())
+}
+
+func (s *Service) withdrawPolicy(ctx context.Context, policy hostpaths.Policy) error {
+	policy.Include = false
+	return s.applyPolicy(ctx, policy, policy.Remove())
+}
+
+// applyPolicy applies the operation of a policy. A path that is no longer included also loses its guard.
+func (s *Service) applyPolicy(ctx context.Context, policy hostpaths.Policy, operation *storev1.Operation) error {
 	for {
 		view := s.config.Replica.Store().View()
 		operations := []*storev1.Operation{operation}

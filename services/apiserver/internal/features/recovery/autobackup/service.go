@@ -50,7 +50,10 @@ func (s *Service) active(ctx context.Context) (state.View, error) {
 }
 
 // GetStatus implements BackupService. It works without a leader.
-func (s *Service) GetStatus(_ context.Context, r *backupv1.GetStatusRequest) (*backupv1.GetStatusResponse, error) {
+func (s *Service) GetStatus(ctx context.Context, r *backupv1.GetStatusRequest) (*backupv1.GetStatusResponse, error) {
+	if r.GetCheck() {
+		s.checkPresence(ctx)
+	}
 	view := s.config.Replica.Store().View()
 	out := &backupv1.GetStatusResponse{Inactive: s.inactive(view)}
 	if keys := read[backup.RecoveryKeys](view, keysKey); keys.revision != 0 {
@@ -119,14 +122,18 @@ func (s *Service) describe(view state.View, own server, now time.Time) *backupv1
 		out.Problem = cmp.Or(out.GetProblem(), fallback)
 	}
 	for _, f := range p.Files {
+		if f.Missing {
+			continue
+		}
 		out.Files = append(out.Files, &backupv1.File{
-			Name:        f.Name,
-			Taken:       stamp(f.Taken),
-			Size:        f.Size,
-			Tried:       stamp(f.Tried),
-			TrialError:  f.TrialError,
-			Volumes:     f.Volumes,
-			VolumesSize: f.VolumesSize,
+			Name:          f.Name,
+			Taken:         stamp(f.Taken),
+			Size:          f.Size,
+			Tried:         stamp(f.Tried),
+			TrialError:    f.TrialError,
+			Volumes:       f.Volumes,
+			VolumesSize:   f.VolumesSize,
+			VolumesFailed: f.VolumesFailed,
 		})
 	}
 	return out

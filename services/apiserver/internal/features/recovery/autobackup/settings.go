@@ -25,18 +25,22 @@ const (
 	maxVerifyMiB = 1 << 20
 )
 
+// DefaultEvery is an interval of an hour, or of 12 hours if the administrator has set the number of backups. Hourly
+// backups would then displace the history.
+const DefaultEvery time.Duration = -1
+
 // Settings configure backups. The zero value disables them.
 type Settings struct {
-	// Every is the interval between backups; 0 takes them only on request.
+	// Every is the interval between backups, or DefaultEvery; 0 takes them only on request.
 	Every time.Duration
-	// Keep is how many backups are retained. With 0, a new destination keeps them by age, and another keeps keepRecent.
+	// Keep is how many backups are retained. With 0, they are kept by age.
 	Keep int
 	// Storage is the destination. It defaults to "backups" in the data directory.
 	Storage storage.Config
 	// Volumes includes the data of volumes and the built-in registry, if Storage has an explicit location.
 	// In the default destination, that data could fill the disk of the Raft log.
 	Volumes bool
-	// VerifyMiB is how much of the volumes' stored data each backup reads back; 0 disables that.
+	// VerifyMiB is how much of the volumes' stored data one verification reads back; 0 disables that.
 	VerifyMiB int
 	// Identity returns the cluster's current CA and keys.
 	Identity func() (backup.Identity, error)
@@ -44,9 +48,19 @@ type Settings struct {
 	Memory func() (available, all int64, err error)
 }
 
+func (c Settings) interval() time.Duration {
+	switch {
+	case c.Every != DefaultEvery:
+		return c.Every
+	case c.Keep != 0:
+		return 12 * time.Hour
+	}
+	return time.Hour
+}
+
 func (c Settings) checkLimits() error {
 	switch {
-	case c.Every != 0 && c.Every < minInterval:
+	case c.interval() != 0 && c.interval() < minInterval:
 		return badflag.Errorf("backup-every", "--backup-every %v: must be at least %v, or 0 for backups on request only", c.Every, minInterval)
 	case c.Keep < 0 || c.Keep > maxKeep:
 		return badflag.Errorf("backup-keep", "--backup-keep %d: must be between 1 and %d, or 0 for the default", c.Keep, maxKeep)
@@ -147,7 +161,7 @@ func (s *Service) newTarget(c Settings) (*target, error) {
 	t.own = server{
 		Place:       s.config.Name + ":" + opened.Location(),
 		Location:    opened.Location(),
-		Every:       c.Every,
+		Every:       c.interval(),
 		Keep:        cmp.Or(c.Keep, keepRecent),
 		DefaultKeep: c.Keep == 0,
 		Volumes:     explicit && c.Volumes,

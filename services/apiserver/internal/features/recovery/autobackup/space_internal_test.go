@@ -75,7 +75,7 @@ func TestSlowVolumeLeavesTimeToOthers(t *testing.T) {
 		stop() // Twelve hours of the server's polling would be slow even in virtual time.
 		start := time.Now()
 		must(0, s.reconcile(t.Context()))
-		if err := s.backUpVolumes(t.Context()); err == nil || time.Since(start) != minVolumesTimeout {
+		if err := s.backUpVolumes(t.Context(), true); err == nil || time.Since(start) != minVolumesTimeout {
 			t.Errorf("the volumes ended with %v after %v", err, time.Since(start))
 		}
 		w.expect(s, "a=FAILED b=PROTECTED")

@@ -3,7 +3,6 @@ package autobackup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -15,8 +14,8 @@ import (
 	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
+	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
-	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/instant"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -35,6 +34,8 @@ type Volumes struct {
 	Backup func(ctx context.Context, node *corev1.Node, volumes []remote.Volume, progress func(handle string, p restic.Progress)) []remote.Result
 	// Capture is instant.Coordinator's method.
 	Capture func(context.Context, instant.Request) (together bool, err error)
+	// Evaluate runs remote.EvaluateHostPath on a node.
+	Evaluate func(ctx context.Context, node *corev1.Node, path string) (*volumev1.EvaluateHostPathResponse, error)
 	// ImagesDir is the built-in registry's directory. FetchImages adds the images that only other servers have.
 	ImagesDir   string
 	FetchImages func(context.Context) error
@@ -80,7 +81,10 @@ func (s *Service) openRepositories() (volumerepo.Set, error) {
 
 // backUpVolumes backs up the volumes and the registry. The failure of a volume is in its record, and the result
 // summarizes the failures.
-func (s *Service) backUpVolumes(ctx context.Context) error {
+func (s *Service) backUpVolumes(ctx context.Context, isRequested bool) error {
+	if err := s.updateHostPaths(ctx); err != nil {
+		return fmt.Errorf("include the host paths: %w", err)
+	}
 	repositories, err := s.openRepositories()
 	if err != nil {
 		return err
@@ -93,20 +97,21 @@ func (s *Service) backUpVolumes(ctx context.Context) error {
 	work, abort := context.WithCancelCause(work)
 	defer abort(nil)
 	r := &volumeRun{Service: s, repositories: repositories, abort: abort, done: map[string]bool{}, bytes: map[string]int64{}}
-	unverified := r.verify(work)
-	if errors.Is(unverified, storage.ErrStalled) {
-		abort(unverified)
-	}
 	// The second pass retries failures group by group, and finds the volumes that were created or moved during the first.
 	for range 2 {
-		var view state.View
-		view, err = s.latest(ctx)
-		if err == nil {
-			err = r.pass(ctx, work, view)
-		}
+		err = r.passOverLatest(ctx, work)
 	}
 	if err != nil {
 		return err
+	}
+	damaged, unverified := r.verify(work, isRequested)
+	if len(damaged) > 0 {
+		for _, handle := range damaged {
+			delete(r.done, handle)
+		}
+		if err := r.passOverLatest(ctx, work); err != nil {
+			return err
+		}
 	}
 	if err := r.repeatImages(ctx, work); err != nil {
 		return err
@@ -115,6 +120,14 @@ func (s *Service) backUpVolumes(ctx context.Context) error {
 		return err
 	}
 	return cmp.Or(volumeFailures(s.config.Replica.Store().View(), s.target().own.Place), unverified)
+}
+
+func (r *volumeRun) passOverLatest(ctx, work context.Context) error {
+	view, err := r.latest(ctx)
+	if err != nil {
+		return err
+	}
+	return r.pass(ctx, work, view)
 }
 
 // pass backs up the batches that are not done. work limits the transfers, and ctx the recording of their results.

@@ -40,6 +40,8 @@ type volumeWorld struct {
 	broken map[string]error
 	pinned map[string]bool
 	groups []string
+	// absent has the host paths that do not exist.
+	absent []string
 	// delay is how long a group takes.
 	delay time.Duration
 	// capturing lets one node at a time run backUp.
@@ -52,8 +54,9 @@ func inVolumeWorld(t *testing.T, level uint32, test func(t *testing.T, w *volume
 		w := &volumeWorld{world: newWorld(t, level), disk: t.TempDir(), broken: map[string]error{}, pinned: map[string]bool{}}
 		w.data = Volumes{
 			Backup: w.backUp, ImagesDir: t.TempDir(), FetchImages: func(context.Context) error { return nil },
-			Capture: instant.Coordinator{Logger: slog.New(slog.DiscardHandler)}.Capture,
-			Pinned:  func(state.View) map[string]bool { return w.pinned },
+			Capture:  instant.Coordinator{Logger: slog.New(slog.DiscardHandler)}.Capture,
+			Evaluate: w.evaluate,
+			Pinned:   func(state.View) map[string]bool { return w.pinned },
 		}
 		w.addNode("n", nodefeatures.VolumeData)
 		test(t, w)

@@ -91,7 +91,8 @@ func (v volume) describe(last backup.Volume) *backupv1.Volume {
 
 // backupState returns a volume's state, and the reason for it. places and inactive are the results of volumePlaces.
 func (v volume) backupState(last backup.Volume, failure string, places map[string]bool, inactive string) (backupv1.VolumeState, string) {
-	eligible := v.handle != "" && v.name != "" && v.awaited.Snapshot == ""
+	isNewPath := v.hostPath != "" && v.skipped == backupv1.VolumeState_VOLUME_STATE_PENDING
+	eligible := isNewPath || (v.handle != "" && v.name != "" && v.awaited.Snapshot == "")
 	switch {
 	case inactive != "" && eligible:
 		return backupv1.VolumeState_VOLUME_STATE_UNPROTECTED, inactive
@@ -110,10 +111,8 @@ func (v volume) backupState(last backup.Volume, failure string, places map[strin
 	}
 }
 
-// volumeFailures summarizes the volumes that failed in a destination, and the local volumes that had to be skipped. It
-// returns nil if there are none.
-func volumeFailures(view state.View, place string) error {
-	var failures []string
+// failedVolumes describes the volumes that failed in a destination, and the local volumes that had to be skipped.
+func failedVolumes(view state.View, place string) (failures []string) {
 	volumes := volumesIn(view)
 	// A volume that was deleted during the backup has not failed.
 	titles := map[string]string{backup.RegistryHandle: registryTitle}
@@ -132,6 +131,12 @@ func volumeFailures(view state.View, place string) error {
 			failures = append(failures, v.title()+": "+v.reason)
 		}
 	}
+	return failures
+}
+
+// volumeFailures summarizes failedVolumes. It returns nil if there are none.
+func volumeFailures(view state.View, place string) error {
+	failures := failedVolumes(view, place)
 	switch len(failures) {
 	case 0:
 		return nil

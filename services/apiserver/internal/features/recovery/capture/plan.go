@@ -90,6 +90,9 @@ func newMoment(view state.View, id application.ID, number int) (*trashv1.Moment,
 		moment.Revision = int32(number)
 		moment.RevisionTime = timestamppb.New(record.Newest().Time)
 	}
+	if number > 0 && view.Level() >= level.DefaultProtection {
+		moment.Failed = record.Newest().Outcome == application.Failed
+	}
 	return moment, nil
 }
 

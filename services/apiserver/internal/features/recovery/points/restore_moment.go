@@ -77,13 +77,17 @@ func (m *momentJob) find(ctx context.Context) error {
 		return rejection("this restore requires feature level %d: upgrade all servers, and run `muster upgrade confirm`. "+
 			"Until then, `muster volume restore` restores single PVCs", level.Moments)
 	}
-	subjects, _, err := m.subjects(ctx, view, target)
+	subjects, gaps, err := m.subjects(ctx, view, target)
 	if err != nil {
 		return err
 	}
 	m.subject = subjects[0]
 	moments := m.subject.moments()
 	i := slices.IndexFunc(moments, func(moment *recoveryv1.Moment) bool { return moment.GetId() == m.request.GetMoment() })
+	unread := slices.IndexFunc(gaps, func(gap *recoveryv1.Gap) bool { return gap.GetCause() == unreadable })
+	if i < 0 && unread >= 0 {
+		return rejection("the restore point was not found in an incomplete list. %s", gaps[unread].GetMessage())
+	}
 	if i < 0 {
 		return status.Errorf(codes.NotFound, "%s has no such restore point: --list shows the restore points", m.subject)
 	}

@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -23,6 +24,9 @@ import (
 // maxSearched is how many backups are read in search of a namespace and its volumes.
 const maxSearched = 50
 
+// patientList limits the listing of the backups for a restore.
+const patientList = time.Minute
+
 // read takes what a call needs from the backups.
 func (s *Service) read(ctx context.Context, r *volumev1.RestoreNamespaceRequest) (*namespace, error) {
 	select {
@@ -31,10 +35,11 @@ func (s *Service) read(ctx context.Context, r *volumev1.RestoreNamespaceRequest)
 	case <-ctx.Done():
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
-	files, err := s.backups(ctx, r)
+	files, err := s.backups(ctx, r, patientList)
 	if err != nil {
 		return nil, err
 	}
+	backup.SortByRevision(files)
 	var locked error
 	n := s.newNamespace(r)
 	searched := 0
@@ -89,7 +94,9 @@ func notInBackups(r *volumev1.RestoreNamespaceRequest, files []backup.Source, se
 }
 
 // backups returns the requested backup, or else all automatic backups, newest first.
-func (s *Service) backups(ctx context.Context, r *volumev1.RestoreNamespaceRequest) ([]backup.Source, error) {
+func (s *Service) backups(ctx context.Context, r *volumev1.RestoreNamespaceRequest, listTimeout time.Duration) ([]backup.Source, error) {
+	listing, cancel := context.WithTimeoutCause(ctx, listTimeout, fmt.Errorf("the destination has not responded within %v", listTimeout))
+	defer cancel()
 	lineage := s.lineage(r)
 	wanted := func(name string) bool {
 		if r.GetBackup() != "" {
@@ -104,7 +111,7 @@ func (s *Service) backups(ctx context.Context, r *volumev1.RestoreNamespaceReque
 	byName := map[string]storage.Storage{}
 	ownUnread := false
 	for _, destination := range slices.Backward(destinations) {
-		found, err := destination.List(ctx, wanted)
+		found, err := destination.List(listing, wanted)
 		locations = append(locations, destination.Location())
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			unread = errors.Join(unread, err)

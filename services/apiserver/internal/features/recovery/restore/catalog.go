@@ -1,10 +1,13 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
@@ -18,6 +21,9 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/appdata"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 )
+
+// quickList keeps a destination that hangs from delaying the restore points on the nodes.
+const quickList = 5 * time.Second
 
 // SavedClaim is the data of a PVC in a backup. Size is in bytes.
 type SavedClaim struct {
@@ -39,39 +45,57 @@ func (s *Service) SavedClaims(ctx context.Context) ([]SavedClaim, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	files, err := s.backups(ctx, &volumev1.RestoreNamespaceRequest{})
+	files, err := s.backups(ctx, &volumev1.RestoreNamespaceRequest{}, quickList)
 	if status.Code(err) == codes.NotFound {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	var all []SavedClaim
-	var unread error
-	catalog := map[string][]SavedClaim{}
-	for _, file := range files {
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		saved, err := s.claimsIn(file)
-		if errors.As(err, new(*backup.KeyError)) { // Another cluster shares the destination.
-			continue
-		}
-		if err != nil {
-			unread = err
-			continue
-		}
-		catalog[file.Name] = saved
-		all = append(all, saved...)
+	found := make([][]SavedClaim, len(files))
+	failures := make([]error, len(files))
+	var loading errgroup.Group
+	loading.SetLimit(s.parallelLoads())
+	for i, file := range files {
+		loading.Go(func() error {
+			found[i], failures[i] = s.claimsIn(ctx, file)
+			return nil
+		})
 	}
-	s.catalog = catalog
-	return all, unread
+	_ = loading.Wait()
+	var unread error
+	s.catalog = map[string][]SavedClaim{} // A later call continues with the files that this one has not reached.
+	for i, file := range files {
+		switch {
+		case failures[i] == nil:
+			s.catalog[file.Name] = found[i]
+		case !errors.As(failures[i], new(*backup.KeyError)): // Otherwise another cluster shares the destination.
+			unread = cmp.Or(unread, failures[i])
+		}
+	}
+	return slices.Concat(found...), unread
 }
 
-func (s *Service) claimsIn(file backup.Source) ([]SavedClaim, error) {
+// parallelLoads returns how many backups are read at a time. Each holds a copy of the state in memory.
+func (s *Service) parallelLoads() int {
+	const memory, most = 32 << 20, 8
+	size := 1
+	for e := range s.replica.Store().View().All() {
+		size += e.Size()
+		if size > memory {
+			return 1
+		}
+	}
+	return min(memory/size, most)
+}
+
+func (s *Service) claimsIn(ctx context.Context, file backup.Source) ([]SavedClaim, error) {
 	saved, known := s.catalog[file.Name]
 	if known {
 		return saved, nil
+	}
+	if ctx.Err() != nil {
+		return nil, errors.New("the destination is too slow to read all backups in time: repeat the command to read the others")
 	}
 	view, summary, err := backup.Load(file)
 	if err != nil {

@@ -106,10 +106,11 @@ func (s *Service) findHostPath(ctx context.Context, r *volumev1.RestoreHostPathR
 	case <-ctx.Done():
 		return found, status.FromContextError(ctx.Err()).Err()
 	}
-	files, err := s.backups(ctx, &volumev1.RestoreNamespaceRequest{Backup: r.GetBackup(), Keys: r.GetKeys()})
+	files, err := s.backups(ctx, &volumev1.RestoreNamespaceRequest{Backup: r.GetBackup(), Keys: r.GetKeys()}, patientList)
 	if err != nil {
 		return found, err
 	}
+	backup.SortByRevision(files)
 	advice := "`muster backup host-path list` shows the directories that backups include"
 	for _, file := range files {
 		view, summary, err := backup.Load(file)

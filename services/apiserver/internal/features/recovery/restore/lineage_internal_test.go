@@ -30,7 +30,7 @@ func TestSearchStaysInTheClustersLineage(t *testing.T) {
 			"copy[other] own[kept other] parent[kept other] ": {Keys: []string{"kept", "other"}},
 			"copy[kept] ": {Backup: sibling},
 		} {
-			files, err := w.backups(w.ctx(), r)
+			files, err := w.backups(w.ctx(), r, patientList)
 			must(t, err)
 			got := ""
 			for _, f := range files {
