@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 
@@ -25,7 +26,7 @@ func (r *Registry) InUse(view state.View) (digests []string) {
 	if !collects(view) || len(images) == 0 {
 		return nil
 	}
-	objects := r.objects.In(view)
+	objects := r.imageUsers.In(view, referencesTo(images))
 	for _, image := range images {
 		if objects.Has(image.Digest.String()) || slices.ContainsFunc(image.Tags, objects.Has) {
 			digests = append(digests, image.Digest.String())
@@ -56,10 +57,12 @@ func (r *Registry) Lacking(ctx context.Context, saved Catalog, objects []map[str
 	if err != nil || !collects(view) {
 		return nil, err
 	}
-	digests, tags := references.Set{}, map[string]bool{}
+	wanted := referencesTo(saved)
+	digests := references.Set{}
+	tags := map[string]bool{}
 	for _, object := range objects {
 		text, _ := json.Marshal(object) // The object was decoded from JSON.
-		digests.Scan(text)
+		maps.Copy(digests, wanted.In(text))
 		findTags(object, tags)
 	}
 	stored := map[digest.Digest][]string{}

@@ -179,19 +179,14 @@ func (r *Registry) plan(ctx context.Context, mode unused.Mode) (state.View, unus
 	if len(images) == 0 {
 		return view, unused.Plan{}, nil
 	}
-	stored := references.Set{}
 	for i, image := range images {
 		found, err := r.manifests.find(ctx, image.Name, image.Digest)
 		if err != nil {
 			return view, unused.Plan{}, err
 		}
 		images[i].Parts = found.references().parts()
-		stored.Add(image.Digest.String())
-		for _, tag := range image.Tags {
-			stored.Add(tag)
-		}
 	}
-	needs, err := r.needs(ctx, view, stored)
+	needs, err := r.needs(ctx, view, referencesTo(images))
 	if err != nil {
 		return view, unused.Plan{}, err
 	}
@@ -199,9 +194,22 @@ func (r *Registry) plan(ctx context.Context, mode unused.Mode) (state.View, unus
 	return view, unused.Decide(images, unused.Situation{Mode: mode, Needs: needs, Ended: ended}), nil
 }
 
+// referencesTo returns the digests and the tags of images.
+func referencesTo(images []unused.Image) references.Set {
+	all := references.Set{}
+	for _, image := range images {
+		all.Add(image.Digest.String())
+		for _, tag := range image.Tags {
+			all.Add(tag)
+		}
+	}
+	return all
+}
+
 // needs returns the function that says why the cluster needs one of the stored images.
 func (r *Registry) needs(ctx context.Context, view state.View, stored references.Set) (func(string) unused.Reason, error) {
-	objects, backups := r.objects.In(view), references.InBackups(view)
+	objects := r.imageUsers.In(view, stored)
+	backups := references.InBackups(view, stored)
 	history, err := r.history.Through(ctx, view.Revision(), stored)
 	return func(reference string) unused.Reason {
 		switch {

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -71,12 +72,16 @@ func TestGracePeriods(t *testing.T) {
 	})
 }
 
-func secretOf(kind corev1.SecretType, text string) string {
+func compress(text string) []byte {
 	var compressed bytes.Buffer
 	w := gzip.NewWriter(&compressed)
-	_, _ = w.Write([]byte(strings.Repeat(text, 100)))
+	_, _ = w.Write([]byte(text))
 	_ = w.Close()
-	value := compressed.Bytes()
+	return compressed.Bytes()
+}
+
+func secretOf(kind corev1.SecretType, text string) string {
+	value := compress(strings.Repeat(text, 100))
 	if kind == "helm.sh/release.v1" {
 		value = base64.StdEncoding.AppendEncode(nil, value)
 	}
@@ -116,6 +121,84 @@ func TestWhatKeepsAnImage(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAReferenceThatPrecedesThePushKeepsTheImage(t *testing.T) {
+	for name, refer := range map[string]func(*cluster, string){
+		"revision": func(c *cluster, image string) {
+			c.store("secrets", "a", secretOf("muster.io/application-revisions", image))
+		},
+		"Helm": func(c *cluster, image string) { c.store("secrets", "a", secretOf("helm.sh/release.v1", image)) },
+		"history": func(c *cluster, image string) {
+			c.store("deployments.apps", "web", image)
+			c.store("deployments.apps", "web", "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, 1, func(c *cluster) {
+				other := c.push(app, "v1", newImage())
+				late := newImage()
+				refer(c, late.in(app))
+				c.prune("all=true")
+				c.push(app, "", late)
+				c.prune("all=true")
+				c.hasOnly(other, late)
+			})
+		})
+	}
+}
+
+func TestAnImageThatIsPushedDuringASearchStays(t *testing.T) {
+	inCluster(t, 1, func(c *cluster) {
+		late := newImage()
+		c.store("secrets", "a", secretOf("helm.sh/release.v1", late.in(app)))
+		c.push(app, "", newImage())
+		c.replica.before.Store(new(func() { c.push(app, "", late) }))
+		c.prune("all=true")
+		c.hasOnly(late)
+		c.prune("all=true")
+		c.hasOnly(late)
+	})
+}
+
+func TestEveryRevisionIsSearchedToItsEnd(t *testing.T) {
+	inCluster(t, 1, func(c *cluster) {
+		image := c.push(app, "", newImage())
+		data := map[string][]byte{"10": compress(strings.Repeat("x", 4<<20) + image.in(app))}
+		for number := range 10 {
+			data[fmt.Sprint(number)] = compress("{}")
+		}
+		encoded, err := (&corev1.Secret{Type: "muster.io/application-revisions", Data: data}).Marshal()
+		c.must(err)
+		c.store("secrets", "a", string(encoded))
+		c.prune("all=true")
+		c.hasOnly(image)
+	})
+}
+
+func TestACollectionKeepsNoForeignDigests(t *testing.T) {
+	var digests []byte
+	for i := range 2000 {
+		digests = fmt.Appendf(digests, ":%064x", i)
+	}
+	inCluster(t, 1, func(c *cluster) {
+		image := c.push(app, "", newImage())
+		plain := string(digests) + image.in(app)
+		secret := secretOf("muster.io/application-revisions", plain) // It expands to 13 MB.
+		for i := range 4 {
+			c.store("secrets", fmt.Sprint(i), secret)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		c.prune("all=true")
+		runtime.ReadMemStats(&after)
+		c.hasOnly(image)
+		allocated := after.TotalAlloc - before.TotalAlloc
+		c.Logf("the collection allocated %d KiB for %d KiB of Secrets", allocated>>10, 4*len(secret)>>10)
+		if allocated > 8<<20 {
+			c.Error("the collection allocated more than 8 MiB")
+		}
+	})
 }
 
 func TestADeletedWorkloadKeepsItsImageWhileItCanBeUndone(t *testing.T) {

@@ -67,10 +67,11 @@ type Registry struct {
 	pushed    chan pushed
 	logger    *slog.Logger
 
-	leases  *leases
-	objects references.Objects
-	history references.History
-	clock   *retention.Clock
+	leases *leases
+	// imageUsers searches for the images of the state, and fileUsers for the files that belong to no image.
+	imageUsers, fileUsers references.Objects
+	history               references.History
+	clock                 *retention.Clock
 	// due starts a collection. rejected is true if the budget has rejected a write since the last collection.
 	due      chan struct{}
 	rejected atomic.Bool

@@ -12,6 +12,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry/references"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry/unused"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -140,7 +141,11 @@ func (r *Registry) deadFiles(ctx context.Context, files []file, removed []unused
 // markNamed marks the files that an object names although the state has no such image: the binaries of an upgrade, and
 // the manifests that the first release has stored without a tag.
 func (r *Registry) markNamed(live map[digest.Digest]bool, view state.View, files []file) {
-	named := r.objects.In(view)
+	wanted := references.Set{}
+	for _, f := range files {
+		wanted.Add(f.digest.String())
+	}
+	named := r.fileUsers.In(view, wanted)
 	for _, f := range files {
 		if !named.Has(f.digest.String()) {
 			continue

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 
@@ -24,7 +23,7 @@ type Journal interface {
 const maxVersions = application.MaxRevisions
 
 // History searches the versions of objects that an undo can bring back. It reads each record once, and again
-// after an erasure. It is safe for concurrent use.
+// after an erasure, or after the push of an image that a record may name. It is safe for concurrent use.
 type History struct {
 	// Journal may be nil.
 	Journal Journal
@@ -33,25 +32,38 @@ type History struct {
 	through uint64
 	// versions are those that name an image, newest first.
 	versions map[state.Key][]version
+	coverage coverage
 }
 
 type version struct {
 	// replaced is in Unix nanoseconds.
 	replaced int64
-	named    Set
+	named    result
 }
 
-// Through returns the stored images that the history names, up to a revision at which they were stored.
+// Through returns the stored images that the history names, up to a revision at which they were stored. The caller
+// must not modify stored afterwards.
 func (h *History) Through(ctx context.Context, revision uint64, stored Set) (Set, error) {
 	if h.Journal == nil {
 		return nil, nil
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if !h.coverage.covers(stored) {
+		h.forget()
+	}
 	return h.read(ctx, revision, stored)
 }
 
+func (h *History) forget() {
+	h.through = 0
+	h.versions = nil
+	h.coverage = coverage{}
+}
+
 func (h *History) read(ctx context.Context, revision uint64, stored Set) (Set, error) {
+	h.coverage.wanted = stored
+	search := newScanner(stored, &h.coverage)
 	versions := map[state.Key][]version{}
 	isErased := false
 	since, err := h.Journal.Undoable(ctx, h.through, revision, func(r *historyv1.Record) {
@@ -60,19 +72,17 @@ func (h *History) read(ctx context.Context, revision uint64, stored Set) (Set, e
 		if len(versions[key]) == maxVersions || !canReturn(r) {
 			return
 		}
-		named := Set{}
-		named.Scan(r.GetBefore())
-		maps.DeleteFunc(named, func(id string, _ bool) bool { return !stored[id] })
+		search.scan(r.GetBefore())
+		named := search.take()
 		if len(named) > 0 {
-			versions[key] = append(versions[key], version{r.GetTimeUnixNano(), maps.Clone(named)})
+			versions[key] = append(versions[key], version{r.GetTimeUnixNano(), named})
 		}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("search the change history for images: %w", err)
 	}
 	if isErased && h.through > 0 {
-		h.through = 0
-		h.versions = nil
+		h.forget()
 		return h.read(ctx, revision, stored)
 	}
 	for key, older := range h.versions {
@@ -90,7 +100,7 @@ func union(versions map[state.Key][]version) Set {
 	found := Set{}
 	for _, all := range versions {
 		for _, v := range all {
-			maps.Copy(found, v.named)
+			found.addResult(v.named)
 		}
 	}
 	return found

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/base64"
 	"io"
-	"maps"
 	"strings"
 	"sync"
 
@@ -22,46 +21,63 @@ const (
 	helmType      corev1.SecretType = "helm.sh/release.v1"
 )
 
-// maxExpanded limits the bytes that are searched in one Secret.
+// maxExpanded limits the bytes that are searched in one value of a Secret. A rollback reads no larger revision.
 const maxExpanded = 32 << 20
 
-// Objects searches the objects of a state. The zero value is ready, and is safe for concurrent use.
+// Objects searches the objects of a state. The zero value is ready, and is safe for concurrent use. It caches its results for
+// compressed Secrets, so callers that want unrelated digests should not share it.
 type Objects struct {
 	mu sync.Mutex
-	// secrets has the results for the Secrets of the last search, by the revision of their last change.
-	secrets map[uint64]Set
+	// secrets has the results for the compressed Secrets of the last search, by the revision of their last change.
+	secrets  map[uint64]result
+	coverage coverage
 }
 
-// In returns what the objects of a view name.
-func (o *Objects) In(view state.View) Set {
+// In returns the wanted digests that the objects of a view name. The caller must not modify wanted afterwards.
+func (o *Objects) In(view state.View, wanted Set) Set {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	found := Set{}
-	secrets := map[uint64]Set{}
+	if !o.coverage.covers(wanted) {
+		o.secrets = nil
+		o.coverage = coverage{}
+	}
+	o.coverage.wanted = wanted
+	plain := newScanner(wanted, nil)
+	cached := newScanner(wanted, &o.coverage)
+	secrets := map[uint64]result{}
 	for e := range view.All() {
-		switch resource := e.Key.Resource; {
-		case resource == "secrets", resource == cluster.KeptSecretsTable:
-			named, known := o.secrets[e.ModRevision]
-			if !known {
-				named = inSecret(e.Value())
-			}
+		isSecret := e.Key.Resource == "secrets" || e.Key.Resource == cluster.KeptSecretsTable
+		if !isSecret && (onlyReports(e.Key.Resource) || isFinishedUpgrade(e)) {
+			continue
+		}
+		named, isKnown := o.secrets[e.ModRevision]
+		if isKnown {
 			secrets[e.ModRevision] = named
-			maps.Copy(found, named)
-		case !onlyReports(resource) && !isFinishedUpgrade(e):
-			found.Scan(e.Value())
+			continue
+		}
+		value := e.Value()
+		if isSecret && mayBeCompressed(value) {
+			cached.scanSecret(value)
+			secrets[e.ModRevision] = cached.take()
+		} else {
+			plain.scan(value)
 		}
 	}
 	o.secrets = secrets
+	found := plain.found
+	for _, named := range secrets {
+		found.addResult(named)
+	}
 	return found
 }
 
-// InBackups returns the images that the records of retained backups name, because those backups lack the images.
-func InBackups(view state.View) Set {
-	found := Set{}
+// InBackups returns the wanted images that the records of retained backups name, because those backups lack the images.
+func InBackups(view state.View, wanted Set) Set {
+	search := newScanner(wanted, nil)
 	for e := range view.List(cluster.BackupsTable, "") {
-		found.Scan(e.Value())
+		search.scan(e.Value())
 	}
-	return found
+	return search.found
 }
 
 // onlyReports reports whether a resource starts no pod, whatever it names. A Node lists all images that it has pulled.
@@ -76,31 +92,29 @@ func isFinishedUpgrade(e *state.Entry) bool {
 	return isBoard && board.Unmarshal(e.Value()) == nil && board.Data[upgrading.Finished] != ""
 }
 
-// inSecret returns nil if a Secret names nothing.
-func inSecret(encoded []byte) Set {
-	found := Set{}
-	found.Scan(encoded)
-	var secret corev1.Secret
-	if secret.Unmarshal(encoded) == nil && (secret.Type == revisionsType || secret.Type == helmType) {
-		found.scanCompressed(&secret)
-	}
-	if len(found) == 0 {
-		return nil
-	}
-	return found
+// mayBeCompressed avoids decoding most Secrets.
+func mayBeCompressed(encoded []byte) bool {
+	return bytes.Contains(encoded, []byte(revisionsType)) || bytes.Contains(encoded, []byte(helmType))
 }
 
-func (s Set) scanCompressed(secret *corev1.Secret) {
+// scanSecret searches an encoded Secret, and its compressed values.
+func (s *scanner) scanSecret(encoded []byte) {
+	s.scan(encoded)
+	var secret corev1.Secret
+	if err := secret.Unmarshal(encoded); err != nil {
+		return
+	}
+	if secret.Type != revisionsType && secret.Type != helmType {
+		return
+	}
 	for _, value := range secret.Data {
 		var compressed io.Reader = bytes.NewReader(value)
 		if secret.Type == helmType {
 			compressed = base64.NewDecoder(base64.StdEncoding, compressed)
 		}
-		plain, err := bounded.Gzip(compressed, maxExpanded/len(secret.Data))
-		if err != nil {
-			continue
+		plain, err := bounded.Gzip(compressed, maxExpanded)
+		if err == nil {
+			s.scanStream(plain)
 		}
-		text, _ := io.ReadAll(plain) // The beginning of a large or damaged value still counts.
-		s.Scan(text)
 	}
 }
