@@ -31,6 +31,8 @@ type ruleFile struct {
 	source rules.Source
 	rules  []rules.Rule
 	err    error
+	// excess is the number of rules that were dropped because the namespace has no capacity for them.
+	excess int
 }
 
 func (f ruleFile) id() string { return alert.ID(f.source.Resource, f.source.Namespace, f.source.Name) }
@@ -62,17 +64,21 @@ func (s *Service) allRules() (files []ruleFile) {
 		since := c.scanned[resource]
 		for e := range view.List(resource, "") {
 			file, ok := c.files[e.Key.Plain()]
-			if e.ModRevision > since {
+			free := rules.MaxRules - counts[e.Key.Namespace]
+			fitsAgain := file.excess > 0 && file.excess <= free
+			if e.ModRevision > since || fitsAgain {
 				file, ok = readRules(kind, e)
 			}
 			if !ok {
 				continue
 			}
-			found[state.Key{Resource: resource, Namespace: file.source.Namespace, Name: file.source.Name}] = file
-			if counts[e.Key.Namespace]+len(file.rules) > rules.MaxRules {
-				file.rules, file.err = nil, errTooManyRules
+			// Concurrent writes can pass admission together, and with YAML aliases, rules take far more memory than their text.
+			if len(file.rules) > free {
+				file = ruleFile{source: file.source, err: errTooManyRules, excess: len(file.rules)}
 			}
-			files, counts[e.Key.Namespace] = append(files, file), counts[e.Key.Namespace]+len(file.rules)
+			found[state.Key{Resource: resource, Namespace: file.source.Namespace, Name: file.source.Name}] = file
+			files = append(files, file)
+			counts[e.Key.Namespace] += len(file.rules)
 		}
 	}
 	c.scanned, c.files = scanned, found
