@@ -11,7 +11,7 @@ import (
 )
 
 // maxHeldNames limits the held objects that a problem names.
-const maxHeldNames = 3
+const maxHeldNames = gitstatus.OutlinedHeld
 
 // gitStatuses has the parsed status of each ConfigMap. A Source returns the same pointer for an unchanged object.
 type gitStatuses map[*corev1.ConfigMap]*gitStatus
@@ -30,14 +30,13 @@ type gitTarget struct {
 
 // parseGitStatus limits what it keeps, because the users of a namespace can write anything into the ConfigMap.
 func parseGitStatus(configMap *corev1.ConfigMap) *gitStatus {
-	status := &gitStatus{Status: gitstatus.Of(configMap)}
+	status := &gitStatus{Status: gitstatus.OutlineOf(configMap)}
 	for _, path := range slices.Sorted(maps.Keys(status.Targets)) {
 		t := status.Targets[path]
 		if t.Failure == nil && t.HeldCount <= 0 && t.State != gitstatus.Vanished {
 			continue
 		}
-		t.Held = slices.Clone(t.Held[:min(len(t.Held), maxHeldNames)])
-		t.Warnings, t.Rejected = nil, nil
+		t.Warnings = nil
 		status.troubled = append(status.troubled, gitTarget{t, clip.Ellipsis(path, gitstatus.MaxPathLength)})
 		if len(status.troubled) == 2*gitstatus.MaxTargets { // All targets may have vanished, and as many be new.
 			break

@@ -30,12 +30,6 @@ func listDeployed(view state.View, resource, namespace string) iter.Seq[*state.E
 	return slices.Values(entries)
 }
 
-// recordOf returns an empty record for a damaged one, which the next deployment reports.
-func recordOf(configMap *corev1.ConfigMap) *appmodel.Record {
-	record, _ := appmodel.Of(configMap)
-	return &record
-}
-
 // indexOf keeps only what Record.Drift reads of an index, because an inventory may be large.
 func indexOf(configMap *corev1.ConfigMap) *corev1.ConfigMap {
 	return &corev1.ConfigMap{Data: map[string]string{appmodel.RecordedKey: configMap.Data[appmodel.RecordedKey]}}
@@ -77,7 +71,7 @@ func (f *driftFinder) of(it *item, items []*item) diagnosis.Drift {
 	if !isRecord {
 		return diagnosis.Drift{}
 	}
-	record := parsed(it, recordOf)
+	record := &parsed(it, project.RecordOf).Record
 	index := parsed(findItem(items, id.IndexName()), indexOf)
 	d := diagnosis.Drift{ID: id, Owner: record.Owner, Revision: record.Number(), Overruled: f.isOverruled(id, record)}
 	for _, difference := range record.Drift(id.Kind, index, func(o appmodel.Object) appmodel.Observed { return f.observe(id, o) }) {
@@ -98,7 +92,7 @@ func (f *driftFinder) isOverruled(id appmodel.ID, record *appmodel.Record) bool 
 	if status == nil {
 		return false
 	}
-	target := parsed(status, gitstatus.Of).Targets[owner.Path]
+	target := parsed(status, gitstatus.OutlineOf).Targets[owner.Path]
 	return target.State == gitstatus.Deployed && target.Failure == nil && appmodel.IDOfTarget(owner.Namespace, target) == id
 }
 

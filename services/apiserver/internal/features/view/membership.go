@@ -76,7 +76,7 @@ func (r *recorded) readSources(snap *snapshot, records []*item) {
 		case it.name == gitstatus.Name(name):
 			r.sources[name] = newSource(snap, name, it)
 		case it.name == gitstatus.StatusName(name) && s != nil:
-			s.Status = parsed(it, gitstatus.Of)
+			s.Status = parsed(it, gitstatus.OutlineOf)
 			for _, t := range s.Status.Targets {
 				owner := t.Owner(s.Namespace)
 				isRival := r.deployers[owner] != nil && t.Failure != nil

@@ -12,7 +12,7 @@ func (f *projectFinder) describeRecord(key project.Key, deployer *source) *viewv
 	if it == nil {
 		return nil
 	}
-	record := project.DescribeRecord(key.Namespace, parsed(it, recordOf))
+	record := parsed(it, project.RecordOf).Page
 	isAbandoned := record.Source != nil && deployer == nil && f.snap.mayList("configmaps", record.Source.Namespace)
 	if isAbandoned {
 		return &viewv1.ApplicationRecord{Revisions: record.Revisions}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/gitstatus"
@@ -24,8 +25,29 @@ func (k Key) RecordName() string {
 	return application.ID{Namespace: k.Namespace, Kind: application.Kind(k.Kind), Name: k.Name}.RecordName()
 }
 
-// DescribeRecord returns a record for a page. A namespace's users can write anything there. An empty record is unreadable.
-func DescribeRecord(namespace string, record *application.Record) *viewv1.ApplicationRecord {
+// Record is what views keep of an application's record. A namespace's users can write anything there, and the three bytes
+// "{}," decode to a revision of 200 bytes.
+type Record struct {
+	// Record has only what drift depends on: its valid objects, and the number and outcome of its newest revision.
+	application.Record
+	// Page describes the record for the application's page. It must not be modified.
+	Page *viewv1.ApplicationRecord
+}
+
+// RecordOf returns an empty record for a damaged one, which the next deployment reports.
+func RecordOf(configMap *corev1.ConfigMap) *Record {
+	record, _ := application.Of(configMap)
+	page := describeRecord(configMap.Namespace, &record)
+	if newest := record.Newest(); newest != nil {
+		record.Revisions = []application.Revision{{Number: newest.Number, Outcome: newest.Outcome}}
+	}
+	valid := slices.DeleteFunc(record.Objects, func(o application.Object) bool { return o.Kind == "" || o.Name == "" })
+	record.Objects = slices.Clone(valid)
+	return &Record{Record: record, Page: page}
+}
+
+// describeRecord returns a record for a page. An empty record is unreadable.
+func describeRecord(namespace string, record *application.Record) *viewv1.ApplicationRecord {
 	if record.Format == 0 {
 		return &viewv1.ApplicationRecord{Failure: "The application's record is damaged, or from a newer version of Muster."}
 	}
