@@ -11,6 +11,7 @@ import (
 var (
 	CompareNaturally = compareNaturally
 	OutlinePod       = outlinePod
+	OutlineCRD       = outlineCRD
 )
 
 // Held returns the number of caches and budgets.

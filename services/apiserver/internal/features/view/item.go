@@ -122,9 +122,14 @@ func (it *item) decode() registry.Object {
 
 // outline returns the object with at least the fields that its health and its cells depend on.
 func (it *item) outline() registry.Object {
-	if it.entry.Key.Resource == "pods" {
+	switch it.entry.Key.Resource {
+	case "pods":
 		if pod, ok := outlinePod(it.entry); ok {
 			return pod
+		}
+	case "customresourcedefinitions.apiextensions.k8s.io":
+		if crd, ok := outlineCRD(it.entry); ok {
+			return crd
 		}
 	}
 	return it.decode()

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 	"github.com/musterhq/muster/services/apiserver/internal/wire"
@@ -26,6 +27,8 @@ var (
 	}
 	// instanceMask has the others: creationTimestamp; nodeName; podIP, nominatedNodeName, podIPs.
 	instanceMask = wire.Mask{1: {8: {}}, 2: {10: {}}, 3: {6: {}, 11: {}, 12: {}}}
+	// crdMask has the metadata and the status.
+	crdMask = wire.Mask{1: {}, 3: {}}
 
 	podReaders = sync.Pool{New: func() any { return &podReader{} }}
 )
@@ -55,6 +58,13 @@ func outlinePod(e *state.Entry) (*corev1.Pod, bool) {
 	pod := *r.replica
 	r.selected = instanceMask.Append(r.selected[:0], r.value)
 	return &pod, pod.Unmarshal(r.selected) == nil
+}
+
+// outlineCRD returns a CRD without its spec, whose decoded schemas take 25 times their size.
+func outlineCRD(e *state.Entry) (*apiextensionsv1.CustomResourceDefinition, bool) {
+	crd := &apiextensionsv1.CustomResourceDefinition{}
+	err := crd.Unmarshal(crdMask.Append(nil, e.Value()))
+	return crd, err == nil
 }
 
 // isScheduled reports whether a pod has a node, without decoding the pod. e may be nil.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	resourcehelper "k8s.io/component-helpers/resource"
@@ -63,4 +64,27 @@ func TestOutlineLooksLikeTheWholePod(t *testing.T) {
 		}
 		equal(t, fmt.Sprint("pod ", i), describe(outline), describe(pod))
 	}
+}
+
+func TestOutlineLooksLikeTheWholeCRD(t *testing.T) {
+	kind := kindtest.Kind(t, crds)
+	now := time.Now()
+	describe := func(crd *apiextensionsv1.CustomResourceDefinition) string {
+		h, word := health.Of(crd)
+		return fmt.Sprint(h, word, kindtest.Cells(kind, crd, now, true), crd.Labels)
+	}
+	crd := &apiextensionsv1.CustomResourceDefinition{}
+	crd.CreationTimestamp = metav1.NewTime(now)
+	crd.Labels = map[string]string{"a": "b"}
+	crd.Spec.Group = "example.com"
+	crd.Spec.Versions = []apiextensionsv1.CustomResourceDefinitionVersion{{Name: "v1"}}
+	crd.Status.Conditions = []apiextensionsv1.CustomResourceDefinitionCondition{{Type: apiextensionsv1.Established, Status: "True"}}
+	value, err := crd.Marshal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	outline, ok := view.OutlineCRD(state.NewEntry(state.Key{Resource: crds, Name: "c"}, value, 1))
+	equal(t, "has an outline", ok, true)
+	equal(t, "outline", describe(outline), describe(crd))
+	equal(t, "versions", len(outline.Spec.Versions), 0)
 }
