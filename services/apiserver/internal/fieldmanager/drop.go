@@ -6,7 +6,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
-// Drop forgets kinds that were made for a single transaction.
+// Drop forgets kinds that are no longer served, or that were compiled for a single transaction.
 func (t *Tracker) Drop(kinds []*registry.Kind) {
 	t.kinds.Range(func(key, _ any) bool {
 		k := key.(kindKey).kind

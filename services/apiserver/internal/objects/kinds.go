@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/services/apiserver/internal/fieldmanager"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -26,6 +27,8 @@ type kinds struct {
 	builtIn *registry.Table
 	// define compiles a stored CRD. It is nil if CRDs are not served.
 	define func(definition []byte) ([]*registry.Kind, error)
+	// fields keeps the kinds that were written, with their parsed schemas, until they are dropped.
+	fields *fieldmanager.Tracker
 	log    *slog.Logger
 
 	latest   atomic.Pointer[served]
@@ -53,7 +56,7 @@ type crdIdentity struct {
 }
 
 func newKinds(cfg Config) *kinds {
-	k := &kinds{builtIn: cfg.Kinds, define: cfg.Define, log: cfg.Logger, compiled: map[string]compiled{}}
+	k := &kinds{builtIn: cfg.Kinds, define: cfg.Define, fields: cfg.Fields, log: cfg.Logger, compiled: map[string]compiled{}}
 	k.latest.Store(&served{table: cfg.Kinds})
 	return k
 }
@@ -94,6 +97,11 @@ func (k *kinds) compile(view state.View, mark state.Mark) *registry.Table {
 	table := k.latest.Load().table
 	if changed || len(now) != len(k.compiled) {
 		table = registry.NewTable(all)
+	}
+	for name, before := range k.compiled {
+		if now[name].of != before.of {
+			k.fields.Drop(before.kinds)
+		}
 	}
 	k.compiled = now
 	k.latest.Store(&served{mark, table})

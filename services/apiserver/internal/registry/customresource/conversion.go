@@ -18,13 +18,23 @@ import (
 // arguments.
 type Convert func(ctx context.Context, list *unstructured.UnstructuredList, to schema.GroupVersion) (*unstructured.UnstructuredList, error)
 
-// Converter returns the Convert function for a CRD with a conversion webhook.
+// Converter returns the Convert function for a CRD with a conversion webhook. def has no schemas, and may be kept.
 type Converter func(def *apiextensionsv1.CustomResourceDefinition) Convert
 
 // usesWebhook reports whether a webhook converts a CRD's objects. A CRD with one version needs no conversion.
 func usesWebhook(def *apiextensionsv1.CustomResourceDefinition) bool {
 	c := def.Spec.Conversion
 	return c != nil && c.Strategy == apiextensionsv1.WebhookConverter && len(def.Spec.Versions) > 1
+}
+
+// withoutSchemas returns a shallow copy of a CRD that does not keep its decoded schemas in memory.
+func withoutSchemas(def *apiextensionsv1.CustomResourceDefinition) *apiextensionsv1.CustomResourceDefinition {
+	short := *def
+	short.Spec.Versions = slices.Clone(def.Spec.Versions)
+	for i := range short.Spec.Versions {
+		short.Spec.Versions[i].Schema = nil
+	}
+	return &short
 }
 
 // schemasDiffer reports whether a CRD's versions have different schemas. If so, an object must be validated

@@ -17,20 +17,22 @@ import (
 )
 
 // Kinds returns the kinds that a CRD defines: first the storage version, even if it is not served, then the
-// other served versions. converter is used if the CRD has a conversion webhook.
+// other served versions. converter is used if the CRD has a conversion webhook. Kinds normalizes the schemas of def, and
+// keeps none of them.
 func Kinds(def *apiextensionsv1.CustomResourceDefinition, converter Converter) ([]*registry.Kind, error) {
 	at := slices.IndexFunc(def.Spec.Versions, func(v apiextensionsv1.CustomResourceDefinitionVersion) bool { return v.Storage })
 	if at < 0 {
 		return nil, nil // Validation rejects such a CRD.
 	}
+	webhook := usesWebhook(def)
+	converts := webhook || schemasDiffer(def)
 	stored, err := kind(def, &def.Spec.Versions[at], nil)
 	if err != nil {
 		return nil, err
 	}
 	stored.Unserved = !def.Spec.Versions[at].Served
 	out, all, as := []*registry.Kind{stored}, []*registry.Kind{stored}, stored
-	webhook := usesWebhook(def)
-	if webhook || schemasDiffer(def) {
+	if converts {
 		as = nil
 	}
 	for i := range def.Spec.Versions {
@@ -48,7 +50,7 @@ func Kinds(def *apiextensionsv1.CustomResourceDefinition, converter Converter) (
 	}
 	switch {
 	case webhook:
-		setConversion(all, stored, converter(def), false)
+		setConversion(all, stored, converter(withoutSchemas(def)), false)
 	case as == nil:
 		setConversion(all, stored, rename, true)
 	}

@@ -16,9 +16,18 @@ import (
 // permanently, and its channels would belong to the first synctest bubble that used it.
 type source []byte
 
+// newSource normalizes a schema in place, and returns an error unless the schema is structural.
 func newSource(schema *apiextensionsv1.CustomResourceValidation) (source, error) {
 	if schema == nil || schema.OpenAPIV3Schema == nil {
 		return nil, nil
+	}
+	NormalizeSchema(schema.OpenAPIV3Schema) // Release v0.4.0 stored schemas as they were sent.
+	properties, err := toInternal(schema.OpenAPIV3Schema)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := structural.NewStructural(properties); err != nil {
+		return nil, err
 	}
 	plain, err := schema.OpenAPIV3Schema.Marshal()
 	if err != nil {
@@ -34,9 +43,8 @@ func newSource(schema *apiextensionsv1.CustomResourceValidation) (source, error)
 
 // properties decodes the schema.
 func (s source) properties() (*apiextensions.JSONSchemaProps, error) {
-	out := &apiextensions.JSONSchemaProps{}
 	if s == nil {
-		return out, nil
+		return &apiextensions.JSONSchemaProps{}, nil
 	}
 	unpacker, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
 	if err != nil {
@@ -51,8 +59,13 @@ func (s source) properties() (*apiextensions.JSONSchemaProps, error) {
 	if err := defined.Unmarshal(plain); err != nil {
 		return nil, err
 	}
-	NormalizeSchema(&defined) // Release v0.4.0 stored schemas as they were sent.
-	return out, apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(&defined, out, nil)
+	return toInternal(&defined)
+}
+
+func toInternal(defined *apiextensionsv1.JSONSchemaProps) (*apiextensions.JSONSchemaProps, error) {
+	out := &apiextensions.JSONSchemaProps{}
+	err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(defined, out, nil)
+	return out, err
 }
 
 func (s source) structural() (*structural.Structural, error) {

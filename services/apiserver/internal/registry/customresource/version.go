@@ -53,9 +53,7 @@ func newVersion(def *apiextensionsv1.CustomResourceDefinition, v *apiextensionsv
 		out.status, out.scale = v.Subresources.Status != nil, v.Subresources.Scale
 	}
 	var err error
-	if out.source, err = newSource(v.Schema); err == nil {
-		_, err = out.source.structural()
-	}
+	out.source, err = newSource(v.Schema)
 	if err != nil {
 		return nil, fmt.Errorf("read the schema of %s: %w", out.gvk, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -99,19 +100,13 @@ func validateGroup(obj *apiextensionsv1.CustomResourceDefinition) field.ErrorLis
 
 // validateInternal converts CRDs to the internal type and runs Kubernetes' validation on them.
 func validateInternal(obj, old *apiextensionsv1.CustomResourceDefinition, validate func(now, before *apiextensions.CustomResourceDefinition) field.ErrorList) field.ErrorList {
-	var both [2]*apiextensions.CustomResourceDefinition
-	for i, d := range []*apiextensionsv1.CustomResourceDefinition{obj, old} {
-		if d == nil {
-			continue
-		}
-		both[i] = &apiextensions.CustomResourceDefinition{}
-		if err := apiextensionsv1.Convert_v1_CustomResourceDefinition_To_apiextensions_CustomResourceDefinition(d.DeepCopy(), both[i], nil); err != nil {
-			return field.ErrorList{field.Invalid(field.NewPath("spec"), nil, fmt.Sprintf("conversion to the internal type failed: %v", err))}
-		}
+	now, before, err := toInternal(obj, old)
+	if err != nil {
+		return field.ErrorList{field.Invalid(field.NewPath("spec"), nil, fmt.Sprintf("conversion to the internal type failed: %v", err))}
 	}
-	spec := &both[0].Spec
+	spec := &now.Spec
 	// A stored CRD that exceeds a limit can still be changed and deleted.
-	if errs := checkLimits(spec); errs != nil && (old == nil || checkLimits(&both[1].Spec) == nil) {
+	if errs := checkLimits(spec); errs != nil && (old == nil || checkLimits(&before.Spec) == nil) {
 		return errs
 	}
 	celenv.Install()
@@ -121,7 +116,30 @@ func validateInternal(obj, old *apiextensionsv1.CustomResourceDefinition, valida
 		schema := cmp.Or(v.Schema, spec.Validation)
 		errs = append(errs, requireSchema(&v.SelectableFields, schema, field.NewPath("spec", "versions").Index(i))...)
 	}
-	return append(errs, validate(both[0], both[1])...)
+	return append(errs, validate(now, before)...)
+}
+
+// toInternal converts a CRD and its stored version, which may be nil. A decoded schema takes 25 times its size, so the
+// results share memory with the arguments, and with each other if the spec has not changed. Validation modifies no schema.
+func toInternal(obj, old *apiextensionsv1.CustomResourceDefinition) (now, before *apiextensions.CustomResourceDefinition, err error) {
+	now, err = convert(obj)
+	if err != nil || old == nil {
+		return now, nil, err
+	}
+	if !reflect.DeepEqual(&obj.Spec, &old.Spec) {
+		before, err = convert(old)
+		return now, before, err
+	}
+	before, err = convert(&apiextensionsv1.CustomResourceDefinition{ObjectMeta: old.ObjectMeta, Status: old.Status})
+	before.Spec = now.Spec
+	before.Spec.Versions = slices.Clone(now.Spec.Versions) // requireSchema modifies the versions of now.
+	return now, before, err
+}
+
+func convert(def *apiextensionsv1.CustomResourceDefinition) (*apiextensions.CustomResourceDefinition, error) {
+	out := &apiextensions.CustomResourceDefinition{}
+	err := apiextensionsv1.Convert_v1_CustomResourceDefinition_To_apiextensions_CustomResourceDefinition(def, out, nil)
+	return out, err
 }
 
 // requireSchema rejects and clears selectable fields without a structural schema, on which
