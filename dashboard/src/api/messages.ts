@@ -207,6 +207,7 @@ export declare namespace backup {
     tested: string[]
     warnings: string[]
     previous: string[]
+    hostPaths: backup.Volume[]
   }
   type ConfirmKeyRequest = {
     keyId: string
@@ -229,6 +230,7 @@ export declare namespace backup {
     trialError: string
     volumes: number
     volumesSize: string
+    volumesFailed: number
   }
   type GetKeyRequest = {
     replace: boolean
@@ -243,6 +245,7 @@ export declare namespace backup {
     volumes: boolean
     hostPaths: boolean
     destination: boolean
+    check: boolean
   }
   type GetStatusResponse = {
     inactive: string
