@@ -9,6 +9,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
@@ -44,6 +45,30 @@ func TestOnlyAdministratorsStoreValidSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	poll.True(t, "the flag applies again", func() bool { return live.Get().BackupEvery == nil })
+}
+
+func TestEditedSettingsAreStoredInGoSyntax(t *testing.T) {
+	t.Parallel()
+	configMaps := startServer(t, func(*apiserver.Config) {}).client(t, pki.AdminIdentity()).CoreV1().ConfigMaps(settings.Namespace)
+	if _, err := configMaps.Create(t.Context(), settingsWith("backup-every", "1d"), metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	for _, edit := range []struct {
+		kind             types.PatchType
+		patch, key, want string
+	}{
+		{types.MergePatchType, `{}`, "backup-every", "24h"},
+		{types.MergePatchType, `{"data": {"backup-volumes": "yes"}}`, "backup-volumes", "true"},
+		{
+			types.ApplyPatchType, `{apiVersion: v1, kind: ConfigMap, metadata: {name: muster-settings}, data: {raise-level-after: 2d}}`,
+			"raise-level-after", "48h",
+		},
+	} {
+		stored, err := configMaps.Patch(t.Context(), settings.Name, edit.kind, []byte(edit.patch), metav1.PatchOptions{FieldManager: "test"})
+		if err != nil || stored.Data[edit.key] != edit.want {
+			t.Errorf("%s: got %v and %v, want %s", edit.patch, stored.Data, err, edit.want)
+		}
+	}
 }
 
 func TestSettingsNeedTheirFeatureLevel(t *testing.T) {

@@ -85,5 +85,9 @@ func (s *Server) maintainDefaults(ctx context.Context) error {
 
 // settingsCheck returns the admission of the settings. Their service is created later, because it depends on the object service.
 func (f *features) settingsCheck() admission.Check {
-	return admission.Check{Selects: clustersettings.Configures, Validate: func(r *admission.Request) error { return f.settings.Validate(r) }}
+	return admission.Check{
+		Selects:  clustersettings.Configures,
+		Admit:    clustersettings.Normalize,
+		Validate: func(r *admission.Request) error { return f.settings.Validate(r) },
+	}
 }

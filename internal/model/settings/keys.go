@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/internal/userfile"
 )
 
 // BackupTo is the key of the backup destination. The keys backup-s3-* apply only together with it.
@@ -40,7 +41,9 @@ type Key struct {
 	// Level is the feature level from which the cluster stores the key, if that is above level.Operations.
 	Level uint32
 
-	parse func(o *Overrides, value string) error
+	// normalize converts a value as typed to the stored form, which parse reads. It is nil if every byte matters.
+	normalize func(value string) string
+	parse     func(o *Overrides, value string) error
 }
 
 // Check returns an error if a value is invalid for the key.
@@ -64,35 +67,56 @@ func backupKeys() []Key {
 			Name: "backup-s3-credentials-file", With: BackupTo, File: true, Secret: true,
 			parse: destination(func(d *Destination, v string) { d.Credentials = v }),
 		},
-		{Name: "backup-s3-credential-chain", With: BackupTo, parse: parseCredentialChain},
-		{Name: "backup-every", parse: into(parseDuration, func(o *Overrides) **duration { return &o.BackupEvery })},
-		{Name: "backup-keep", parse: into(parseCount, func(o *Overrides) **int { return &o.BackupKeep })},
-		{Name: "backup-verify-mib", parse: into(parseCount, func(o *Overrides) **int { return &o.BackupVerifyMiB })},
-		{Name: "backup-volumes", parse: into(parseBool, func(o *Overrides) **bool { return &o.BackupVolumes })},
+		{Name: "backup-s3-credential-chain", With: BackupTo, normalize: normalizeBool, parse: parseCredentialChain},
+		{Name: "backup-every", normalize: normalizeDuration, parse: into(parseDuration, func(o *Overrides) **duration { return &o.BackupEvery })},
+		{Name: "backup-keep", normalize: normalizeInteger, parse: into(parseCount, func(o *Overrides) **int { return &o.BackupKeep })},
+		{Name: "backup-verify-mib", normalize: normalizeInteger, parse: into(parseCount, func(o *Overrides) **int { return &o.BackupVerifyMiB })},
+		{Name: "backup-volumes", normalize: normalizeBool, parse: into(parseBool, func(o *Overrides) **bool { return &o.BackupVolumes })},
 	}
 }
 
 func clusterKeys() []Key {
 	return []Key{
-		{Name: "load-balancer-pool", parse: into(parsePool, func(o *Overrides) **pool { return &o.LoadBalancerPool })},
-		{Name: Overlay, Level: level.NetworkSettings, parse: into(parseOverlay, func(o *Overrides) **string { return &o.Overlay })},
-		{Name: TrustedNetworks, Level: level.NetworkSettings, parse: into(parseTrusted, func(o *Overrides) **networks { return &o.TrustedNetworks })},
-		{Name: "disable", parse: into(parseComponents, func(o *Overrides) **[]string { return &o.Disable })},
-		{Name: "terminated-pod-gc-threshold", parse: into(parseCount, func(o *Overrides) **int { return &o.TerminatedPodThreshold })},
-		{Name: "default-unreachable-toleration-seconds", parse: into(parseSeconds, func(o *Overrides) **int64 { return &o.UnreachableSeconds })},
-		{Name: "default-not-ready-toleration-seconds", parse: into(parseSeconds, func(o *Overrides) **int64 { return &o.NotReadySeconds })},
-		{Name: "seccomp-default", parse: into(parseBool, func(o *Overrides) **bool { return &o.SeccompDefault })},
-		{Name: "service-account-issuer", parse: into(parseList, func(o *Overrides) **[]string { return &o.ServiceAccountIssuers })},
-		{Name: "service-account-jwks-uri", parse: into(parseText, func(o *Overrides) **string { return &o.ServiceAccountKeysURI })},
-		{Name: "api-audiences", parse: into(parseList, func(o *Overrides) **[]string { return &o.APIAudiences })},
-		{Name: "dashboard-host", parse: into(parseText, func(o *Overrides) **string { return &o.DashboardHost })},
-		{Name: "dashboard-issuer", parse: into(parseName, func(o *Overrides) **string { return &o.DashboardIssuer })},
-		{Name: "dashboard-port", parse: into(parsePort, func(o *Overrides) **uint16 { return &o.DashboardPort })},
+		{Name: "load-balancer-pool", normalize: normalizeList, parse: into(parsePool, func(o *Overrides) **pool { return &o.LoadBalancerPool })},
+		{
+			Name: Overlay, Level: level.NetworkSettings, normalize: userfile.Trim,
+			parse: into(parseOverlay, func(o *Overrides) **string { return &o.Overlay }),
+		},
+		{
+			Name: TrustedNetworks, Level: level.NetworkSettings, normalize: normalizeList,
+			parse: into(parseTrusted, func(o *Overrides) **networks { return &o.TrustedNetworks }),
+		},
+		{Name: "disable", normalize: normalizeList, parse: into(parseComponents, func(o *Overrides) **[]string { return &o.Disable })},
+		{
+			Name: "terminated-pod-gc-threshold", normalize: normalizeInteger,
+			parse: into(parseCount, func(o *Overrides) **int { return &o.TerminatedPodThreshold }),
+		},
+		{
+			Name: "default-unreachable-toleration-seconds", normalize: normalizeInteger,
+			parse: into(parseSeconds, func(o *Overrides) **int64 { return &o.UnreachableSeconds }),
+		},
+		{
+			Name: "default-not-ready-toleration-seconds", normalize: normalizeInteger,
+			parse: into(parseSeconds, func(o *Overrides) **int64 { return &o.NotReadySeconds }),
+		},
+		{Name: "seccomp-default", normalize: normalizeBool, parse: into(parseBool, func(o *Overrides) **bool { return &o.SeccompDefault })},
+		{
+			Name: "service-account-issuer", normalize: normalizeList,
+			parse: into(parseList, func(o *Overrides) **[]string { return &o.ServiceAccountIssuers }),
+		},
+		{
+			Name: "service-account-jwks-uri", normalize: userfile.Trim,
+			parse: into(parseText, func(o *Overrides) **string { return &o.ServiceAccountKeysURI }),
+		},
+		{Name: "api-audiences", normalize: normalizeList, parse: into(parseList, func(o *Overrides) **[]string { return &o.APIAudiences })},
+		{Name: "dashboard-host", normalize: userfile.Trim, parse: into(parseText, func(o *Overrides) **string { return &o.DashboardHost })},
+		{Name: "dashboard-issuer", normalize: userfile.Trim, parse: into(parseName, func(o *Overrides) **string { return &o.DashboardIssuer })},
+		{Name: "dashboard-port", normalize: normalizeInteger, parse: into(parsePort, func(o *Overrides) **uint16 { return &o.DashboardPort })},
 		{Name: "dashboard-oidc-secrets", File: true, Secret: true, parse: into(parseText, func(o *Overrides) **string { return &o.DashboardSecrets })},
 		{Name: "authentication-config", File: true, parse: into(parseText, func(o *Overrides) **string { return &o.AuthenticationConfig })},
-		{Name: "remove-dead-after", parse: into(parseDuration, func(o *Overrides) **duration { return &o.RemoveDeadAfter })},
-		{Name: "raise-level-after", parse: into(parseDuration, func(o *Overrides) **duration { return &o.RaiseLevelAfter })},
-		{Name: "tls-san", MayDiffer: true, parse: into(parseSet, func(o *Overrides) **[]string { return &o.TLSNames })},
+		{Name: "remove-dead-after", normalize: normalizeDuration, parse: into(parseDuration, func(o *Overrides) **duration { return &o.RemoveDeadAfter })},
+		{Name: "raise-level-after", normalize: normalizeDuration, parse: into(parseDuration, func(o *Overrides) **duration { return &o.RaiseLevelAfter })},
+		{Name: "tls-san", MayDiffer: true, normalize: normalizeList, parse: into(parseSet, func(o *Overrides) **[]string { return &o.TLSNames })},
 	}
 }
 
@@ -112,8 +136,10 @@ func Shared(name string) bool {
 	return ok
 }
 
-// Parse validates an administrator's values.
-func Parse(values Values) (Overrides, error) {
+// Parse validates an administrator's values, as typed.
+func Parse(values Values) (Overrides, error) { return parseStored(values.Normalized()) }
+
+func parseStored(values Values) (Overrides, error) {
 	var o Overrides
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		key, ok := Lookup(name)
@@ -132,6 +158,7 @@ func Parse(values Values) (Overrides, error) {
 
 // Check validates the entries of the administrator's ConfigMap or Secret, and returns those that differ from before. The
 // credentials of a destination are in the other object, so the result has a destination only for the ConfigMap.
+// The values must be in their stored form; see Values.Normalized.
 func Check(values, before Values, inSecret bool) (Overrides, error) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		key, ok := Lookup(name)
@@ -148,7 +175,7 @@ func Check(values, before Values, inSecret bool) (Overrides, error) {
 	if inSecret {
 		changed.replace(BackupTo, nil)
 	}
-	return Parse(changed)
+	return parseStored(changed)
 }
 
 func unknown(name string) error {

@@ -87,7 +87,7 @@ func parsePort(text string) (uint16, error) {
 func parseDuration(text string) (time.Duration, error) {
 	value, err := time.ParseDuration(text)
 	if err != nil || value < 0 {
-		return 0, errors.New("must be a duration that is not negative, such as 90s, 10m or 12h")
+		return 0, errors.New("must be a duration that is not negative, such as 90s, 10m, 12h or 2d")
 	}
 	return value, nil
 }

@@ -212,3 +212,35 @@ func TestLiveSignalsOnlyChanges(t *testing.T) {
 		t.Errorf("a change was not signalled; the failures are %v", failures)
 	}
 }
+
+func TestTypedValuesAreStoredInGoSyntax(t *testing.T) {
+	for _, c := range []struct{ key, typed, stored string }{
+		{"backup-every", "1d", "24h"},
+		{"backup-every", "90m", "90m"},
+		{"raise-level-after", "2 days", "48h"},
+		{"raise-level-after", "0", "0"},
+		{"remove-dead-after", "1d30m", "24h30m0s"},
+		{"backup-volumes", "yes", "true"},
+		{"seccomp-default", "Off", "false"},
+		{"backup-keep", " 010", "10"},
+		{"dashboard-port", "“8443”", "8443"},
+		{"disable", "“ingress”, “load-balancer”", "ingress,load-balancer"},
+		{"tls-san", "a.example, b.example", "a.example, b.example"},
+		{"overlay", "vxlan ", "vxlan"},
+		{"authentication-config", " yes\n", " yes\n"},
+	} {
+		typed := settings.Values{c.key: c.typed}
+		if _, err := settings.Parse(typed); err != nil {
+			t.Errorf("%q: %v", c.typed, err)
+		}
+		written := settings.Update(settings.Objects{}, settings.Objects{}, typed, nil)
+		stored := written[0].(*corev1.ConfigMap).Data
+		_, err := settings.Check(stored, nil, false)
+		if err != nil || stored[c.key] != c.stored {
+			t.Errorf("%q is stored as %q, want %q: %v", c.typed, stored[c.key], c.stored, err)
+		}
+	}
+	if _, err := settings.Check(settings.Values{"backup-every": "1d"}, nil, false); err == nil {
+		t.Error("the cluster can store a value that is not in Go's syntax")
+	}
+}

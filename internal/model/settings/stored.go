@@ -165,5 +165,5 @@ func (o Objects) Write(name string, entries Values) (changed []Object) {
 // Update returns the objects to store for an administrator's change. An unset key also loses the value that was copied
 // from the servers' flags.
 func Update(own, files Objects, set Values, unset []string) []Object {
-	return slices.Concat(own.Write(Name, own.Values().change(set, unset)), files.Write(FilesName, files.Values().change(nil, unset)))
+	return slices.Concat(own.Write(Name, own.Values().change(set.Normalized(), unset)), files.Write(FilesName, files.Values().change(nil, unset)))
 }

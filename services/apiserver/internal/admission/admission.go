@@ -151,10 +151,12 @@ type Options struct {
 	Hooks []Hook
 }
 
-// Check validates the few objects that configure a feature. Unlike a Hook, it costs other objects no allocation.
+// Check normalizes and validates the few objects that configure a feature. Unlike a Hook, it costs other objects no allocation.
 type Check struct {
 	// Selects sees every object that is written, before mutating admission.
 	Selects func(*registry.Kind, registry.Object) bool
+	// Admit may change a selected object, after the plugins. It may be nil.
+	Admit func(*Request) error
 	// Validate sees a selected object as it will be stored.
 	Validate func(*Request) error
 }
@@ -208,7 +210,7 @@ func (c *Chain) ForObject(k *registry.Kind, subresource string, obj registry.Obj
 	plugins := append(slices.Clip(c.For(k, subresource)), c.everyKind...)
 	for _, check := range c.checks {
 		if subresource == "" && check.Selects(k, obj) {
-			plugins = append(slices.Clip(plugins), plugin{check: check.Validate})
+			plugins = append(slices.Clip(plugins), plugin{admit: check.Admit, check: check.Validate})
 		}
 	}
 	return plugins

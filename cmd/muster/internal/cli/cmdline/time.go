@@ -2,36 +2,24 @@ package cmdline
 
 import (
 	"errors"
-	"math"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
-)
 
-const day = 24 * time.Hour
+	"github.com/musterhq/muster/internal/userfile/scalar"
+)
 
 // Duration is a flag value like time.Duration that also accepts days, such as 2d or 1d12h. It is never negative.
 type Duration time.Duration
 
 // Set implements pflag.Value.
 func (d *Duration) Set(text string) error {
-	invalid := errors.New("use a duration such as 90s, 15m, 6h or 2d")
-	var total time.Duration
-	if count, rest, ok := strings.Cut(text, "d"); ok {
-		days, err := strconv.ParseFloat(count, 64)
-		if inRange := days >= 0 && days < float64(math.MaxInt64/day); err != nil || !inRange {
-			return invalid
-		}
-		if total, text = time.Duration(days*float64(day)), rest; rest == "" {
-			text = "0"
-		}
+	value, err := scalar.Duration(text)
+	if err != nil {
+		return err
 	}
-	rest, err := time.ParseDuration(text)
-	if err != nil || rest < 0 || total+rest < 0 {
-		return invalid
-	}
-	*d = Duration(total + rest)
+	*d = Duration(value)
 	return nil
 }
 
@@ -41,8 +29,8 @@ func (d *Duration) String() string {
 	switch {
 	case value == 0:
 		return "0"
-	case value%day == 0:
-		return strconv.FormatInt(int64(value/day), 10) + "d"
+	case value%scalar.Day == 0:
+		return strconv.FormatInt(int64(value/scalar.Day), 10) + "d"
 	}
 	return value.String()
 }

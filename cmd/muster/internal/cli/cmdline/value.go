@@ -6,53 +6,39 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/musterhq/muster/internal/userfile"
+	"github.com/musterhq/muster/internal/userfile/scalar"
 )
 
 // ListAnnotation marks string flags that take comma-separated values.
 const ListAnnotation = "muster/several"
 
-var (
-	booleans = map[string]string{
-		"true": "true", "yes": "true", "y": "true", "on": "true",
-		"false": "false", "no": "false", "n": "false", "off": "false",
-	}
-	leadingZeros = regexp.MustCompile(`^0+(\d+)$`)
-	// durationUnit omits M, which could be months.
-	durationUnit = regexp.MustCompile(`(\d) *(?:(?i:(d)(?:ays?)?|(h)(?:ours?|rs?)?|(m)in(?:ute)?s?|(s)(?:ec(?:ond)?s?)?)|(m)) *`)
-)
-
 // Canonical rewrites a boolean, number, duration or list, as people type it, in the syntax of its flag. It returns
 // any other value unchanged.
 func Canonical(f *pflag.Flag, value string) string {
-	word := userfile.ASCII(userfile.Trim(value))
 	switch kind := f.Value.Type(); {
 	case kind == "bool":
 		return Boolean(value)
 	case isInteger(f):
-		return leadingZeros.ReplaceAllString(word, "$1") // pflag would read 010 as 8
+		number, err := scalar.Integer(value)
+		if err == nil {
+			return strconv.FormatInt(number, 10)
+		}
 	case kind == "duration":
-		var d Duration
-		short := durationUnit.ReplaceAllStringFunc(word, func(unit string) string {
-			return strings.ToLower(durationUnit.ReplaceAllString(unit, "$1$2$3$4$5$6"))
-		})
-		if d.Set(short) == nil {
-			return time.Duration(d).String()
+		duration, err := scalar.Duration(value)
+		if err == nil {
+			return duration.String()
 		}
 	case IsList(f) && !strings.Contains(value, `"`): // pflag keeps quoted items as they are
-		var items []string
-		for item := range strings.SplitSeq(value, ",") {
-			if item = Item(f, item); item != "" {
-				items = append(items, item)
-			}
+		items := scalar.List(value)
+		for i, item := range items {
+			items[i] = Item(f, item)
 		}
 		return cmp.Or(strings.Join(items, ","), value) // For some flags, no items would mean all.
 	}
@@ -61,7 +47,11 @@ func Canonical(f *pflag.Flag, value string) string {
 
 // Boolean rewrites yes, no, on and off as true or false. It returns any other value unchanged.
 func Boolean(value string) string {
-	return cmp.Or(booleans[strings.ToLower(userfile.ASCII(userfile.Trim(value)))], value)
+	parsed, err := scalar.Bool(value)
+	if err != nil {
+		return value
+	}
+	return strconv.FormatBool(parsed)
 }
 
 // Item trims one item of a list, or both sides of a key=value pair.

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/internal/model/settings"
 )
 
@@ -49,5 +50,27 @@ func TestSharedFlags(t *testing.T) {
 	}
 	if got, err := sharedFlags(flags); err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %v and %v, want %v", got, err, want)
+	}
+}
+
+func TestSettingsAndFlagsAgreeOnTypedValues(t *testing.T) {
+	typed := map[string][]string{"bool": {"yes", "OFF"}, "duration": {"1d", "2 hours"}, "int": {"010"}, "int64": {"010"}, "uint16": {"010"}}
+	for _, key := range settings.Keys() {
+		flags := newServer().Flags()
+		flag := flags.Lookup(key.Name)
+		for _, value := range typed[flag.Value.Type()] {
+			if err := flags.Set(key.Name, cmdline.Canonical(flag, value)); err != nil {
+				t.Fatal(err)
+			}
+			recorded := flag.Value.String()
+			if err := key.Check(recorded); err != nil {
+				t.Errorf("%s=%s is recorded as %q: %v", key.Name, value, recorded, err)
+			}
+			got, err := settings.Parse(settings.Values{settings.BackupTo: "", key.Name: value})
+			want, _ := settings.Parse(settings.Values{settings.BackupTo: "", key.Name: recorded})
+			if err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("%s=%s differs from the flag's %q: %v", key.Name, value, recorded, err)
+			}
+		}
 	}
 }

@@ -24,6 +24,19 @@ func Configures(_ *registry.Kind, obj registry.Object) bool {
 	return false
 }
 
+// Normalize converts the values that an administrator has changed, with kubectl or the dashboard for example, to their
+// stored form.
+func Normalize(r *admission.Request) error {
+	configMap, ok := r.Object.(*corev1.ConfigMap)
+	if !ok || r.Namespace != settings.Namespace || configMap.Name != settings.Name {
+		return nil
+	}
+	if !maps.Equal(valuesOf(configMap), valuesOf(r.Old)) {
+		configMap.Data = settings.Values(configMap.Data).Normalized()
+	}
+	return nil
+}
+
 // Validate lets only administrators change the settings, and rejects invalid values. An update that keeps the values
 // always passes.
 func (s *Service) Validate(r *admission.Request) error {
