@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/sops"
 	"github.com/musterhq/muster/internal/userfile"
 )
 
@@ -47,11 +48,7 @@ var encryptedValues = sync.OnceValue(func() []encryptedValue {
 
 // classify returns the reason for which a file's contents must not be deployed, or "".
 func classify(name string, content []byte) Reason {
-	// PowerShell converts a tool's redirected output to UTF-16.
-	if hasByteOrderMark(content) {
-		content = userfile.Text(content)
-	}
-	text := bytes.TrimSpace(content)
+	text := bytes.TrimSpace(decoded(content))
 	for _, s := range signatures {
 		if bytes.HasPrefix(text, []byte(s.prefix)) {
 			return s.reason
@@ -66,6 +63,15 @@ func classify(name string, content []byte) Reason {
 		}
 	}
 	return ""
+}
+
+// decoded converts a file with a byte order mark to UTF-8, because PowerShell writes a tool's redirected output in UTF-16.
+// SOPS itself copies the plaintext's mark to the start of a dotenv file, so such a file stays as it is.
+func decoded(content []byte) []byte {
+	if !hasByteOrderMark(content) || sops.IsDotenv(content) {
+		return content
+	}
+	return userfile.Text(content)
 }
 
 func hasByteOrderMark(content []byte) bool {

@@ -1,6 +1,7 @@
 package checkout
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/sops"
 	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
-	"github.com/musterhq/muster/internal/userfile"
 )
 
 // maxDecrypted limits the bytes of all decrypted SOPS files, because every process that opens the checkout keeps their values.
@@ -39,11 +39,8 @@ func newSecrets(decryption Decryption) *secrets {
 
 func (w writer) decrypt(name string, content []byte, mode fs.FileMode) error {
 	s := w.secrets
-	if hasByteOrderMark(content) {
-		content = userfile.Text(content)
-	}
 	plain := plainName(name)
-	isSupplied := s.IsSupplied != nil && !manifest.HasExtension(plain) && s.IsSupplied(path.Dir(name), sops.VariableNames(content))
+	isSupplied := s.IsSupplied != nil && !manifest.HasExtension(plain) && s.IsSupplied(path.Dir(name), sops.VariableNames(decoded(content)))
 	if plain != "" && !isSupplied {
 		s.byPlainName[plain] = append(s.byPlainName[plain], name)
 	}
@@ -71,7 +68,12 @@ func (w writer) decrypt(name string, content []byte, mode fs.FileMode) error {
 }
 
 func (s *secrets) decrypt(name string, content []byte) (sops.File, error) {
-	file, err := s.Keys.Decrypt(name, content)
+	file, err := s.Keys.Decrypt(name, decoded(content))
+	// SOPS authenticates the plaintext's byte order mark as part of the first name in a dotenv file. A mark that an editor
+	// has added later looks the same.
+	if err != nil && hasByteOrderMark(content) && sops.IsDotenv(content) {
+		file, err = s.Keys.Decrypt(name, bytes.TrimPrefix(content, []byte("\ufeff")))
+	}
 	if err != nil {
 		return file, err
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/text/encoding/unicode"
+
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/checkout"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/sops"
 )
@@ -44,6 +46,43 @@ func TestSOPSFilesAreDecryptedUnderBothNames(t *testing.T) {
 				t.Errorf("%s has %q and the values %q", path, content, c.Decrypted(path))
 			}
 		}
+	}
+}
+
+func expectDecrypted(t *testing.T, name, encrypted string) {
+	t.Helper()
+	c := writeWithKey(t, "key.txt", file(name, encrypted))
+	path := filepath.Join(c.Root(), name)
+	must(t, c.Check(path))
+	content, err := os.ReadFile(path)
+	must(t, err)
+	if string(content) != fixture(t, "decrypted/"+name) {
+		t.Errorf("%s has %q", name, content)
+	}
+}
+
+func TestPlaintextHadAByteOrderMark(t *testing.T) {
+	for _, name := range []string{"bom.env", "bom-utf16.env", "bom.yaml", "bom.enc"} {
+		expectDecrypted(t, name, fixture(t, "encrypted/"+name))
+	}
+}
+
+func TestEncryptedFileGotAByteOrderMark(t *testing.T) {
+	for _, name := range []string{"all.env", "all.yaml", "all.json", "binary.enc"} {
+		encrypted := fixture(t, "encrypted/"+name)
+		expectDecrypted(t, name, "\ufeff"+encrypted)
+		wide, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(encrypted)
+		must(t, err)
+		expectDecrypted(t, name, wide)
+	}
+	expectDecrypted(t, "bom.env", "\ufeff"+fixture(t, "encrypted/bom.env"))
+}
+
+func TestChangeAfterAByteOrderMarkIsDetected(t *testing.T) {
+	changed := strings.Replace(fixture(t, "encrypted/bom.env"), "USER=", "NAME=", 1)
+	c := writeWithKey(t, "key.txt", file("bom.env", changed))
+	if err := c.Check(filepath.Join(c.Root(), "bom.env")); err == nil || !strings.Contains(err.Error(), "changed after its encryption") {
+		t.Error(err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package sops
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 )
@@ -44,10 +45,10 @@ func encodeDotenv(document mapping) (out []byte) {
 
 // VariableNames returns the names in an encrypted dotenv file, which need no key. It returns nil for another format.
 func VariableNames(content []byte) (names []string) {
-	if len(content) > MaxSize || !isDotenv(content) {
+	if len(content) > MaxSize || !IsDotenv(content) {
 		return nil
 	}
-	f, err := parseDotenv(content)
+	f, err := parseDotenv(bytes.TrimLeft(content, "\ufeff"))
 	if err != nil {
 		return nil
 	}
@@ -60,4 +61,5 @@ func VariableNames(content []byte) (names []string) {
 	return names
 }
 
-func isDotenv(content []byte) bool { return hasLine(content, flatPrefix+"mac=") }
+// IsDotenv reports whether content is an encrypted dotenv file whose metadata is in UTF-8.
+func IsDotenv(content []byte) bool { return hasLine(content, flatPrefix+"mac=") }

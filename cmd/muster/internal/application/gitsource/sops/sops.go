@@ -95,7 +95,7 @@ type (
 
 func parse(content []byte) (file, error) {
 	switch {
-	case isDotenv(content):
+	case IsDotenv(content):
 		return parseDotenv(content)
 	case hasLine(content, "[sops]"):
 		return file{}, errINI()

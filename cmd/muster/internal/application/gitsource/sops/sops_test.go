@@ -222,8 +222,8 @@ func TestLimits(t *testing.T) {
 }
 
 func TestVariableNames(t *testing.T) {
-	got := sops.VariableNames([]byte("export A=1\n" + read(t, "encrypted/all.env")))
-	if fmt.Sprint(got) != "[A USER PASSWORD QUOTED LINES EMPTY PORT_unencrypted]" {
+	got := sops.VariableNames([]byte("\ufeffB=1\nexport A=1\n" + read(t, "encrypted/all.env")))
+	if fmt.Sprint(got) != "[B A USER PASSWORD QUOTED LINES EMPTY PORT_unencrypted]" {
 		t.Error(got)
 	}
 }

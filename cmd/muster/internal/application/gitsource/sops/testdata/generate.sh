@@ -29,6 +29,10 @@ fixture recipients.env values.env --age "$second,$first"
 fixture regex.yaml secret.yaml --encrypted-regex '^(data|stringData)$'
 fixture unencrypted-regex.env values.env --unencrypted-regex '^(USER|EMPTY)$'
 fixture suffix.json values.json --encrypted-suffix word
+fixture bom.env bom.env
+fixture bom-utf16.env bom-utf16.env
+fixture bom.yaml bom.yaml
+fixture bom.enc bom.env --input-type binary --output-type binary
 configured comment.yaml secret.yaml 'encrypted_comment_regex: sops:enc'
 configured unencrypted-comment.yaml secret.yaml 'unencrypted_comment_regex: sops:enc'
 configured mac-only.yaml secret.yaml "encrypted_regex: ^stringData$
