@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/endpoints"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/identity/provision"
@@ -73,7 +74,7 @@ data directory.`,
 				if address != "" {
 					certificates = append(certificates, endpoints.Certificates(ctx, access, endpoints.APIAddresses(members))...)
 				}
-				access = endpoints.WithServers(access, members)
+				access = follow.Export(ctx, access, members)
 				return writeAccess(c, output, address, access, certificates...)
 			})
 		},

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/endpoints"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/internal/linux/durable"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -58,7 +59,8 @@ The servers must trust the issuer: see the --authentication-config flag of
 				if err != nil {
 					return err
 				}
-				if a = endpoints.WithServers(a, members); f.address != "" {
+				a = follow.Export(ctx, a, members)
+				if f.address != "" {
 					a = endpoints.Through(a, f.address, append([]*x509.Certificate{certificate}, endpoints.Certificates(ctx, a, endpoints.APIAddresses(members))...)...)
 				}
 				return f.write(c, a, passed)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/endpoints"
+	"github.com/musterhq/muster/cmd/muster/internal/client/access/follow"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -61,7 +62,7 @@ With --output, the command writes a ready-to-use kubeconfig with the token inste
 					if err != nil {
 						return err
 					}
-					return kubeconfig.WriteToken(output, endpoints.WithServers(access, members), args[0], made.GetToken())
+					return kubeconfig.WriteToken(output, follow.Export(ctx, access, members), args[0], made.GetToken())
 				}
 				_, err = fmt.Fprintln(c.OutOrStdout(), made.GetToken())
 				return err

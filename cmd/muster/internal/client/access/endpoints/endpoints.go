@@ -97,22 +97,6 @@ func HasLocalProxy(ctx context.Context, pair *pki.KeyPair) bool {
 	return true
 }
 
-// WithServers returns access with the addresses of all servers. It leaves access unchanged if that goes through
-// a load balancer or tunnel.
-func WithServers(access kubeconfig.Access, members []*clusterv1.Member) kubeconfig.Access {
-	// A file for the local API proxy names the servers themselves, even if all their addresses have changed since.
-	if access.Server != memberaddr.LocalServer && !IsDirect(access, members) {
-		return access
-	}
-	access.GRPC = APIAddresses(members)
-	for _, m := range members {
-		if access.Server == memberaddr.LocalServer && m.GetRestAddress() != "" {
-			access.Server = "https://" + m.GetRestAddress() // the file may be used on another machine
-		}
-	}
-	return access
-}
-
 // APIAddresses returns the gRPC addresses that the members have announced.
 func APIAddresses(members []*clusterv1.Member) []string {
 	var out []string

@@ -7,12 +7,10 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/internal/security/pki"
-	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
-func TestWithServers(t *testing.T) {
+func TestThrough(t *testing.T) {
 	ca, err := pki.NewCA("test")
 	if err != nil {
 		t.Fatal(err)
@@ -26,28 +24,6 @@ func TestWithServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := kubeconfig.Access{Cluster: "c", Server: "https://10.0.0.1:6443", GRPC: []string{"10.0.0.1:6442"}, KeyPair: pair}
-	local, tunnel := first, first
-	local.Server = memberaddr.LocalServer
-	moved := local
-	moved.GRPC = []string{"10.0.9.1:6442"}
-	tunnel.Server, tunnel.GRPC = "https://localhost:7443", []string{"localhost:7443"}
-	// One that has just joined has not said yet where it is.
-	members := []*clusterv1.Member{{ApiAddress: "10.0.0.1:6442", RestAddress: "10.0.0.1:6443"}, {ApiAddress: "10.0.0.2:6442"}, {Id: "new"}}
-	all := []string{"10.0.0.1:6442", "10.0.0.2:6442"}
-	for name, test := range map[string]struct {
-		access kubeconfig.Access
-		server string
-		grpc   []string
-	}{
-		"of a server":  {first, first.Server, all},
-		"of a node":    {local, first.Server, all}, // the file may go elsewhere
-		"after a move": {moved, first.Server, all},
-		"for a tunnel": {tunnel, tunnel.Server, tunnel.GRPC},
-	} {
-		if got := WithServers(test.access, members); got.Server != test.server || !slices.Equal(got.GRPC, test.grpc) {
-			t.Errorf("%s: %+v", name, got)
-		}
-	}
 
 	// Behind a balancer or a tunnel, there is one port for kubectl and muster.
 	for address, want := range map[string][2]string{

@@ -79,6 +79,25 @@ func TestRecordFollowsTheServers(t *testing.T) {
 	}
 }
 
+func TestExportedRecordNamesOnlyMembers(t *testing.T) {
+	for name, test := range map[string]struct{ server, grpc, members, up, want string }{
+		"servers joined":              {"a:6443", "a:6442", "a b", "a b", "a:6443 | a:6442 b:6442"},
+		"kubectl's server has left":   {"a:6443", "a:6442 b:6442 c:6442", "b c", "b c", "b:6443 | b:6442 c:6442"},
+		"only port 6443 is open":      {"a:6443", "a:6443 b:6443", "b", "b", "b:6443 | b:6443"},
+		"kubectl's server has failed": {"a:6443", "a:6442 b:6442", "a b", "b", "b:6443 | a:6442 b:6442"},
+		"the local API proxy":         {"127.0.0.1:6440", "a:6442", "a b", "b", "b:6443 | a:6442 b:6442"},
+		"all servers have moved":      {"127.0.0.1:6440", "old:6442", "a b", "a b", "a:6443 | a:6442 b:6442"},
+		"a load balancer":             {"lb:6443", "lb:6443", "a b", "a b", "lb:6443 | lb:6443"},
+		"a tunnel":                    {"localhost:7443", "localhost:7443", "a b", "a b", "localhost:7443 | localhost:7443"},
+	} {
+		p := planner{record: record(test.server, test.grpc), members: servers(test.members), probe: responding(test.up)}
+		p.members = append(p.members, &clusterv1.Member{Id: "without-addresses"})
+		if got := summary(p.exported()); got != test.want {
+			t.Errorf("%s: got %s, want %s", name, got, test.want)
+		}
+	}
+}
+
 func TestEveryServerIsReplacedInTurn(t *testing.T) {
 	current := record("a:6443", "a:6443")
 	for _, members := range []string{"a b c", "b c d", "c d e", "d e f"} {
