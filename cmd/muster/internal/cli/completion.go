@@ -157,8 +157,8 @@ func objectNames[T sdk.Object](ctx context.Context, client *sdk.Client, access k
 	return out
 }
 
-func imageNames(ctx context.Context, client *sdk.Client, access kubeconfig.Access) []string {
-	images, _ := listImages(ctx, access, client)
+func imageNames(ctx context.Context, _ *sdk.Client, access kubeconfig.Access) []string {
+	images, _ := listImages(ctx, access)
 	var out []string
 	for _, image := range images {
 		out = append(out, image.Name)

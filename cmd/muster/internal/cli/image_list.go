@@ -20,13 +20,15 @@ import (
 func newImageList() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List the images in the built-in registry"}
 	var usage string
-	list := func(ctx context.Context, access kubeconfig.Access, client *sdk.Client) ([]image.ListedImage, error) {
+	list := func(ctx context.Context, access kubeconfig.Access, _ *sdk.Client) ([]image.ListedImage, error) {
 		ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 		defer cancel()
-		if targets, err := image.UserTargets(ctx, clusterv1.NewClusterServiceClient(client.Conn()), access); err == nil {
-			usage = image.Servers(targets[:1]).Usage(ctx)
+		target, err := image.AnyTarget(ctx, access)
+		if err != nil {
+			return nil, err
 		}
-		return listImages(ctx, access, client)
+		usage = image.Servers{target}.Usage(ctx)
+		return target.Registry(ctx).List(ctx)
 	}
 	return showCommand(c, list, func(out io.Writer, images []image.ListedImage) error {
 		err := printImages(out, images)
@@ -37,14 +39,14 @@ func newImageList() *cobra.Command {
 	})
 }
 
-func listImages(ctx context.Context, access kubeconfig.Access, client *sdk.Client) ([]image.ListedImage, error) {
+func listImages(ctx context.Context, access kubeconfig.Access) ([]image.ListedImage, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	registry, err := image.OpenRegistry(ctx, clusterv1.NewClusterServiceClient(client.Conn()), access)
+	target, err := image.AnyTarget(ctx, access)
 	if err != nil {
 		return nil, err
 	}
-	return registry.List(ctx)
+	return target.Registry(ctx).List(ctx)
 }
 
 func newImageRemove() *cobra.Command {
@@ -64,11 +66,12 @@ terminal, the command asks for confirmation.`,
 			if err := confirm.AskAbout(c, "This removes "+strings.Join(args, ", ")+" from the built-in registry."); err != nil {
 				return err
 			}
-			return flags.call(c.Context(), func(ctx context.Context, cluster clusterv1.ClusterServiceClient, a kubeconfig.Access) error {
-				registry, err := image.OpenRegistry(ctx, cluster, a)
+			return flags.call(c.Context(), func(ctx context.Context, _ clusterv1.ClusterServiceClient, a kubeconfig.Access) error {
+				target, err := image.AnyTarget(ctx, a)
 				if err != nil {
 					return err
 				}
+				registry := target.Registry(ctx)
 				for _, image := range args {
 					if err := registry.Remove(image); err != nil {
 						return err

@@ -41,7 +41,7 @@ kubeconfig know, and exits with status 1.`,
 			if incomplete != nil && len(machines) == 0 {
 				return incomplete
 			}
-			inventory.AddFreeDisk(c.Context(), access, client.Server(), machines)
+			inventory.AddFreeDisk(c.Context(), access, machines)
 			if err := output.Print(c.OutOrStdout(), machines, func(out io.Writer) error { return printMachines(out, machines) }); err != nil {
 				return err
 			}

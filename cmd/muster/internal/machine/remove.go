@@ -232,7 +232,7 @@ func (r *run) retireNode(ctx context.Context, l *leaver) error {
 func (r *run) copyImages(ctx context.Context, name string) error {
 	r.report(name, "waiting until the other servers have all images")
 	access := r.access
-	access.Server, access.ServerName = "https://"+restAddress(r.client.Server()), "kubernetes"
+	access.Server, access.ServerName = "https://"+memberaddr.REST(r.client.Server()), kubeconfig.AnyServer
 	if r.tunnel != nil {
 		access.Dial = r.tunnel.Dial
 	}
@@ -310,15 +310,6 @@ func withServers(access kubeconfig.Access, addresses []string) kubeconfig.Access
 		access.ByToken = &config
 	}
 	return access
-}
-
-// restAddress returns the Kubernetes API's address on a server whose gRPC address is given.
-func restAddress(address string) string {
-	host, isGRPC := strings.CutSuffix(address, fmt.Sprint(":", memberaddr.GRPCPort))
-	if !isGRPC {
-		return address
-	}
-	return fmt.Sprint(host, ":", memberaddr.RESTPort)
 }
 
 // address returns the address at which the cluster knows a machine, which is invalid if there is none.

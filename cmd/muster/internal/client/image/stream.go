@@ -31,8 +31,8 @@ func UserTargets(ctx context.Context, cluster clusterv1.ClusterServiceClient, ac
 			}
 		}
 	}
-	client, err := access.HTTPClient(ctx)
-	return []Target{{Name: access.Server, URL: strings.TrimSuffix(access.Server, "/"), Client: client}}, err
+	target, err := AnyTarget(ctx, access)
+	return []Target{target}, err
 }
 
 // Digest returns the digest of a tag in the built-in registry, or "" if the tag does not exist. The servers then keep

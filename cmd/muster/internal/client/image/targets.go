@@ -13,20 +13,21 @@ import (
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
-// Targets returns the registries of all servers, or only the kubeconfig's address if that is a load balancer.
+// Targets returns the registries of all servers, or only AnyTarget if the kubeconfig does not have their own addresses.
 func Targets(ctx context.Context, cluster clusterv1.ClusterServiceClient, access kubeconfig.Access) ([]Target, error) {
 	members, err := memberclient.List(ctx, cluster, false)
 	if err != nil {
 		return nil, err
+	}
+	if !endpoints.IsDirect(access, members.GetMembers()) {
+		target, err := AnyTarget(ctx, access)
+		return []Target{target}, err
 	}
 	transport := &http.Transport{TLSClientConfig: access.KeyPair.PeerTLS(pki.IsServer), ForceAttemptHTTP2: true}
 	if access.Dial != nil {
 		transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return access.Dial(ctx, address) }
 	}
 	client := &http.Client{Transport: transport}
-	if !endpoints.IsDirect(access, members.GetMembers()) {
-		return []Target{{Name: access.Server, URL: strings.TrimSuffix(access.Server, "/"), Client: client}}, nil
-	}
 	var out []Target
 	for _, m := range members.GetMembers() {
 		if m.GetRestAddress() != "" {
@@ -36,11 +37,13 @@ func Targets(ctx context.Context, cluster clusterv1.ClusterServiceClient, access
 	return out, nil
 }
 
-// OpenRegistry returns a client for the first of UserTargets.
-func OpenRegistry(ctx context.Context, cluster clusterv1.ClusterServiceClient, access kubeconfig.Access) (Registry, error) {
-	targets, err := UserTargets(ctx, cluster, access)
-	if err != nil {
-		return Registry{}, err
-	}
-	return NewRegistry(ctx, strings.TrimPrefix(targets[0].URL, "https://"), targets[0].Client.Transport), nil
+// AnyTarget returns the registry at the kubeconfig's address, or that of another server if the first is not ready.
+func AnyTarget(ctx context.Context, access kubeconfig.Access) (Target, error) {
+	client, err := access.HTTPClient(ctx)
+	return Target{Name: access.Server, URL: strings.TrimSuffix(access.Server, "/"), Client: client}, err
+}
+
+// Registry returns a client for the target's tagged images.
+func (t Target) Registry(ctx context.Context) Registry {
+	return NewRegistry(ctx, strings.TrimPrefix(t.URL, "https://"), t.Client.Transport)
 }

@@ -18,6 +18,7 @@ const maxResponse = 64 << 10
 // CopyImages returns when every running server has all images of the built-in registry. If a server is older than
 // v0.6.0, it returns when the server of access has all tagged images.
 func CopyImages(ctx context.Context, access kubeconfig.Access) error {
+	access.GRPC = nil // The list may have servers that are leaving, or those of a cluster before its restore.
 	client, err := access.HTTPClient(ctx)
 	if err != nil {
 		return err

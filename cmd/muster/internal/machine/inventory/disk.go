@@ -4,17 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/endpoints"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 )
 
 const (
@@ -24,15 +20,10 @@ const (
 	maxSummaryBytes = 16 << 20
 )
 
-// AddFreeDisk queries the nodes for their free disk space, and skips those that do not respond. server is the address
-// of a server that has just responded, because kubectl's server may be down.
-func AddFreeDisk(ctx context.Context, access kubeconfig.Access, server string, machines []Machine) {
+// AddFreeDisk queries the nodes for their free disk space, and skips those that do not respond.
+func AddFreeDisk(ctx context.Context, access kubeconfig.Access, machines []Machine) {
 	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
 	defer cancel()
-	host, port, _ := net.SplitHostPort(server) // Without a server, the port is empty.
-	if port == strconv.Itoa(memberaddr.GRPCPort) || port == strconv.Itoa(memberaddr.RESTPort) {
-		access.Server, access.ServerName = "https://"+memberaddr.Join(host, memberaddr.RESTPort), endpoints.AnyServer
-	}
 	client, err := access.HTTPClient(ctx)
 	if err != nil {
 		return

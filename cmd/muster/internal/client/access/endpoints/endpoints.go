@@ -59,7 +59,7 @@ func Probe(ctx context.Context, access kubeconfig.Access, addresses []string) ma
 		}
 	}
 	config := access.Client().TLS.Clone()
-	config.ServerName = AnyServer
+	config.ServerName = kubeconfig.AnyServer
 	found := make([]*x509.Certificate, len(addresses))
 	var asking sync.WaitGroup
 	for i, address := range addresses {
@@ -113,9 +113,6 @@ func IsDirect(access kubeconfig.Access, members []*clusterv1.Member) bool {
 	return slices.ContainsFunc(members, func(m *clusterv1.Member) bool { return slices.Contains(access.GRPC, m.GetApiAddress()) })
 }
 
-// AnyServer is a name in every server's certificate.
-const AnyServer = "kubernetes"
-
 // Through returns access with an address that forwards to port 6443. It sets the TLS server name unless all
 // certificates include that address.
 func Through(access kubeconfig.Access, address string, certificates ...*x509.Certificate) kubeconfig.Access {
@@ -126,7 +123,7 @@ func Through(access kubeconfig.Access, address string, certificates ...*x509.Cer
 	access.Server, access.ServerName = address, ""
 	access.GRPC = []string{net.JoinHostPort(host, cmp.Or(port, "443"))}
 	if slices.ContainsFunc(certificates, func(c *x509.Certificate) bool { return c.VerifyHostname(host) != nil }) {
-		access.ServerName = AnyServer
+		access.ServerName = kubeconfig.AnyServer
 	}
 	return access
 }

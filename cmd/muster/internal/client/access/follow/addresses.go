@@ -198,7 +198,7 @@ func (p planner) next(kubectlResponds bool) kubeconfig.Record {
 	if at < 0 || candidates[at] == current {
 		return next
 	}
-	next.Server, next.ServerName = "https://"+candidates[at], endpoints.AnyServer
+	next.Server, next.ServerName = "https://"+candidates[at], kubeconfig.AnyServer
 	if certificate := responses[candidates[at]]; certificate != nil {
 		next.ServerName = endpoints.Through(kubeconfig.Access{}, next.Server, certificate).ServerName
 	}

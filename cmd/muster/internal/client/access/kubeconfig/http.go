@@ -11,7 +11,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// HTTPClient returns a client for requests to a.Server as a's user. A user with a bearer token logs in first.
+// HTTPClient returns a client for requests to a.Server as a's user. A user with a bearer token logs in first. If that
+// server is not ready, the client connects to another server in a.GRPC.
 func (a Access) HTTPClient(ctx context.Context) (*http.Client, error) {
 	config, err := a.RESTConfig(ctx)
 	if err != nil {
@@ -22,6 +23,14 @@ func (a Access) HTTPClient(ctx context.Context) (*http.Client, error) {
 
 // RESTConfig is HTTPClient for callers that need another transport.
 func (a Access) RESTConfig(ctx context.Context) (*rest.Config, error) {
+	config, err := a.configForServer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return a.withReadyServer(ctx, config), nil
+}
+
+func (a Access) configForServer(ctx context.Context) (*rest.Config, error) {
 	config := &rest.Config{
 		Host:            a.Server,
 		TLSClientConfig: rest.TLSClientConfig{ServerName: a.ServerName, CAData: a.CA},

@@ -33,3 +33,13 @@ func JoinAll(hosts []string, port int) []string {
 	}
 	return out
 }
+
+// REST returns the Kubernetes API's address on a server whose gRPC address is given. An address at any other port serves
+// both APIs.
+func REST(address string) string {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || port != strconv.Itoa(GRPCPort) {
+		return address
+	}
+	return Join(host, RESTPort)
+}
