@@ -124,6 +124,9 @@ func (u *Client) announce(v Status, o order.Order) {
 		return
 	}
 	u.printf("%s, in this order: %s", titleOf(o), strings.Join(names, ", "))
+	if warning := unhealthyWarning(o, v.Machines); warning != "" {
+		u.printf("%s", warning)
+	}
 	voters := 0
 	for _, m := range v.members.GetMembers() {
 		if m.GetVoter() {
