@@ -2,6 +2,7 @@ package acme
 
 import (
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/musterhq/muster/sdk/controller"
@@ -15,7 +16,7 @@ const maxConcurrentOrders = 3
 // orderLimiter queues certificates for their ACME server without occupying a worker.
 type orderLimiter struct {
 	mu      sync.Mutex
-	servers map[string]*waitQueue // by directory or DNS provider
+	servers map[string]*waitQueue // by directory, DNS provider or hosts
 	wake    func(controller.Request)
 }
 
@@ -50,6 +51,24 @@ func (t *orderLimiter) subscribe(wake func(controller.Request)) (remove func()) 
 // take acquires a slot and returns its release function. If it returns nil, the key is reconciled again later.
 func (t *orderLimiter) take(directory string, key controller.Request) (end func()) {
 	return t.takeFrom(directory, maxConcurrentOrders, key)
+}
+
+// takeCertificate is takeOrder for a certificate's hosts. Certificates with the same hosts take turns, because the issuer may
+// give them the same order, and an order certifies only one key.
+func (t *orderLimiter) takeCertificate(i *issuer.Issuer, hosts []string, key controller.Request) (end func()) {
+	endHosts := t.takeFrom("hosts "+i.Directory+" "+strings.Join(hosts, ","), 1, key)
+	if endHosts == nil {
+		return nil
+	}
+	endOrder := t.takeOrder(i, key)
+	if endOrder == nil {
+		endHosts()
+		return nil
+	}
+	return func() {
+		endOrder()
+		endHosts()
+	}
 }
 
 // takeOrder is take for an issuer. A DNS-01 order can wait many minutes for propagation, so such orders leave

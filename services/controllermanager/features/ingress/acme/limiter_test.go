@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/musterhq/muster/sdk/controller"
+	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/issuer"
 )
 
 func TestUnresponsiveIssuerLeavesAWorkerAndLosesNoKey(t *testing.T) {
@@ -27,6 +28,27 @@ func TestUnresponsiveIssuerLeavesAWorkerAndLosesNoKey(t *testing.T) {
 	}
 	if !slices.Equal(woken, []string{"d", "e"}) {
 		t.Errorf("woken: %v", woken)
+	}
+}
+
+func TestCertificatesWithTheSameHostsTakeTurns(t *testing.T) {
+	var all orderLimiter
+	var woken []string
+	all.subscribe(func(key controller.Request) { woken = append(woken, key.Name) })
+	take := func(name string, hosts ...string) func() {
+		return all.takeCertificate(&issuer.Issuer{Directory: "ca"}, hosts, controller.Request{Name: name})
+	}
+	end := take("first", "a.test")
+	if take("second", "a.test") != nil {
+		t.Error("two certificates can get the same order")
+	}
+	if take("other", "a.test", "b.test") == nil {
+		t.Error("a certificate with other hosts has to wait")
+	}
+	end()
+	all.next()
+	if !slices.Equal(woken, []string{"second"}) || take("second", "a.test") == nil {
+		t.Errorf("the second certificate gets no turn; woken: %v", woken)
 	}
 }
 

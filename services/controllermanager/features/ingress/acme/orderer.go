@@ -65,7 +65,7 @@ func (o *orderer) Reconcile(ctx context.Context, key controller.Request) (contro
 		return controller.Result{}, o.cleanUp(ctx, c)
 	}
 	if c.plan.Step == schedule.QueryRenewal || c.plan.Step == schedule.Order {
-		end := o.orderLimiter.takeOrder(c.issuer, key)
+		end := o.orderLimiter.takeCertificate(c.issuer, c.want.Hosts, key)
 		if end == nil {
 			return controller.Result{}, nil
 		}

@@ -1,11 +1,13 @@
 package issuer
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto"
 	"crypto/rand"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/http"
@@ -41,7 +43,34 @@ type Order struct {
 }
 
 // Obtain completes an order and returns the certificate chain in PEM. Call Login first.
+//
+// Let's Encrypt returns an account's unfinished order for each new order with the same hosts, so the caller must not obtain
+// two such certificates concurrently. The other certificate can still finalize the order between two attempts. Obtain then
+// places a new order.
 func (s *Session) Obtain(ctx context.Context, o Order) ([]byte, error) {
+	chain, err := s.complete(ctx, o)
+	if err != nil || o.URL == "" || !hasOtherKey(chain, o.Key) {
+		return chain, err
+	}
+	o.URL = ""
+	return s.complete(ctx, o)
+}
+
+// hasOtherKey is false for an invalid chain, which the caller of Obtain reports.
+func hasOtherKey(chain []byte, key crypto.Signer) bool {
+	block, _ := pem.Decode(chain)
+	if block == nil {
+		return false
+	}
+	leaf, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return false
+	}
+	own, err := x509.MarshalPKIXPublicKey(key.Public())
+	return err == nil && !bytes.Equal(own, leaf.RawSubjectPublicKeyInfo)
+}
+
+func (s *Session) complete(ctx context.Context, o Order) ([]byte, error) {
 	order, err := s.resume(ctx, o)
 	if err != nil {
 		return nil, &stepError{"place the order", err}

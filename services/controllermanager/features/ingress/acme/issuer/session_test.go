@@ -97,6 +97,40 @@ func TestRenewalInfoTimeoutLeavesTimeToStoreTheCertificate(t *testing.T) {
 	})
 }
 
+func TestOrderThatAnotherCertificateFinalizedIsReplaced(t *testing.T) {
+	keys := map[string]*ecdsa.PrivateKey{}
+	for _, name := range []string{"shared", "new"} {
+		keys[name], _ = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	}
+	s, _ := played(func(w http.ResponseWriter, r *http.Request) {
+		switch kind, name, _ := strings.Cut(r.URL.Path[1:], "/"); kind {
+		case "order":
+			w.Header().Set("Location", "https://ca.test/orders/new")
+			fmt.Fprint(w, `{"status": "ready", "finalize": "https://ca.test/orders/new"}`)
+		case "orders":
+			fmt.Fprintf(w, `{"status": "valid", "certificate": "https://ca.test/certificate/%s"}`, name)
+		case "certificate":
+			der, _ := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, keys[name].Public(), keys[name])
+			w.Header().Set("Content-Type", "application/pem-certificate-chain")
+			_ = pem.Encode(w, &pem.Block{Type: "CERTIFICATE", Bytes: der})
+		case "renewal":
+			fmt.Fprint(w, `{"suggestedWindow": {"start": "2020-01-01T00:00:00Z", "end": "2020-01-02T00:00:00Z"}}`)
+		}
+	}).open("/directory")
+	for owner, want := range map[string]string{"shared": "", "new": "https://ca.test/orders/new"} {
+		var placed string
+		order := Order{Hosts: []string{"a.test"}, URL: "https://ca.test/orders/shared", Key: keys[owner]}
+		order.Placed = func(url string) error {
+			placed = url
+			return nil
+		}
+		chain, err := s.Obtain(t.Context(), order)
+		if err != nil || hasOtherKey(chain, order.Key) || placed != want {
+			t.Errorf("the key of the %s order: placed %q, want %q: %v", owner, placed, want, err)
+		}
+	}
+}
+
 // away is an issuer that takes no connection.
 type away struct{}
 
