@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -16,6 +17,7 @@ const (
 	adviceReachability = "Point all A and AAAA records of the host to this object's address, and make sure that the issuer can reach port 80 there."
 	adviceDNS          = "The issuer must see the TXT record in the DNS zone. With split-horizon DNS, the provider must update the issuer's view. If the record was late, an administrator can set dns-propagation-delay in SECRET."
 	adviceRejectedName = "The issuer does not issue certificates for this name: remove the host, or use another issuer."
+	adviceOutage       = "The issuer has an internal error or is overloaded. You do not need to change anything."
 	// maxDetail limits the server's message, in bytes. An event holds 1024 bytes.
 	maxDetail = 500
 )
@@ -30,6 +32,7 @@ var advice = map[string]string{
 	acme.ProblemTypeRejectedIdentifier:      adviceRejectedName,
 	acme.ProblemTypeUnsupportedIdentifier:   adviceRejectedName,
 	acme.ProblemTypeRateLimited:             "The issuer's rate limit was reached, and resets automatically. Use letsencrypt-staging for testing.",
+	acme.ProblemTypeServerInternal:          adviceOutage,
 	acme.ProblemTypeExternalAccountRequired: "An administrator must set eab-key-id and eab-hmac-key in SECRET.",
 	acme.ProblemTypeInvalidContact:          "An administrator must fix the email key in SECRET.",
 	acme.ProblemTypeUnsupportedContact:      "An administrator must fix the email key in SECRET.",
@@ -61,6 +64,8 @@ func (i *Issuer) Explain(err error) string {
 		remedy = failure.Remedy
 	}
 	switch _, checked := p.Resource.(acme.Authorization); {
+	case hasStep && failed.status >= http.StatusInternalServerError: // Boulder's 503 has the problem type of a rate limit.
+		remedy = adviceOutage
 	case remedy != "":
 	case checked:
 		remedy = adviceReachability

@@ -73,7 +73,7 @@ func hasOtherKey(chain []byte, key crypto.Signer) bool {
 func (s *Session) complete(ctx context.Context, o Order) ([]byte, error) {
 	order, err := s.resume(ctx, o)
 	if err != nil {
-		return nil, &stepError{"place the order", err}
+		return nil, s.failed("place the order", err)
 	}
 	if order.Status == acme.StatusPending {
 		if err := s.authorize(ctx, order, o); err != nil {
@@ -82,7 +82,7 @@ func (s *Session) complete(ctx context.Context, o Order) ([]byte, error) {
 	}
 	if order.Status != acme.StatusValid {
 		if order, err = s.finalize(ctx, order, o); err != nil {
-			return nil, &stepError{"finalize the order", err}
+			return nil, s.failed("finalize the order", err)
 		}
 	}
 	return s.fetch(ctx, order)
@@ -95,7 +95,7 @@ func (s *Session) fetch(ctx context.Context, order acme.Order) ([]byte, error) {
 	defer cancel()
 	chains, err := s.client.GetCertificateChain(ctx, s.account, order.Certificate)
 	if err != nil {
-		return nil, &stepError{"fetch the certificate", err}
+		return nil, s.failed("fetch the certificate", err)
 	}
 	return chains[0].ChainPEM, nil
 }
@@ -154,7 +154,7 @@ func (s *Session) authorize(ctx context.Context, order acme.Order, o Order) erro
 	for _, url := range order.Authorizations {
 		a, err := s.client.GetAuthorization(ctx, s.account, url)
 		if err != nil {
-			return &stepError{"fetch a challenge", err}
+			return s.failed("fetch a challenge", err)
 		}
 		if a.Status == acme.StatusValid {
 			continue
@@ -204,7 +204,7 @@ func (s *Session) validate(ctx context.Context, open []acme.Authorization) error
 			continue // an earlier attempt has requested it
 		}
 		if _, err := s.client.InitiateChallenge(ctx, s.account, a.Challenges[0]); err != nil {
-			return &stepError{"request validation of " + a.IdentifierValue(), err}
+			return s.failed("request validation of "+a.IdentifierValue(), err)
 		}
 	}
 	for i, a := range open {
@@ -218,7 +218,7 @@ func (s *Session) validate(ctx context.Context, open []acme.Authorization) error
 			_, err = s.client.PollAuthorization(ctx, s.account, a)
 		}
 		if err != nil {
-			return &stepError{"validate " + host, err}
+			return s.failed("validate "+host, err)
 		}
 	}
 	return nil

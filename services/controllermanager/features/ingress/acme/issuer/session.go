@@ -33,6 +33,8 @@ var ErrClosed = errors.New("the issuer has deactivated the account")
 type stepError struct {
 	step string
 	err  error
+	// status is that of the issuer's last response, or 0.
+	status int
 }
 
 func (e *stepError) Error() string { return e.step + ": " + e.err.Error() }
@@ -48,6 +50,10 @@ type Session struct {
 	Close func()
 }
 
+func (s *Session) failed(step string, err error) error {
+	return &stepError{step: step, err: err, status: s.transport.status}
+}
+
 // Open starts a session without sending a request.
 func (i *Issuer) Open() *Session {
 	network := &http.Transport{Proxy: egress.Proxy, TLSClientConfig: &tls.Config{RootCAs: i.CAs}, ForceAttemptHTTP2: true}
@@ -58,7 +64,7 @@ func (i *Issuer) Open() *Session {
 	}}
 }
 
-// Limited returns when the issuer's rate limit ends, or the zero time.
+// Limited returns until when the issuer has asked for no requests, or the zero time.
 func (s *Session) Limited() time.Time { return s.transport.limited }
 
 // connect fetches the directory on behalf of acmez, which would hold a process-wide lock while doing so. One
@@ -85,7 +91,7 @@ func (s *Session) connect(ctx context.Context) error {
 // Login looks up the account of a key, or registers it, which accepts the issuer's terms of service.
 func (s *Session) Login(ctx context.Context, key crypto.Signer) error {
 	if err := s.connect(ctx); err != nil {
-		return &stepError{stepLogin, err}
+		return s.failed(stepLogin, err)
 	}
 	want := acme.Account{PrivateKey: key}
 	if s.issuer.Email != "" {
@@ -103,7 +109,7 @@ func (s *Session) Login(ctx context.Context, key crypto.Signer) error {
 		_, err = s.client.UpdateAccount(ctx, want)
 	}
 	if err != nil {
-		return &stepError{stepLogin, err}
+		return s.failed(stepLogin, err)
 	}
 	s.account = account
 	return nil

@@ -143,3 +143,39 @@ func TestUnreachableIssuerIsNotBlamedOnTheAccount(t *testing.T) {
 		t.Error(message)
 	}
 }
+
+func TestServerErrorIsBlamedOnTheIssuer(t *testing.T) {
+	problem := func(kind string) string { return fmt.Sprintf(`{"type": %q, "detail": "the issuer's words"}`, kind) }
+	const problemType = "application/problem+json"
+	for _, c := range []struct {
+		status                              int
+		retryAfter, contentType, body, want string
+	}{
+		{500, "60", problemType, problem(acme.ProblemTypeServerInternal), "the issuer's words. " + adviceOutage},
+		{500, "", problemType, problem(acme.ProblemTypeServerInternal), "the issuer's words. " + adviceOutage},
+		{503, "60", problemType, problem(acme.ProblemTypeRateLimited), "the issuer's words. " + adviceOutage},
+		{502, "60", "text/html", "Bad Gateway", "Bad Gateway. " + adviceOutage},
+		{429, "60", problemType, problem(acme.ProblemTypeRateLimited), "the issuer's words. " + advice[acme.ProblemTypeRateLimited]},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			requests := 0
+			s, key := played(func(w http.ResponseWriter, _ *http.Request) {
+				requests++
+				w.Header().Set("Content-Type", c.contentType)
+				w.Header().Set("Retry-After", c.retryAfter)
+				w.WriteHeader(c.status)
+				fmt.Fprint(w, c.body)
+			}).open("/directory")
+			loginErr := s.Login(t.Context(), key)
+			_, orderErr := s.Obtain(t.Context(), Order{Hosts: []string{"a.test"}})
+			for _, err := range []error{loginErr, orderErr} {
+				if message := s.issuer.Explain(err); !strings.HasSuffix(message, c.want) {
+					t.Errorf("status %d: %s", c.status, message)
+				}
+			}
+			if c.retryAfter != "" && requests != 1 {
+				t.Errorf("status %d: %d requests ignore Retry-After", c.status, requests-1)
+			}
+		})
+	}
+}

@@ -3,7 +3,6 @@ package issuer
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"strconv"
@@ -19,37 +18,57 @@ const (
 	defaultRetryAfter = time.Hour
 )
 
-// transport limits response sizes and records rate limits, which acmez does not expose. It sends nothing
-// while a rate limit is in effect. It is not safe for concurrent use.
+// transport limits response sizes and records Retry-After, which acmez does not expose. Until that time it sends nothing,
+// and repeats the issuer's response. acmez retries after a server error and reports only the last result, so an error of
+// the transport would hide the cause. It is not safe for concurrent use.
 type transport struct {
 	next    http.RoundTripper
 	limited time.Time
+	// refusal is the response that has set limited.
+	refusal storedResponse
 	status  int // of the last response, or 0
 	// known holds prefetched JSON responses by URL.
 	known map[string][]byte
 }
 
+// storedResponse is a response that can be returned several times.
+type storedResponse struct {
+	status      int
+	contentType string
+	body        []byte
+}
+
+func (s storedResponse) response() *http.Response {
+	return &http.Response{StatusCode: s.status, Header: http.Header{"Content-Type": {s.contentType}}, Body: io.NopCloser(bytes.NewReader(s.body))}
+}
+
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	t.status = 0
 	if body, ok := t.known[r.URL.String()]; ok {
-		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(bytes.NewReader(body))}, nil
+		return storedResponse{http.StatusOK, "application/json", body}.response(), nil
 	}
 	switch {
 	case r.URL.Scheme != "https":
 		return nil, errors.New("the issuer refers to a URL that does not use HTTPS")
 	case time.Now().Before(t.limited):
-		return nil, fmt.Errorf("rate-limited by the issuer until %s", t.limited.UTC().Format(time.RFC3339))
+		t.status = t.refusal.status
+		return t.refusal.response(), nil
 	}
 	resp, err := t.next.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
 	t.status = resp.StatusCode
-	if until := limit(resp, time.Now()); !until.IsZero() {
-		t.limited = until
-	}
 	resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponseBytes)
-	return resp, nil
+	until := limit(resp, time.Now())
+	if until.IsZero() {
+		return resp, nil
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body) // The status matters even if the body is incomplete.
+	t.limited = until
+	t.refusal = storedResponse{resp.StatusCode, resp.Header.Get("Content-Type"), body}
+	return t.refusal.response(), nil
 }
 
 // rejected reports whether the last request failed with a client error, which a retry would not fix.
