@@ -59,7 +59,7 @@ func Probe(ctx context.Context, access kubeconfig.Access, addresses []string) ma
 		}
 	}
 	config := access.Client().TLS.Clone()
-	config.ServerName = AnyServer
+	config.ServerName = kubeconfig.AnyServer
 	found := make([]*x509.Certificate, len(addresses))
 	var asking sync.WaitGroup
 	for i, address := range addresses {
@@ -97,22 +97,6 @@ func HasLocalProxy(ctx context.Context, pair *pki.KeyPair) bool {
 	return true
 }
 
-// WithServers returns access with the addresses of all servers. It leaves access unchanged if that goes through
-// a load balancer or tunnel.
-func WithServers(access kubeconfig.Access, members []*clusterv1.Member) kubeconfig.Access {
-	// A file for the local API proxy names the servers themselves, even if all their addresses have changed since.
-	if access.Server != memberaddr.LocalServer && !IsDirect(access, members) {
-		return access
-	}
-	access.GRPC = APIAddresses(members)
-	for _, m := range members {
-		if access.Server == memberaddr.LocalServer && m.GetRestAddress() != "" {
-			access.Server = "https://" + m.GetRestAddress() // the file may be used on another machine
-		}
-	}
-	return access
-}
-
 // APIAddresses returns the gRPC addresses that the members have announced.
 func APIAddresses(members []*clusterv1.Member) []string {
 	var out []string
@@ -129,9 +113,6 @@ func IsDirect(access kubeconfig.Access, members []*clusterv1.Member) bool {
 	return slices.ContainsFunc(members, func(m *clusterv1.Member) bool { return slices.Contains(access.GRPC, m.GetApiAddress()) })
 }
 
-// AnyServer is a name in every server's certificate.
-const AnyServer = "kubernetes"
-
 // Through returns access with an address that forwards to port 6443. It sets the TLS server name unless all
 // certificates include that address.
 func Through(access kubeconfig.Access, address string, certificates ...*x509.Certificate) kubeconfig.Access {
@@ -142,7 +123,7 @@ func Through(access kubeconfig.Access, address string, certificates ...*x509.Cer
 	access.Server, access.ServerName = address, ""
 	access.GRPC = []string{net.JoinHostPort(host, cmp.Or(port, "443"))}
 	if slices.ContainsFunc(certificates, func(c *x509.Certificate) bool { return c.VerifyHostname(host) != nil }) {
-		access.ServerName = AnyServer
+		access.ServerName = kubeconfig.AnyServer
 	}
 	return access
 }

@@ -1,11 +1,13 @@
 package issuer
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto"
 	"crypto/rand"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/http"
@@ -41,10 +43,37 @@ type Order struct {
 }
 
 // Obtain completes an order and returns the certificate chain in PEM. Call Login first.
+//
+// Let's Encrypt returns an account's unfinished order for each new order with the same hosts, so the caller must not obtain
+// two such certificates concurrently. The other certificate can still finalize the order between two attempts. Obtain then
+// places a new order.
 func (s *Session) Obtain(ctx context.Context, o Order) ([]byte, error) {
+	chain, err := s.complete(ctx, o)
+	if err != nil || o.URL == "" || !hasOtherKey(chain, o.Key) {
+		return chain, err
+	}
+	o.URL = ""
+	return s.complete(ctx, o)
+}
+
+// hasOtherKey is false for an invalid chain, which the caller of Obtain reports.
+func hasOtherKey(chain []byte, key crypto.Signer) bool {
+	block, _ := pem.Decode(chain)
+	if block == nil {
+		return false
+	}
+	leaf, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return false
+	}
+	own, err := x509.MarshalPKIXPublicKey(key.Public())
+	return err == nil && !bytes.Equal(own, leaf.RawSubjectPublicKeyInfo)
+}
+
+func (s *Session) complete(ctx context.Context, o Order) ([]byte, error) {
 	order, err := s.resume(ctx, o)
 	if err != nil {
-		return nil, &stepError{"place the order", err}
+		return nil, s.failed("place the order", err)
 	}
 	if order.Status == acme.StatusPending {
 		if err := s.authorize(ctx, order, o); err != nil {
@@ -53,7 +82,7 @@ func (s *Session) Obtain(ctx context.Context, o Order) ([]byte, error) {
 	}
 	if order.Status != acme.StatusValid {
 		if order, err = s.finalize(ctx, order, o); err != nil {
-			return nil, &stepError{"finalize the order", err}
+			return nil, s.failed("finalize the order", err)
 		}
 	}
 	return s.fetch(ctx, order)
@@ -66,7 +95,7 @@ func (s *Session) fetch(ctx context.Context, order acme.Order) ([]byte, error) {
 	defer cancel()
 	chains, err := s.client.GetCertificateChain(ctx, s.account, order.Certificate)
 	if err != nil {
-		return nil, &stepError{"fetch the certificate", err}
+		return nil, s.failed("fetch the certificate", err)
 	}
 	return chains[0].ChainPEM, nil
 }
@@ -125,7 +154,7 @@ func (s *Session) authorize(ctx context.Context, order acme.Order, o Order) erro
 	for _, url := range order.Authorizations {
 		a, err := s.client.GetAuthorization(ctx, s.account, url)
 		if err != nil {
-			return &stepError{"fetch a challenge", err}
+			return s.failed("fetch a challenge", err)
 		}
 		if a.Status == acme.StatusValid {
 			continue
@@ -175,7 +204,7 @@ func (s *Session) validate(ctx context.Context, open []acme.Authorization) error
 			continue // an earlier attempt has requested it
 		}
 		if _, err := s.client.InitiateChallenge(ctx, s.account, a.Challenges[0]); err != nil {
-			return &stepError{"request validation of " + a.IdentifierValue(), err}
+			return s.failed("request validation of "+a.IdentifierValue(), err)
 		}
 	}
 	for i, a := range open {
@@ -189,7 +218,7 @@ func (s *Session) validate(ctx context.Context, open []acme.Authorization) error
 			_, err = s.client.PollAuthorization(ctx, s.account, a)
 		}
 		if err != nil {
-			return &stepError{"validate " + host, err}
+			return s.failed("validate "+host, err)
 		}
 	}
 	return nil

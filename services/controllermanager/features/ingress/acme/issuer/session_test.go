@@ -97,6 +97,40 @@ func TestRenewalInfoTimeoutLeavesTimeToStoreTheCertificate(t *testing.T) {
 	})
 }
 
+func TestOrderThatAnotherCertificateFinalizedIsReplaced(t *testing.T) {
+	keys := map[string]*ecdsa.PrivateKey{}
+	for _, name := range []string{"shared", "new"} {
+		keys[name], _ = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	}
+	s, _ := played(func(w http.ResponseWriter, r *http.Request) {
+		switch kind, name, _ := strings.Cut(r.URL.Path[1:], "/"); kind {
+		case "order":
+			w.Header().Set("Location", "https://ca.test/orders/new")
+			fmt.Fprint(w, `{"status": "ready", "finalize": "https://ca.test/orders/new"}`)
+		case "orders":
+			fmt.Fprintf(w, `{"status": "valid", "certificate": "https://ca.test/certificate/%s"}`, name)
+		case "certificate":
+			der, _ := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, keys[name].Public(), keys[name])
+			w.Header().Set("Content-Type", "application/pem-certificate-chain")
+			_ = pem.Encode(w, &pem.Block{Type: "CERTIFICATE", Bytes: der})
+		case "renewal":
+			fmt.Fprint(w, `{"suggestedWindow": {"start": "2020-01-01T00:00:00Z", "end": "2020-01-02T00:00:00Z"}}`)
+		}
+	}).open("/directory")
+	for owner, want := range map[string]string{"shared": "", "new": "https://ca.test/orders/new"} {
+		var placed string
+		order := Order{Hosts: []string{"a.test"}, URL: "https://ca.test/orders/shared", Key: keys[owner]}
+		order.Placed = func(url string) error {
+			placed = url
+			return nil
+		}
+		chain, err := s.Obtain(t.Context(), order)
+		if err != nil || hasOtherKey(chain, order.Key) || placed != want {
+			t.Errorf("the key of the %s order: placed %q, want %q: %v", owner, placed, want, err)
+		}
+	}
+}
+
 // away is an issuer that takes no connection.
 type away struct{}
 
@@ -107,5 +141,41 @@ func TestUnreachableIssuerIsNotBlamedOnTheAccount(t *testing.T) {
 	s.transport.next = away{}
 	if message := s.issuer.Explain(s.Login(t.Context(), key)); !strings.HasPrefix(message, "the issuer cannot be reached: ") {
 		t.Error(message)
+	}
+}
+
+func TestServerErrorIsBlamedOnTheIssuer(t *testing.T) {
+	problem := func(kind string) string { return fmt.Sprintf(`{"type": %q, "detail": "the issuer's words"}`, kind) }
+	const problemType = "application/problem+json"
+	for _, c := range []struct {
+		status                              int
+		retryAfter, contentType, body, want string
+	}{
+		{500, "60", problemType, problem(acme.ProblemTypeServerInternal), "the issuer's words. " + adviceOutage},
+		{500, "", problemType, problem(acme.ProblemTypeServerInternal), "the issuer's words. " + adviceOutage},
+		{503, "60", problemType, problem(acme.ProblemTypeRateLimited), "the issuer's words. " + adviceOutage},
+		{502, "60", "text/html", "Bad Gateway", "Bad Gateway. " + adviceOutage},
+		{429, "60", problemType, problem(acme.ProblemTypeRateLimited), "the issuer's words. " + advice[acme.ProblemTypeRateLimited]},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			requests := 0
+			s, key := played(func(w http.ResponseWriter, _ *http.Request) {
+				requests++
+				w.Header().Set("Content-Type", c.contentType)
+				w.Header().Set("Retry-After", c.retryAfter)
+				w.WriteHeader(c.status)
+				fmt.Fprint(w, c.body)
+			}).open("/directory")
+			loginErr := s.Login(t.Context(), key)
+			_, orderErr := s.Obtain(t.Context(), Order{Hosts: []string{"a.test"}})
+			for _, err := range []error{loginErr, orderErr} {
+				if message := s.issuer.Explain(err); !strings.HasSuffix(message, c.want) {
+					t.Errorf("status %d: %s", c.status, message)
+				}
+			}
+			if c.retryAfter != "" && requests != 1 {
+				t.Errorf("status %d: %d requests ignore Retry-After", c.status, requests-1)
+			}
+		})
 	}
 }
