@@ -30,6 +30,25 @@ spec:
     spec: {containers: [{name: c, image: jwilder/whoami}]}
 `
 
+const keeper = `
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: keeper}
+spec:
+  selector: {matchLabels: {app: keeper}}
+  template:
+    metadata: {labels: {app: keeper}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      containers: [{name: c, image: jwilder/whoami, volumeMounts: [{name: data, mountPath: /data}]}]
+      volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+`
+
 // TestLeave has a machine leave a cluster that lives on, and join it again.
 func TestLeave(t *testing.T) {
 	t.Parallel()
@@ -64,6 +83,17 @@ func TestLeave(t *testing.T) {
 		t.Errorf("the cluster still knows the machine:\n%s", left)
 	}
 	join()
+
+	first.Must(t, machines.Admin+"kubectl cordon first")
+	first.Apply(t, keeper)
+	first.Must(t, machines.Admin+"kubectl rollout status deployment/keeper; kubectl uncordon first")
+	volume := strings.TrimSpace(first.Must(t, machines.Admin+"kubectl get pvc data -o 'jsonpath={.spec.volumeName}'"))
+	file := "/var/lib/muster/agent/agent/volumes/" + volume + "/file"
+	second.Must(t, "echo kept >"+file)
+	second.Must(t, "muster leave --dry-run --move-volumes=false", "The cluster loses the volumes", "default/data")
+	second.Must(t, "muster leave --yes", "move to other nodes first: default/data", "Done.")
+	first.Must(t, machines.Admin+"kubectl rollout status deployment/keeper")
+	first.Must(t, "cat "+file, "kept")
 }
 
 // TestPackageRemoval runs the package's scripts as a removal, a new installation and a purge do.

@@ -31,17 +31,16 @@ func newLeave() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "leave",
 		Short: "Drain this machine and remove it from its cluster",
-		Long: `Remove this machine from its cluster. The command drains the node, respecting
-PodDisruptionBudgets, removes the server from the Raft members, and deletes the Node.
-It then cleans up the machine as ` + "`muster uninstall`" + ` does. Persistent volume data stays
-on disk unless you add --volumes. Afterwards, the machine can join this or another
-cluster with a new token.
+		Long: `Remove this machine from its cluster. The command moves the node's local volumes to
+other nodes without losing a write. It drains the node, respecting PodDisruptionBudgets,
+removes the server from the Raft members, and deletes the Node. It then cleans up the
+machine as ` + "`muster uninstall`" + ` does. Volume data that does not move stays on disk unless
+you add --volumes. Afterwards, the machine can join this or another cluster with a new
+token.
 
 The command first shows the effect on pods and on quorum, and asks for confirmation.
-It needs no kubeconfig. If it is interrupted, run it again to finish.
-
-With --move-volumes, the node's local volumes first move to other nodes, without losing
-a write. On a machine without a server, this needs an administrator's kubeconfig.
+If it is interrupted, run it again to finish. It needs an administrator's kubeconfig only
+to move the volumes of a machine without a server.
 
 If the cluster no longer exists, or this is its only server, use ` + "`muster uninstall`" + `.
 To remove a failed server, run ` + "`muster member remove`" + ` on another machine.`,
@@ -56,7 +55,8 @@ To remove a failed server, run ` + "`muster member remove`" + ` on another machi
 	c.Flags().DurationVar(&f.limit, "timeout", defaultDrainTimeout, "how long to wait for pods to terminate")
 	c.Flags().BoolVar(&f.force, "force", false, "delete the pods that remain after --timeout, ignoring PodDisruptionBudgets")
 	c.Flags().BoolVar(&f.volumes, "volumes", false, "also delete the data of persistent volumes")
-	c.Flags().BoolVar(&f.moveVolumes, "move-volumes", false, "first move the node's local volumes to other nodes, and stop if one cannot move; --timeout does not limit the moves")
+	c.Flags().BoolVar(&f.moveVolumes, "move-volumes", true,
+		"first move the node's local volumes to other nodes, and stop if one cannot move; with false, the cluster loses the volumes; --timeout does not limit the moves")
 	f.access.Add(c)
 	f.confirm.Add(c)
 	return c
@@ -82,7 +82,8 @@ func (f *leaveFlags) run(c *cobra.Command, _ []string) error {
 		return err
 	}
 	staying := machine.VolumesStay(f.volumes)
-	if f.moveVolumes {
+	// A node with only standbys leaves without a kubeconfig, because other nodes get new standbys.
+	if f.moveVolumes && (departure.HasVolumes() || c.Flags().Changed("move-volumes")) {
 		if len(staying) > 0 && !f.volumes {
 			staying = []string{"Data that does not move, such as snapshots, stays in " + machine.Node.VolumesDir() + "; add --volumes to delete it."}
 		}

@@ -202,11 +202,12 @@ func (d *Departure) Check() error {
 func (d *Departure) Consequences() []string {
 	out := nodeclient.DescribeDrain(d.pods, d.schedulable > 0)
 	if len(d.claims) > 0 && d.movesVolumes {
-		out = append(out, fmt.Sprintf("The volumes of these PersistentVolumeClaims move to other nodes first: %s.\nIf a volume cannot move, the machine stays in the cluster.", strings.Join(d.claims, ", ")))
+		out = append(out, fmt.Sprintf("The volumes of these PersistentVolumeClaims move to other nodes first: %s.\n"+
+			"If a volume cannot move, the machine stays in the cluster. To abandon the volumes, add --move-volumes=false.", strings.Join(d.claims, ", ")))
 	} else if len(d.claims) > 0 {
 		out = append(out, fmt.Sprintf("The cluster loses the volumes of these PersistentVolumeClaims, which are on this machine's disk: %s.\n"+
 			"Their pods stay Pending until you promote a standby or restore a backup. Their snapshots are on this disk too. "+
-			"To keep the volumes, add --move-volumes.", strings.Join(d.claims, ", ")))
+			"To keep the volumes, omit --move-volumes=false.", strings.Join(d.claims, ", ")))
 	}
 	if loss := backupclient.DescribeLoss(d.hostPaths); loss != "" {
 		out = append(out, loss)

@@ -13,6 +13,9 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
+// HasVolumes reports whether the volume of a PVC is on this machine.
+func (d *Departure) HasVolumes() bool { return len(d.claims) > 0 }
+
 // MoveVolumes makes the departure begin by moving the node's volumes. A node cannot request that itself, so
 // connect supplies an administrator's client on a machine without a server.
 func (d *Departure) MoveVolumes(ctx context.Context, connect func() (*sdk.Client, error)) error {
@@ -24,24 +27,24 @@ func (d *Departure) MoveVolumes(ctx context.Context, connect func() (*sdk.Client
 		return nil // An earlier run deleted the Node.
 	}
 	if err != nil {
-		return fmt.Errorf("--move-volumes: %w", err)
+		return fmt.Errorf("get node %s: %w", d.node, err)
 	}
 	if d.asAdmin != nil {
 		d.movesVolumes = true
 		return nil
 	}
-	advice := fmt.Sprintf("set --kubeconfig, or first run `muster volume move --node %s` on a server and omit --move-volumes", d.node)
+	advice := fmt.Sprintf("set --kubeconfig, or first run `muster volume move --node %s` on a server; to abandon the volumes, add --move-volumes=false", d.node)
 	client, err := connect()
 	if err != nil {
-		return fmt.Errorf("--move-volumes needs an administrator's kubeconfig; %s: %w", advice, err)
+		return fmt.Errorf("moving the node's volumes needs an administrator's kubeconfig; %s: %w", advice, err)
 	}
 	d.asUser = client
 	seen, err := sdk.Get[*corev1.Node](ctx, client, "", d.node)
 	if apierrors.IsNotFound(err) || err == nil && seen.UID != own.UID {
-		return fmt.Errorf("--move-volumes: the kubeconfig is for another cluster; %s", advice)
+		return fmt.Errorf("cannot move the node's volumes, because the kubeconfig is for another cluster; %s", advice)
 	}
 	if err != nil {
-		return fmt.Errorf("--move-volumes needs an administrator's kubeconfig; %s: %w", advice, err)
+		return fmt.Errorf("moving the node's volumes needs an administrator's kubeconfig; %s: %w", advice, err)
 	}
 	d.movesVolumes = true
 	return nil
