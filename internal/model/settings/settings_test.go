@@ -120,7 +120,7 @@ func TestFlagsOutliveTheirServers(t *testing.T) {
 }
 
 func TestUpgradeChangesNoServer(t *testing.T) {
-	c := newCluster(map[string]settings.Values{"a": bucket("old"), "b": {"backup-every": "720m", "tls-san": "b.example"}})
+	c := newCluster(map[string]settings.Values{"a": bucket("old"), "b": {"backup-every": "60m", "tls-san": "b.example"}})
 	c.checkBucket(t, "b", "", "")
 	c.checkDiffering(t, settings.BackupTo)
 }

@@ -7,6 +7,7 @@ import (
 
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 )
 
 // servers returns a cluster from names. A name that ends in ! is unreachable, and one that ends in ? waits for a third.
@@ -56,5 +57,27 @@ func TestWarnsOfTheOnlyBackups(t *testing.T) {
 		if len(d.Consequences) != want {
 			t.Errorf("without %s: %q", leaving, d.Consequences)
 		}
+	}
+}
+
+func TestNamesTheTrashThatStaysBehind(t *testing.T) {
+	claim := func(name string) *trashv1.Claim { return &trashv1.Claim{Namespace: "shop", Name: name} }
+	entries := []*trashv1.Entry{
+		{Node: "a", Claim: claim("db"), Reason: trashv1.Reason_REASON_CAPTURED},
+		{Node: "a", Claim: claim("db"), Reason: trashv1.Reason_REASON_OVERWRITTEN},
+		{Node: "a", Id: "orphan"},
+		{Node: "a", Claim: claim("empty"), Empty: true},
+		{Node: "b", Claim: claim("evicted"), Evicted: true},
+		{Node: "c", Claim: claim("elsewhere")},
+	}
+	d := &Departure{Request: Request{Name: "a"}}
+	d.warnOfTrash(entries)
+	if len(d.Consequences) != 1 || !strings.Contains(d.Consequences[0], "restore points of orphan, shop/db. ") {
+		t.Errorf("node a: %q", d.Consequences)
+	}
+	d = &Departure{Request: Request{Name: "b"}}
+	d.warnOfTrash(entries)
+	if len(d.Consequences) != 0 {
+		t.Errorf("node b: %q", d.Consequences)
 	}
 }

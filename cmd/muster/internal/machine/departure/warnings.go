@@ -8,9 +8,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
+	"github.com/musterhq/muster/internal/text/printable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
+	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -32,6 +36,13 @@ func (c *Cluster) addWarnings(ctx context.Context, d *Departure) error {
 	}
 	if loss := backupclient.DescribeLoss(paths); loss != "" {
 		d.say("Warning: %s", loss)
+	}
+	if d.IsRunning() {
+		trash, err := volumeclient.ListTrash(ctx, c.client, metav1.NamespaceAll)
+		if err != nil {
+			return err
+		}
+		d.warnOfTrash(trash.GetEntries())
 	}
 	published, err := publishers(ctx, c.client)
 	for _, address := range d.Node.Status.Addresses {
@@ -60,6 +71,27 @@ func (d *Departure) warnOfBackups(places []*backupv1.Place, leaving []string) {
 				"To set a destination for all servers, run `muster backup setup`.", p.GetName())
 		}
 	}
+}
+
+// warnOfTrash names the PVCs whose earlier data is on the node. Only the current data of a volume moves.
+func (d *Departure) warnOfTrash(entries []*trashv1.Entry) {
+	var names []string
+	for _, e := range entries {
+		if e.GetNode() != d.Name || e.GetEvicted() || e.GetEmpty() {
+			continue
+		}
+		name := e.GetId()
+		if claim := e.GetClaim(); claim.GetName() != "" {
+			name = claim.GetNamespace() + "/" + claim.GetName()
+		}
+		names = append(names, printable.Escape(name))
+	}
+	if len(names) == 0 {
+		return
+	}
+	slices.Sort(names)
+	d.say("Warning: the node has deleted data or restore points of %s. They do not move, and you cannot restore them afterwards. "+
+		"List them with `muster volume trash list`.", strings.Join(slices.Compact(names), ", "))
 }
 
 // publishers returns the Ingresses and Services by the addresses that they publish.
