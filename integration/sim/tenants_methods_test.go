@@ -62,7 +62,7 @@ support.SupportService: Report
 transfer.NodeTransferService: Unpack Pack Exchange
 trash.NodeCaptureService: CaptureVolumes ConfirmInstant
 trash.NodeTrashService: Entries Erase
-volume.NodeBackupService: Transfer HasData
+volume.NodeBackupService: Transfer HasData EvaluateHostPath
 volume.ReplicaService: Status Seal Fence Activate Retire
 volume.RestoreService: RestoreNamespace PreviewRestore RestoreHostPath
 volume.SnapshotService: CreateSnapshots ListSnapshots DeleteSnapshot Synchronize`
