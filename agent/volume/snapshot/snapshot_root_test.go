@@ -186,7 +186,8 @@ func TestABusyPodIsResumed(t *testing.T) {
 		t.Error("a pause succeeded although the pod ran")
 	}
 	pod := r.pod
-	r = newRig(t, filepath.Dir(r.local.Dir), func(c *snapshot.Config) { c.PauseLimit = time.Nanosecond })
+	// With the rig's short Settle, a writer that waits for a CPU would look idle, and need no pause.
+	r = newRig(t, filepath.Dir(r.local.Dir), func(c *snapshot.Config) { c.Settle, c.PauseLimit = time.Hour, time.Nanosecond })
 	r.pod = pod
 	if _, _, err := r.Capture(t.Context(), []string{"a"}); !errors.Is(err, snapshot.ErrTooBusy) {
 		t.Errorf("got %v", err)
