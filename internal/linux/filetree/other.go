@@ -79,3 +79,14 @@ type Extractor struct {
 
 // NewExtractor requires Linux.
 func NewExtractor(string) (*Extractor, error) { return nil, errors.ErrUnsupported }
+
+// Changes requires Linux.
+type Changes map[uint64]*Change
+
+// Change requires Linux.
+type Change struct {
+	Since Stamp
+}
+
+// Ranges yields nothing.
+func (*Change) Ranges(int64) iter.Seq[Extent] { return func(func(Extent) bool) {} }
