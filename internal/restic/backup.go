@@ -35,14 +35,21 @@ func (r *Repository) Backup(ctx context.Context, dir string, s Snapshot) (saved 
 // SaveTree stores a directory and returns the tree for SaveSnapshot. The caller ensures that a Shared lock is held.
 // A file is not read if the parent tree, which may be zero, has it with the same inode, size, mtime and ctime.
 // progress is called often, and must not block.
-func (r *Repository) SaveTree(ctx context.Context, dir string, parent ID, progress func(Progress)) (tree ID, err error) {
+func (r *Repository) SaveTree(ctx context.Context, dir string, parent ID, progress func(Progress)) (ID, error) {
+	return r.SaveThinTree(ctx, dir, nil, parent, progress)
+}
+
+// SaveThinTree is SaveTree for a thin copy, whose omitted content an Upload has stored. describe is nil for any other directory.
+func (r *Repository) SaveThinTree(
+	ctx context.Context, dir string, describe filetree.Description, parent ID, progress func(Progress),
+) (tree ID, err error) {
 	memory := budget.Open(ctx)
 	defer memory.Close()
 	rd, err := r.newReader(ctx, memory)
 	if err != nil {
 		return ID{}, err
 	}
-	b := &backup{reader: rd, links: map[string]content{}, zeros: zeroIDs{}, progress: progress}
+	b := &backup{reader: rd, links: map[string]content{}, zeros: zeroIDs{}, describe: describe, progress: progress}
 	added, err := r.write(ctx, memory, rd.index, func(ctx context.Context, w *writer) error {
 		b.writer = w
 		if err := b.enter(ctx, node{}, parent); err != nil {
@@ -71,6 +78,8 @@ func (r *Repository) SaveTree(ctx context.Context, dir string, parent ID, progre
 type backup struct {
 	reader *reader
 	writer *writer
+	// describe is nil unless the directory is a thin copy.
+	describe filetree.Description
 	// stack has the snapshot's top tree, and then the directories from the root to the current entry.
 	stack []directory
 	// links has the content of files that have more names, by their first path.
@@ -95,6 +104,16 @@ type directory struct {
 	// previous has the nodes of this directory in the parent snapshot.
 	previous       []*node
 	previousWeight int64
+}
+
+// previousNode returns the node of a name in the parent snapshot, or the zero value.
+func (d *directory) previousNode(name string) node {
+	byName := func(n *node, name string) int { return strings.Compare(string(n.Name), name) }
+	i, ok := slices.BinarySearchFunc(d.previous, name, byName)
+	if !ok {
+		return node{}
+	}
+	return *d.previous[i]
 }
 
 func (b *backup) advance(files, bytes int64) {
@@ -182,12 +201,12 @@ func (b *backup) visit(ctx context.Context, e filetree.Entry, open func() (*os.F
 		return err
 	}
 	b.advance(1, 0)
-	n, d := nodeOf(name, e), &b.stack[depth-1]
-	var old node
-	byName := func(n *node, name string) int { return strings.Compare(string(n.Name), name) }
-	if i, ok := slices.BinarySearchFunc(d.previous, name, byName); ok {
-		old = *d.previous[i]
+	var omitted []filetree.Part
+	if b.describe != nil {
+		e, omitted = b.describe(e)
 	}
+	n := nodeOf(name, e)
+	old := b.stack[depth-1].previousNode(name)
 	switch {
 	case n.Type == dirNode:
 		return b.enter(ctx, n, old.Subtree)
@@ -196,11 +215,11 @@ func (b *backup) visit(ctx context.Context, e filetree.Entry, open func() (*os.F
 		n.Content = b.links[e.LinkTo]
 	case n.Size == 0:
 		n.Content = content{}
-	case b.unchanged(&n, &old):
+	case b.describe == nil && b.unchanged(&n, &old): // In a thin copy, equal stamps may both lack their ctime.
 		n.Content = old.Content
 		b.advance(0, n.Size)
 	default:
-		n.Content, err = b.saveFile(ctx, open, n.Size)
+		n.Content, err = b.saveFile(ctx, open, n.Size, omitted)
 	}
 	if err == nil {
 		err = b.add(&n, e.LinkTo != "")

@@ -7,10 +7,8 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume"
 	"github.com/musterhq/muster/internal/linux/safedir"
-	"github.com/musterhq/muster/internal/text/bytesize"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -46,10 +44,5 @@ func (h Host) measure(ctx context.Context, path string) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, measureTime)
 	defer cancel()
 	used, _ := safedir.UsageContext(ctx, resolved) // The backup reports a file that cannot be read.
-	disk, err := runtime.DiskOf(h.DataDir)
-	if err == nil && used.Bytes > disk.Available/2 { // The other half is for the volumes, their copies and the trash.
-		err = fmt.Errorf("a backup needs a copy of its %s, and the node's data directory has only %s free",
-			bytesize.Format(used.Bytes), bytesize.Format(disk.Available))
-	}
-	return used.Bytes, err
+	return used.Bytes, nil
 }

@@ -131,7 +131,7 @@ func (h Host) restore(ctx context.Context, session *remote.Session, request *vol
 	if err != nil {
 		return err
 	}
-	repo, err := restic.OpenWithKey(ctx, session, v.GetKey())
+	repo, err := restic.OpenWithKey(ctx, session.Backend(0), v.GetKey())
 	if err != nil {
 		return err
 	}

@@ -50,13 +50,15 @@ type Service struct {
 	restored chan struct{}
 	// partialHostDirs has the directories that restores of host paths may have left. The slot of restores guards it.
 	partialHostDirs map[string]bool
+	// thinTrees is guarded by the slot of backups.
+	thinTrees thinTrees
 }
 
 // New returns a Service.
 func New(cfg Config) *Service {
 	return &Service{
 		cfg: cfg, backups: make(chan struct{}, 1), restores: make(chan struct{}, 1),
-		restored: make(chan struct{}, 1), partialHostDirs: map[string]bool{},
+		restored: make(chan struct{}, 1), partialHostDirs: map[string]bool{}, thinTrees: thinTrees{},
 	}
 }
 
@@ -79,7 +81,7 @@ func (s *Service) Transfer(stream volumev1.NodeBackupService_TransferServer) err
 			return statusOf(context.Cause(ctx))
 		}
 		if request.GetRestore() == nil {
-			return statusOf(s.backUp(ctx, session, volumes, request.GetBackup().GetBarrier()))
+			return statusOf(s.backUp(ctx, session, request.GetBackup()))
 		}
 		defer wait.Notify(s.restored)
 		if request.GetRestore().GetVolume().GetHostPath() != "" {
@@ -126,7 +128,8 @@ func (s *Service) lost(handle string) bool {
 	return s.cfg.Intact != nil && errors.Is(s.cfg.Intact(handle), driver.ErrLost)
 }
 
-func (s *Service) backUp(ctx context.Context, session *remote.Session, volumes []*volumev1.TransferVolume, barrier string) error {
+func (s *Service) backUp(ctx context.Context, session *remote.Session, request *volumev1.TransferBackup) error {
+	volumes := request.GetVolumes()
 	// A volume without a directory is not stored as empty: the node may have lost the data, and an empty snapshot
 	// would displace the good snapshots.
 	hostDirs, err := s.cfg.Host.sources(ctx, volumes)
@@ -142,8 +145,8 @@ func (s *Service) backUp(ctx context.Context, session *remote.Session, volumes [
 		}
 	}
 	captured := map[string]snapshot.Tree{}
-	if len(handles) > 0 || barrier != "" { // The other nodes wait for this one.
-		trees, release, err := s.cfg.Capture(ctx, handles, snapshot.Options{HostDirs: hostDirs, Barrier: barrier})
+	if len(handles) > 0 || request.GetBarrier() != "" { // The other nodes wait for this one.
+		trees, release, err := s.capture(ctx, session, request, handles, hostDirs)
 		if err != nil {
 			return err
 		}
@@ -152,27 +155,50 @@ func (s *Service) backUp(ctx context.Context, session *remote.Session, volumes [
 			captured[tree.Handle] = tree
 		}
 	}
-	for _, v := range volumes {
-		if err := session.Finish(save(ctx, session, v, captured[v.GetHandle()])); err != nil {
+	for position, v := range volumes {
+		tree := captured[v.GetHandle()]
+		finish := session.Finish
+		if tree.Unpaused {
+			finish = session.FinishUnpaused
+		}
+		if err := finish(s.save(ctx, session, position, v, tree)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func save(ctx context.Context, session *remote.Session, v *volumev1.TransferVolume, tree snapshot.Tree) (restic.ID, error) {
+func (s *Service) capture(
+	ctx context.Context, session *remote.Session, request *volumev1.TransferBackup, handles []string, hostDirs map[string]snapshot.HostDir,
+) (trees []snapshot.Tree, release func(), err error) {
+	options := snapshot.Options{HostDirs: hostDirs, Barrier: request.GetBarrier(), SkipPause: request.GetSkipPause()}
+	if request.GetAllowThin() {
+		u := &uploads{session: session, volumes: request.GetVolumes(), trusted: s.thinTrees, started: map[string]*restic.Upload{}}
+		defer u.close()
+		options.Upload = u.round
+	}
+	return s.cfg.Capture(ctx, handles, options)
+}
+
+func (s *Service) save(ctx context.Context, session *remote.Session, position int, v *volumev1.TransferVolume, tree snapshot.Tree) (restic.ID, error) {
 	if tree.Dir == "" {
 		return restic.ID{}, remote.ErrNoData
 	}
-	repo, err := restic.OpenWithKey(ctx, session, v.GetKey())
+	repo, err := restic.OpenWithKey(ctx, session.Backend(position), v.GetKey())
 	if err != nil {
 		return restic.ID{}, err
 	}
-	id, err := repo.SaveTree(ctx, tree.Dir, restic.ID(v.GetTree()), session.Report)
+	id, err := repo.SaveThinTree(ctx, tree.Dir, tree.Describe, restic.ID(v.GetTree()), session.Report)
 	if err != nil {
 		return restic.ID{}, cmp.Or(tree.Evicted(), err)
 	}
-	return id, tree.Verify(ctx)
+	if err := tree.Verify(ctx); err != nil {
+		return restic.ID{}, err
+	}
+	if tree.Describe != nil {
+		s.thinTrees.add(v.GetHandle(), id)
+	}
+	return id, nil
 }
 
 func (s *Service) restore(ctx context.Context, session *remote.Session, request *volumev1.TransferRestore) error {
@@ -194,7 +220,7 @@ func (s *Service) restore(ctx context.Context, session *remote.Session, request 
 				return err
 			}
 		}
-		repo, err := restic.OpenWithKey(ctx, session, v.GetKey())
+		repo, err := restic.OpenWithKey(ctx, session.Backend(0), v.GetKey())
 		if err != nil {
 			return err
 		}

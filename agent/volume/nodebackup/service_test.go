@@ -266,12 +266,12 @@ func TestNodePermissions(t *testing.T) {
 		return remote.Run(stream, func(ctx context.Context, s *remote.Session, _ *volumev1.TransferRequest) error {
 			pack := restic.FileName("data", id)
 			for _, name := range []string{pack, "config", "../" + pack, restic.FileName("data", restic.ID{}), restic.FileName("snapshots", id), restic.FileName("keys", id)} {
-				if err := s.Save(ctx, name, data); (err == nil) != (backingUp && name == pack) {
+				if err := s.Backend(0).Save(ctx, name, data); (err == nil) != (backingUp && name == pack) {
 					t.Errorf("Save(%s) = %v", name, err)
 				}
 			}
-			_, listErr := s.List(ctx, "..")
-			_, loadErr := s.Load(ctx, "../config", 0, 0)
+			_, listErr := s.Backend(0).List(ctx, "..")
+			_, loadErr := s.Backend(0).Load(ctx, "../config", 0, 0)
 			for _, err := range []error{listErr, loadErr} {
 				if err == nil || !strings.Contains(err.Error(), "may not") {
 					t.Errorf("reading outside the repository = %v", err)

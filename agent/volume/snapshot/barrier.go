@@ -22,6 +22,8 @@ type barrier struct {
 	left chan struct{}
 	// pending is the step that awaits its result. It belongs to the capture.
 	pending *volumev1.BarrierStep
+	// frozen is true once the capture has received the step to freeze.
+	frozen bool
 }
 
 // barriers has the open barriers that no capture has joined yet. The zero value is ready to use.
@@ -43,12 +45,17 @@ func (b *barrier) next(ctx context.Context) bool {
 	case step, open := <-b.steps:
 		if open {
 			b.pending = &step
+			b.frozen = b.frozen || step == volumev1.BarrierStep_BARRIER_STEP_FREEZE
 		}
 		return open
 	case <-ctx.Done():
 		return false
 	}
 }
+
+// hasFrozen reports whether the server may believe that the capture has its instant. A second attempt would then
+// show another instant unnoticed. b may be nil.
+func (b *barrier) hasFrozen() bool { return b != nil && b.frozen }
 
 // reply ends the pending step, if there is one. It does not block.
 func (b *barrier) reply(ok bool) {

@@ -49,11 +49,17 @@ func (m *member) Recv() (*volumev1.SynchronizeRequest, error) {
 	return nil, io.EOF
 }
 
-func (r *rig) join() *member {
+// synchronize opens the barrier "id".
+func (r *rig) synchronize() *member {
 	m := &member{rig: r, requests: make(chan *volumev1.SynchronizeRequest), responses: make(chan bool)}
 	m.running.Go(func() { _ = snapshot.Service{Manager: r.Manager}.Synchronize(m) })
 	m.requests <- &volumev1.SynchronizeRequest{Barrier: "id"}
 	<-m.responses
+	return m
+}
+
+func (r *rig) join() *member {
+	m := r.synchronize()
 	m.running.Go(func() {
 		trees, err := r.CaptureInto(r.Context(), map[string]string{"a": filepath.Join(r.TempDir(), "copy")}, space.Capture, "id")
 		if err != nil {

@@ -29,6 +29,10 @@ type Tree struct {
 	Version string
 	// Changes is set by CaptureChanges, unless the node does not know them.
 	Changes filetree.Changes
+	// Describe is set if Dir is a thin copy, which lacks the content that Options.Upload has taken.
+	Describe filetree.Description
+	// Unpaused is true if the tree does not show one instant, which only Options.SkipPause permits.
+	Unpaused bool
 
 	// inPlace is true if Dir is the volume itself.
 	inPlace bool
@@ -61,6 +65,10 @@ type Options struct {
 	// Barrier names the call of Synchronize that aligns the capture with those of other nodes. If there is no
 	// such call, the node captures alone.
 	Barrier string
+	// Upload, if set, permits thin copies if full copies do not fit.
+	Upload Uploader
+	// SkipPause gives up the instant: the volumes are read while their pods run.
+	SkipPause bool
 
 	takesChanges bool
 }
@@ -76,22 +84,22 @@ func (m *Manager) CaptureWith(ctx context.Context, handles []string, options Opt
 	}
 	shadows, targets := make([]*shadow, len(handles)), make([]*target, len(handles))
 	for i, handle := range handles {
-		if dir, ok := options.HostDirs[handle]; ok {
-			shadows[i] = m.hold(m.newHostTarget(handle, dir))
-		} else {
-			shadows[i] = m.hold(m.newTarget(handle, m.scratch()))
-		}
+		shadows[i] = m.hold(m.targetFor(handle, options))
 		targets[i] = shadows[i].target
 	}
-	lease, err := m.update(ctx, shadows, targets, b)
+	lease, err := m.update(ctx, shadows, targets, m.plan(options, b))
 	m.measure(shadows)
 	if err != nil {
 		// The next attempt continues with a partial copy, if there is space for it.
 		m.letGo(ctx, shadows, errors.Is(err, ErrNoSpace) || errors.Is(err, ErrNoData))
+		release = func() {}
+		if errors.Is(err, ErrNoSpace) && options.Upload != nil && !b.hasFrozen() {
+			trees, release, err = m.captureThin(ctx, handles, options, b)
+		}
 		if errors.Is(err, ErrNoSpace) {
 			trees, err = m.inPlace(ctx, targets, err)
 		}
-		return trees, func() {}, err
+		return trees, release, err
 	}
 	for _, t := range targets {
 		tree := t.Tree
@@ -110,12 +118,20 @@ func (m *Manager) CaptureWith(ctx context.Context, handles []string, options Opt
 	}), nil
 }
 
-func (m *Manager) update(ctx context.Context, shadows []*shadow, targets []*target, b *barrier) (*space.Lease, error) {
+// targetFor returns a target in a scratch directory.
+func (m *Manager) targetFor(handle string, options Options) *target {
+	if dir, ok := options.HostDirs[handle]; ok {
+		return m.newHostTarget(handle, dir)
+	}
+	return m.newTarget(handle, m.scratch())
+}
+
+func (m *Manager) update(ctx context.Context, shadows []*shadow, targets []*target, fill plan) (*space.Lease, error) {
 	for _, s := range shadows {
 		s.mirroring.Lock()
 		defer s.mirroring.Unlock()
 	}
-	return m.take(ctx, targets, space.Request{Kind: space.Capture}, b)
+	return m.take(ctx, targets, space.Request{Kind: space.Capture}, fill)
 }
 
 // CaptureInto copies volumes at one instant to the caller's directories, and makes the copies durable. dirs maps the

@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/space"
 	"github.com/musterhq/muster/internal/linux/cgroup"
 	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/internal/restic/remote"
 )
 
 const (
@@ -35,7 +36,7 @@ var (
 	// ErrNoSpace means that a copy does not fit.
 	ErrNoSpace = space.ErrNoSpace
 	// ErrTooBusy means that the pods would have to be paused for too long.
-	ErrTooBusy = errors.New("the volume changes too fast to be captured")
+	ErrTooBusy = remote.ErrTooBusy
 
 	errStarting = space.ErrStarting
 )

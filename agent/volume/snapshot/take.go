@@ -29,9 +29,25 @@ const (
 
 var errNewWriter = errors.New("a new pod, or a process outside its pods, used the volume while it was captured; try again")
 
-// take makes the targets show their volumes at one instant. It completes the request for their space, and returns
-// the lease, which the caller ends. b may be nil.
-func (m *Manager) take(ctx context.Context, targets []*target, request space.Request, b *barrier) (_ *space.Lease, err error) {
+// plan makes targets show their volumes.
+type plan func(context.Context, []*target) error
+
+// plan returns the plan for a capture. Without SkipPause, the targets show one instant. b may be nil.
+func (m *Manager) plan(options Options, b *barrier) plan {
+	if options.SkipPause {
+		return copyUnpaused
+	}
+	return func(ctx context.Context, targets []*target) error {
+		done, err := m.follow(ctx, targets, b)
+		if err != nil || done {
+			return err
+		}
+		return m.converge(ctx, targets)
+	}
+}
+
+// take runs a plan. It completes the request for the targets' space, and returns the lease, which the caller ends.
+func (m *Manager) take(ctx context.Context, targets []*target, request space.Request, fill plan) (_ *space.Lease, err error) {
 	if request.Kind != space.Spare { // Its failure says nothing about backups, which may use more space.
 		defer func() { m.noteResult(targets, err) }()
 	}
@@ -43,7 +59,8 @@ func (m *Manager) take(ctx context.Context, targets []*target, request space.Req
 		if err := os.MkdirAll(filepath.Dir(t.Dir), 0o700); err != nil {
 			return nil, err
 		}
-		if t.Time.IsZero() {
+		t.Unpaused = false
+		if t.Time.IsZero() && t.uploader == nil {
 			request.Bytes += m.growth(t.source, t.Dir)
 		}
 		request.Paths = append(request.Paths, t.Dir)
@@ -55,10 +72,7 @@ func (m *Manager) take(ctx context.Context, targets []*target, request space.Req
 	err = lease.Do(func(ctx context.Context) error {
 		ctx, cancel := budget.WithTime(ctx, request.Bytes)
 		defer cancel()
-		done, err := m.follow(ctx, targets, b)
-		if err == nil && !done {
-			err = m.converge(ctx, targets)
-		}
+		err := fill(ctx, targets)
 		if err == nil {
 			err = finishAll(ctx, targets, roots)
 		}
@@ -86,7 +100,7 @@ func (m *Manager) root(t *target) (fs.FileInfo, error) {
 
 // takeLasting is take for targets that stay.
 func (m *Manager) takeLasting(ctx context.Context, targets []*target, request space.Request, b *barrier) error {
-	lease, err := m.take(ctx, targets, request, b)
+	lease, err := m.take(ctx, targets, request, m.plan(Options{}, b))
 	if err != nil {
 		return err
 	}
@@ -144,9 +158,15 @@ type passes struct {
 
 // approach copies changes while the pods run, until another pass would not shorten the pause. With idle, the copies are complete.
 func (m *Manager) approach(ctx context.Context, targets []*target, done *passes) (idle bool, err error) {
+	isUploadDue := true // Much may have changed since the last call, as while another node was preparing.
 	for isReady := false; !confirmUnchanged(ctx, targets); {
 		if isReady {
 			return false, nil
+		}
+		if isUploadDue {
+			if err := uploadAll(ctx, targets); err != nil {
+				return false, err
+			}
 		}
 		begin := time.Now()
 		var written, created int64
@@ -159,6 +179,7 @@ func (m *Manager) approach(ctx context.Context, targets []*target, done *passes)
 			created += stats.Created
 		}
 		took := time.Since(begin)
+		isUploadDue = written >= fewBytes
 		shrinks := done.count == 0 || took < done.last*3/4
 		done.count++
 		done.last = took

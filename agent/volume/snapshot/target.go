@@ -20,6 +20,12 @@ type target struct {
 	mirror    filetree.Mirror
 	// host is set if the source is not a local volume.
 	host *HostDir
+
+	// uploader is set if the mirror is thin, and uploads counts its calls.
+	uploader Uploader
+	uploads  int
+	// hasCopiedContent is true once a pass has written more than metadata.
+	hasCopiedContent bool
 }
 
 // newHostTarget always mirrors, because the directory may be on any file system.
@@ -64,7 +70,9 @@ func (t *target) pass(ctx context.Context, sync func(context.Context) (filetree.
 	if err := os.MkdirAll(t.Dir, 0o700); err != nil {
 		return filetree.Stats{}, err
 	}
-	return sync(ctx)
+	stats, err := sync(ctx)
+	t.hasCopiedContent = t.hasCopiedContent || stats.Written > 0
+	return stats, err
 }
 
 // unchanged reports whether the tree is certain to equal the volume.

@@ -290,6 +290,8 @@ export declare namespace backup {
     node: string
     workloads: string[]
     failedPlaces: string[]
+    unpaused: boolean
+    consistentSnapshot: string
   }
   type VolumeState = 'VOLUME_STATE_UNSPECIFIED' | 'VOLUME_STATE_PROTECTED' | 'VOLUME_STATE_PENDING' | 'VOLUME_STATE_FAILED' | 'VOLUME_STATE_EXCLUDED' | 'VOLUME_STATE_UNPROTECTED'
 }

@@ -36,42 +36,59 @@ func newCopier(reserve func(int64) error) *copier {
 	return c
 }
 
-func (c *copier) copy(ctx context.Context, to *File, from *os.File) error {
+// copy makes to equal from, except in the omitted parts.
+func (c *copier) copy(ctx context.Context, to *File, from *os.File, omitted []Part) error {
 	segments, ctx := errgroup.WithContext(ctx)
 	segments.Go(func() error {
-		for x := range Extents(from, to.entry.Size) {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			if x.Hole {
-				if err := to.Punch(x.Offset, x.Length); err != nil {
+		for extent := range Extents(from, to.entry.Size) {
+			for x := range extent.Without(omitted) {
+				if err := c.copyExtent(ctx, segments, to, from, x); err != nil {
 					return err
-				}
-				continue
-			}
-			for x.Length > 0 {
-				segment := Extent{Offset: x.Offset, Length: min(x.Length, segmentSize)}
-				x.Offset, x.Length = x.Offset+segment.Length, x.Length-segment.Length
-				select {
-				case <-ctx.Done():
-					return ctx.Err()
-				case buf := <-c.buffers:
-					segments.Go(func() error {
-						if buf == nil {
-							buf = make([]byte, 2*chunkSize)
-						}
-						defer func() { c.buffers <- buf }()
-						if c.clone(to, from, segment) {
-							return nil
-						}
-						return c.compare(ctx, to, from, segment, buf)
-					})
 				}
 			}
 		}
 		return nil
 	})
 	return segments.Wait()
+}
+
+func (c *copier) copyExtent(ctx context.Context, segments *errgroup.Group, to *File, from *os.File, x Extent) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if x.Hole {
+		return to.Punch(x.Offset, x.Length)
+	}
+	for done := int64(0); done < x.Length; done += segmentSize {
+		segment := Extent{Offset: x.Offset + done, Length: min(x.Length-done, segmentSize)}
+		err := c.start(ctx, segments, func(buf []byte) error {
+			if c.clone(to, from, segment) {
+				return nil
+			}
+			return c.compare(ctx, to, from, segment, buf)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// start waits for a buffer, and then runs work in the group.
+func (c *copier) start(ctx context.Context, segments *errgroup.Group, work func(buf []byte) error) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case buf := <-c.buffers:
+		segments.Go(func() error {
+			if buf == nil {
+				buf = make([]byte, 2*chunkSize)
+			}
+			defer func() { c.buffers <- buf }()
+			return work(buf)
+		})
+		return nil
+	}
 }
 
 // clone fails, among other reasons, if the source's size has changed.

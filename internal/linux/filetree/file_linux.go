@@ -13,10 +13,14 @@ const extentAlignment = 64 << 10
 
 // Extents divides the first size bytes of f into data and holes, at multiples
 // of 64 KiB. Smaller holes count as data. It moves the offset of f.
-func Extents(f *os.File, size int64) iter.Seq[Extent] {
+func Extents(f *os.File, size int64) iter.Seq[Extent] { return ExtentsFrom(f, 0, size) }
+
+// ExtentsFrom is like Extents, but starts at an offset.
+func ExtentsFrom(f *os.File, offset, size int64) iter.Seq[Extent] {
 	return func(yield func(Extent) bool) {
-		for at := int64(0); at < size; {
+		for at := offset; at < size; {
 			start, end := nextData(f, at, size)
+			start = max(start, at)
 			if start > at && !yield(Extent{at, start - at, true}) || end > start && !yield(Extent{start, end - start, false}) {
 				return
 			}

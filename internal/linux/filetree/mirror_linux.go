@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -33,6 +34,8 @@ type Mirror struct {
 	// Reserve, if set, is called concurrently before that many bytes are
 	// written to the copy. An error ends the pass.
 	Reserve func(bytes int64) error
+	// Thin, if set, lets the copy omit content. The copy is then complete only together with Describe.
+	Thin *Thin
 
 	// copied has the source's stamp for each file of the copy that is known to match it.
 	copied map[inodeID]Stamp
@@ -50,19 +53,19 @@ type Stats struct {
 	Entries, Files int64
 	// Created counts those of the Files that the copy lacked.
 	Created int64
-	// Written and Cloned count bytes of content.
-	Written, Cloned int64
+	// Written, Cloned and Uploaded count bytes of content.
+	Written, Cloned, Uploaded int64
 }
 
 // Sync updates the copy while the source may be changing. The result is not
 // consistent, but leaves little work for SyncFrozen. When ctx ends, Sync returns
 // its error and keeps the progress. Neither method makes the copy durable.
-func (m *Mirror) Sync(ctx context.Context) (Stats, error) { return m.sync(ctx, false) }
+func (m *Mirror) Sync(ctx context.Context) (Stats, error) { return m.sync(ctx, false, nil) }
 
 // SyncFrozen updates the copy while nothing writes to the source. If it
 // succeeds, the copy equals the source. It does not wait for the source's
 // writeback, so the next pass reads the changed files again.
-func (m *Mirror) SyncFrozen(ctx context.Context) (Stats, error) { return m.sync(ctx, true) }
+func (m *Mirror) SyncFrozen(ctx context.Context) (Stats, error) { return m.sync(ctx, true, nil) }
 
 // Unchanged reports whether the source is certain to be as the last pass left
 // the copy. It reads no content and writes nothing.
@@ -125,13 +128,16 @@ type pass struct {
 	memory  *budget.Account
 	// claimed has the files of the copy that already stand for a source file.
 	claimed map[inodeID]bool
+	// receiver is nil unless the pass is an Upload.
+	receiver Receiver
+	uploaded atomic.Int64
 
 	mu sync.Mutex // guards copied and unsure
 	// unsure is set if a later change might not show in the stamps.
 	unsure bool
 }
 
-func (m *Mirror) sync(ctx context.Context, frozen bool) (Stats, error) {
+func (m *Mirror) sync(ctx context.Context, frozen bool, receiver Receiver) (Stats, error) {
 	m.digest = nil
 	if m.copied == nil {
 		m.copied = map[inodeID]Stamp{}
@@ -148,7 +154,7 @@ func (m *Mirror) sync(ctx context.Context, frozen bool) (Stats, error) {
 	files, ctx := errgroup.WithContext(ctx)
 	p := &pass{
 		Mirror: m, frozen: frozen, builder: builder, files: files, copier: newCopier(m.Reserve),
-		stamps: sha256.New(), claimed: map[inodeID]bool{}, memory: budget.Open(ctx),
+		stamps: sha256.New(), claimed: map[inodeID]bool{}, memory: budget.Open(ctx), receiver: receiver,
 	}
 	defer p.memory.Close()
 	if err := p.memory.Take(int64(cap(p.copier.buffers)) * 2 * chunkSize); err != nil {
@@ -160,6 +166,7 @@ func (m *Mirror) sync(ctx context.Context, frozen bool) (Stats, error) {
 	files.Go(func() error { return w.run(ctx, m.Source) })
 	err = files.Wait()
 	stats.Written, stats.Cloned = p.copier.written.Load(), p.copier.cloned.Load()
+	stats.Uploaded = p.uploaded.Load()
 	if err == nil && frozen && w.raced {
 		err = wrap("copy", m.Source, ErrChanged)
 	}
@@ -212,6 +219,10 @@ func (p *pass) visitFile(ctx context.Context, e Entry, source place, stats *Stat
 		p.claimed[old.id()] = true
 		return nil
 	}
+	recalled, err := p.recall(ctx, e)
+	if err != nil {
+		return err
+	}
 	var from *os.File
 	if err = source.complete(&e); err == nil {
 		from, err = source.open(e)
@@ -245,8 +256,12 @@ func (p *pass) visitFile(ctx context.Context, e Entry, source place, stats *Stat
 	p.claimed[id] = true
 	stats.Files++
 	p.files.Go(func() error {
-		reliable := !p.frozen && p.settled(e) && armTimestamps(from)
-		if err := errors.Join(p.copier.copy(ctx, to, from), to.Close(), from.Close()); err != nil {
+		reliable := recalled != nil || (!p.frozen && p.settled(e) && armTimestamps(from))
+		omitted, err := p.omit(ctx, id, to, from, recalled)
+		if err == nil {
+			err = p.copier.copy(ctx, to, from, omitted)
+		}
+		if err := errors.Join(err, to.Close(), from.Close()); err != nil {
 			return err
 		}
 		p.mu.Lock()

@@ -16,8 +16,11 @@ func Walk(context.Context, string, WalkFunc) error { return errors.ErrUnsupporte
 func Flush(string) error { return errors.ErrUnsupported }
 
 // Extents reports the whole file as data.
-func Extents(_ *os.File, size int64) iter.Seq[Extent] {
-	return func(yield func(Extent) bool) { _ = size > 0 && yield(Extent{Length: size}) }
+func Extents(f *os.File, size int64) iter.Seq[Extent] { return ExtentsFrom(f, 0, size) }
+
+// ExtentsFrom reports the rest of the file as data.
+func ExtentsFrom(_ *os.File, offset, size int64) iter.Seq[Extent] {
+	return Extent{Offset: offset, Length: size - offset}.Without(nil)
 }
 
 // Builder requires Linux.

@@ -29,7 +29,7 @@ const (
 	// minWeight is the memory that an operation counts as at least, which limits a node to 16 operations.
 	minWeight = restic.MaxFileSize / 16
 	// A node may list or save spareFiles times, and save one more file for each minAverageFile bytes. The server holds the
-	// names of a repository's files in memory. An agent lists twice, and all but its last packs have at least 512 KiB.
+	// names of a repository's files in memory. An agent lists up to four times, and all but the last packs of each upload have at least 512 KiB.
 	spareFiles, minAverageFile = 64, 256 << 10
 )
 
@@ -46,7 +46,9 @@ type transfer struct {
 	writable bool
 	progress func(restic.Progress)
 	// finish is called exactly once.
-	finish func(tree restic.ID, err error)
+	finish func(tree restic.ID, unpaused bool, err error)
+	// unpaused is the field of the node's result.
+	unpaused bool
 
 	// files counts the listings and saved files, and saved their bytes.
 	files, saved int64
@@ -62,7 +64,7 @@ func (t *transfer) end(tree restic.ID, err error) {
 		err = t.failure
 	}
 	t.mu.Unlock()
-	t.finish(tree, err)
+	t.finish(tree, t.unpaused, err)
 }
 
 // admit counts an operation, and returns the memory that it may take.
@@ -113,7 +115,7 @@ func serve(ctx context.Context, conn grpc.ClientConnInterface, first *volumev1.T
 	for i, t := range transfers {
 		var result *volumev1.TransferResult
 		if err == nil {
-			result, err = o.run(ctx, uint32(i), t)
+			result, err = o.run(ctx, uint32(i), transfers)
 		}
 		switch {
 		case err != nil && ctx.Err() != nil:
@@ -128,6 +130,7 @@ func serve(ctx context.Context, conn grpc.ClientConnInterface, first *volumev1.T
 			t.end(restic.ID{}, errProtocol)
 		default:
 			t.progress(progressOf(result.GetTotal()))
+			t.unpaused = result.GetUnpaused()
 			t.end(restic.ID(result.GetTree()), nil)
 		}
 	}
@@ -143,10 +146,10 @@ func (o *operator) send(m *volumev1.TransferRequest) {
 	_ = o.stream.Send(m) // Recv returns the reason for a failure.
 }
 
-func (o *operator) receive(volume uint32) (*volumev1.TransferResponse, error) {
+func (o *operator) receive() (*volumev1.TransferResponse, error) {
 	defer time.AfterFunc(silenceLimit, func() { o.cancel(errSilent) }).Stop()
 	m, err := o.stream.Recv()
-	if errors.Is(err, io.EOF) || err == nil && m.GetVolume() != volume {
+	if errors.Is(err, io.EOF) {
 		return nil, errProtocol
 	} else if err != nil {
 		return nil, streamError(err)
@@ -154,19 +157,23 @@ func (o *operator) receive(volume uint32) (*volumev1.TransferResponse, error) {
 	return m, nil
 }
 
-// run handles the messages about one volume, until its result.
-func (o *operator) run(ctx context.Context, volume uint32, t *transfer) (*volumev1.TransferResult, error) {
+// run handles the messages about one volume, until its result. A thin capture also sends operations for the later volumes.
+func (o *operator) run(ctx context.Context, volume uint32, transfers []*transfer) (*volumev1.TransferResult, error) {
 	for {
-		m, err := o.receive(volume)
+		m, err := o.receive()
+		named := m.GetVolume()
+		isAhead := m.GetOperation() != nil && named > volume && named < uint32(len(transfers))
 		switch {
 		case err != nil:
 			return nil, err
+		case named != volume && !isAhead:
+			return nil, errProtocol
 		case m.GetResult() != nil:
 			return m.GetResult(), nil
 		case m.GetProgress() != nil:
-			t.progress(progressOf(m.GetProgress()))
+			transfers[volume].progress(progressOf(m.GetProgress()))
 		case m.GetOperation() != nil:
-			if err := o.start(ctx, volume, t, m.GetOperation()); err != nil {
+			if err := o.start(ctx, named, transfers[named], m.GetOperation()); err != nil {
 				return nil, err
 			}
 		}
@@ -188,11 +195,11 @@ func (o *operator) start(ctx context.Context, volume uint32, t *transfer, op *vo
 	if op.GetVerb() == volumev1.TransferVerb_TRANSFER_VERB_SAVE {
 		op.Data = append(make([]byte, 0, op.GetLength()), op.GetData()...)
 		for int64(len(op.Data)) < op.GetLength() {
-			m, err := o.receive(volume)
+			m, err := o.receive()
 			if err != nil {
 				return err
 			}
-			if len(m.GetOperation().GetData()) == 0 {
+			if m.GetVolume() != volume || len(m.GetOperation().GetData()) == 0 {
 				return errProtocol
 			}
 			op.Data = append(op.Data, m.GetOperation().GetData()...)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -24,7 +25,12 @@ var (
 	ErrHasData = errors.New("the volume already has data")
 	// ErrNoData means that a volume was not backed up because it has no directory on its node.
 	ErrNoData = errors.New("the volume has no data on its node")
+	// ErrTooBusy means that the pods would have to be paused for too long.
+	ErrTooBusy = errors.New("the volume changes too fast to be captured")
 )
+
+// unpausedTag marks a snapshot that does not show one instant.
+const unpausedTag = "unpaused"
 
 // Volume is a local volume or a host path, and its repository.
 type Volume struct {
@@ -41,6 +47,9 @@ type Volume struct {
 	Tags     []string
 	// Barrier, if set, aligns the capture with those of other nodes. It is the same for all volumes of a backup.
 	Barrier string
+	// AllowThin permits a thin capture, and SkipPause has the node read the volumes while their pods run. Both need
+	// level.DefaultProtection, and are the same for all volumes of a backup.
+	AllowThin, SkipPause bool
 }
 
 func (v Volume) message(tree restic.ID) *volumev1.TransferVolume {
@@ -51,6 +60,8 @@ func (v Volume) message(tree restic.ID) *volumev1.TransferVolume {
 type Result struct {
 	Snapshot restic.Snapshot
 	Total    restic.Progress
+	// Unpaused is true if the files changed while they were read, which only SkipPause permits.
+	Unpaused bool
 	Err      error
 }
 
@@ -98,6 +109,8 @@ func (b *groupBackup) run(ctx context.Context) {
 			continue
 		}
 		request.Barrier = v.Barrier
+		request.AllowThin = v.AllowThin
+		request.SkipPause = v.SkipPause
 		request.Volumes = append(request.Volumes, v.message(parent.Tree))
 		transfers = append(transfers, &transfer{
 			backend: v.Repository.Backend(), writable: true,
@@ -106,12 +119,16 @@ func (b *groupBackup) run(ctx context.Context) {
 					b.progress(v.Handle, p)
 				}
 			},
-			finish: func(tree restic.ID, err error) {
+			finish: func(tree restic.ID, unpaused bool, err error) {
 				if err != nil {
 					result.Err = attribute(err, b.volumes)
 					return
 				}
 				snapshot := restic.Snapshot{Time: start, Parent: parent.ID, Tree: tree, Hostname: v.Hostname, Tags: v.Tags}
+				if unpaused {
+					snapshot.Tags = append(slices.Clone(v.Tags), unpausedTag)
+				}
+				result.Unpaused = unpaused
 				result.Snapshot, result.Err = v.Repository.SaveSnapshot(ctx, snapshot)
 			},
 		})
@@ -136,7 +153,7 @@ func Restore(ctx context.Context, conn grpc.ClientConnInterface, volume Volume, 
 		}
 		request := &volumev1.TransferRestore{Volume: volume.message(snapshot.Tree), Size: size, Subdirectory: volume.Subdirectory}
 		serve(ctx, conn, &volumev1.TransferRequest{Message: &volumev1.TransferRequest_Restore{Restore: request}}, []*transfer{{
-			backend: volume.Repository.Backend(), progress: progress, finish: func(_ restic.ID, result error) { err = result },
+			backend: volume.Repository.Backend(), progress: progress, finish: func(_ restic.ID, _ bool, result error) { err = result },
 		}})
 		return err
 	})
@@ -198,6 +215,9 @@ func streamError(err error) error {
 		}
 		return &describedError{"the connection to the node's agent failed: " + text, err}
 	default:
+		if fieldsOf(s)[keyBusy] != "" {
+			err = errors.Join(ErrTooBusy, err)
+		}
 		return &describedError{text, err}
 	}
 }

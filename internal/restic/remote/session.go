@@ -14,8 +14,7 @@ import (
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
-// Session is a node's end of a stream. It is the restic.Backend of the current volume, and Finish advances to
-// the next volume.
+// Session is a node's end of a stream. Finish advances from the current volume to the next.
 type Session struct {
 	stream   volumev1.NodeBackupService_TransferServer
 	progress atomic.Pointer[restic.Progress]
@@ -110,10 +109,17 @@ func (s *Session) report(ctx context.Context) {
 }
 
 // Finish sends the result of the current volume.
-func (s *Session) Finish(tree restic.ID, failure error) error {
+func (s *Session) Finish(tree restic.ID, failure error) error { return s.finish(tree, false, failure) }
+
+// FinishUnpaused is Finish for a tree that does not show one instant.
+func (s *Session) FinishUnpaused(tree restic.ID, failure error) error {
+	return s.finish(tree, true, failure)
+}
+
+func (s *Session) finish(tree restic.ID, unpaused bool, failure error) error {
 	s.sendMu.Lock()
 	defer s.sendMu.Unlock()
-	result := &volumev1.TransferResult{Tree: tree[:], Total: s.progressMessage(), NoData: errors.Is(failure, ErrNoData)}
+	result := &volumev1.TransferResult{Tree: tree[:], Total: s.progressMessage(), NoData: errors.Is(failure, ErrNoData), Unpaused: unpaused}
 	if failure != nil {
 		result.Error = printable(failure.Error())
 	}
@@ -123,7 +129,16 @@ func (s *Session) Finish(tree restic.ID, failure error) error {
 	return s.stream.Send(m)
 }
 
-func (s *Session) call(ctx context.Context, op *volumev1.TransferOperation, data []byte) ([]byte, error) {
+// Backend returns the repository of the volume at a position in the first request. That must be the current volume, or
+// a later one if the request permits thin captures.
+func (s *Session) Backend(position int) restic.Backend { return backend{s, uint32(position)} }
+
+type backend struct {
+	*Session
+	position uint32
+}
+
+func (s backend) call(ctx context.Context, op *volumev1.TransferOperation, data []byte) ([]byte, error) {
 	c := &call{done: make(chan error, 1)}
 	s.mu.Lock()
 	s.lastID++
@@ -140,13 +155,13 @@ func (s *Session) call(ctx context.Context, op *volumev1.TransferOperation, data
 	}
 }
 
-func (s *Session) send(op *volumev1.TransferOperation, data []byte) error {
+func (s backend) send(op *volumev1.TransferOperation, data []byte) error {
 	s.sendMu.Lock()
 	defer s.sendMu.Unlock()
 	for {
 		n := min(len(data), partSize)
 		op.Data, data = data[:n], data[n:]
-		err := s.stream.Send(&volumev1.TransferResponse{Volume: s.volume, Message: &volumev1.TransferResponse_Operation{Operation: op}})
+		err := s.stream.Send(&volumev1.TransferResponse{Volume: s.position, Message: &volumev1.TransferResponse_Operation{Operation: op}})
 		if err != nil || len(data) == 0 {
 			return err
 		}
@@ -155,18 +170,18 @@ func (s *Session) send(op *volumev1.TransferOperation, data []byte) error {
 }
 
 // Save implements restic.Backend.
-func (s *Session) Save(ctx context.Context, name string, data []byte) error {
+func (s backend) Save(ctx context.Context, name string, data []byte) error {
 	_, err := s.call(ctx, &volumev1.TransferOperation{Verb: volumev1.TransferVerb_TRANSFER_VERB_SAVE, Name: name, Length: int64(len(data))}, data)
 	return err
 }
 
 // Load implements restic.Backend.
-func (s *Session) Load(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+func (s backend) Load(ctx context.Context, name string, offset, length int64) ([]byte, error) {
 	return s.call(ctx, &volumev1.TransferOperation{Verb: volumev1.TransferVerb_TRANSFER_VERB_LOAD, Name: name, Offset: offset, Length: length}, nil)
 }
 
 // List implements restic.Backend.
-func (s *Session) List(ctx context.Context, dir string) (files []restic.File, err error) {
+func (s backend) List(ctx context.Context, dir string) (files []restic.File, err error) {
 	text, err := s.call(ctx, &volumev1.TransferOperation{Verb: volumev1.TransferVerb_TRANSFER_VERB_LIST, Name: dir}, nil)
 	if err == nil {
 		err = json.Unmarshal(text, &files)
@@ -175,4 +190,4 @@ func (s *Session) List(ctx context.Context, dir string) (files []restic.File, er
 }
 
 // Remove implements restic.Backend. The protocol has no such operation.
-func (s *Session) Remove(context.Context, string) error { return errForbidden }
+func (backend) Remove(context.Context, string) error { return errForbidden }

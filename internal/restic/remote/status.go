@@ -19,6 +19,7 @@ const (
 	infoReason = "TRANSFER_FAILED"
 
 	keyVolume     = "volume"
+	keyBusy       = "busy"
 	keyDamage     = "damage"
 	keyFile       = "file"
 	keyNotIndexed = "notIndexed"
@@ -33,12 +34,15 @@ type VolumeError struct {
 func (e *VolumeError) Error() string { return e.Err.Error() }
 func (e *VolumeError) Unwrap() error { return e.Err }
 
-// Status returns the gRPC error with which a node ends a call. It carries the fields of a VolumeError and of a
-// restic.DamageError to the server.
+// Status returns the gRPC error with which a node ends a call. It carries ErrTooBusy, and the fields of a VolumeError and
+// of a restic.DamageError, to the server.
 func Status(code codes.Code, err error) error {
 	fields := map[string]string{}
 	if failed, ok := errors.AsType[*VolumeError](err); ok {
 		fields[keyVolume] = printable(failed.Handle)
+	}
+	if errors.Is(err, ErrTooBusy) {
+		fields[keyBusy] = "true"
 	}
 	if damage, ok := errors.AsType[*restic.DamageError](err); ok {
 		fields[keyDamage] = printable(damage.Message)

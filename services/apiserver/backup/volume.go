@@ -38,6 +38,11 @@ type Volume struct {
 	// Inconsistent is true if other volumes of the same application or Helm release were captured at another instant than
 	// Snapshot. It is never set below level.Moments, where only the volumes of one pod share an instant.
 	Inconsistent bool `json:"inconsistent,omitempty"`
+	// Unpaused is true if the volume was too busy to be paused, so that even its own files in Snapshot are of different
+	// instants. Inconsistent is then true too, and ConsistentSnapshot is the newest snapshot with a pause, if there is one.
+	// Neither field is set below level.DefaultProtection.
+	Unpaused           bool   `json:"unpaused,omitempty"`
+	ConsistentSnapshot string `json:"consistentSnapshot,omitempty"`
 	// Error is why the latest attempt failed. Snapshot is then from an earlier attempt.
 	Error string `json:"error,omitempty"`
 }

@@ -42,7 +42,20 @@ func printVolumeBackups(out io.Writer, s *backupv1.GetStatusResponse) error {
 		}
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", backedUpName(v), volumeState(v), backupTime(v.GetTaken()), cmp.Or(reason, "-"))
 	}
+	for _, v := range s.GetVolumes() {
+		if v.GetUnpaused() {
+			printUnpaused(w, v)
+		}
+	}
 	return w.Flush()
+}
+
+func printUnpaused(w io.Writer, v *backupv1.Volume) {
+	_, _ = fmt.Fprintf(w, "\nThe backup of %s is not from one instant, because the volume changes too fast to be paused.\n", backedUpName(v))
+	_, _ = fmt.Fprintln(w, "A database may not start from it. Add a pre_backup hook that writes a dump, or put the node's volumes on XFS or btrfs.")
+	if id := v.GetConsistentSnapshot(); id != "" {
+		_, _ = fmt.Fprintf(w, "The last consistent data is kept as the restic snapshot %.8s in %s.\n", id, printable.Escape(v.GetRepository()))
+	}
 }
 
 // failedVolumes returns an error if a volume has failed. Its destination need not have a problem, as when the volume

@@ -354,9 +354,15 @@ type Volume struct {
 	Workloads []string `protobuf:"bytes,12,rep,name=workloads,proto3" json:"workloads,omitempty"`
 	// failed_places names the destinations in which the volume's last backup failed. It is empty if the state is not
 	// VOLUME_STATE_FAILED, or if the cause applies to all destinations, such as lost data.
-	FailedPlaces  []string `protobuf:"bytes,13,rep,name=failed_places,json=failedPlaces,proto3" json:"failed_places,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FailedPlaces []string `protobuf:"bytes,13,rep,name=failed_places,json=failedPlaces,proto3" json:"failed_places,omitempty"`
+	// unpaused is true if the volume was too busy to be paused, so that the backup read its files while
+	// they changed. A database may not start from such a backup. The state can still be VOLUME_STATE_PROTECTED.
+	Unpaused bool `protobuf:"varint,14,opt,name=unpaused,proto3" json:"unpaused,omitempty"`
+	// consistent_snapshot is set if unpaused is true and an earlier backup showed one instant. It is the
+	// ID of the newest such restic snapshot, which is not pruned.
+	ConsistentSnapshot string `protobuf:"bytes,15,opt,name=consistent_snapshot,json=consistentSnapshot,proto3" json:"consistent_snapshot,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Volume) Reset() {
@@ -478,6 +484,20 @@ func (x *Volume) GetFailedPlaces() []string {
 		return x.FailedPlaces
 	}
 	return nil
+}
+
+func (x *Volume) GetUnpaused() bool {
+	if x != nil {
+		return x.Unpaused
+	}
+	return false
+}
+
+func (x *Volume) GetConsistentSnapshot() string {
+	if x != nil {
+		return x.ConsistentSnapshot
+	}
+	return ""
 }
 
 // ListHostPathsRequest selects host paths.
@@ -1700,7 +1720,7 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	"\x06places\x18\x04 \x03(\v2\x17.muster.backup.v1.PlaceR\x06places\x122\n" +
 	"\avolumes\x18\x05 \x03(\v2\x18.muster.backup.v1.VolumeR\avolumes\x12)\n" +
 	"\x10volumes_inactive\x18\x06 \x01(\tR\x0fvolumesInactive\x12?\n" +
-	"\vdestination\x18\a \x01(\v2\x1d.muster.backup.v1.DestinationR\vdestination\"\x93\x03\n" +
+	"\vdestination\x18\a \x01(\v2\x1d.muster.backup.v1.DestinationR\vdestination\"\xe0\x03\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n" +
@@ -1717,7 +1737,9 @@ const file_muster_backup_v1_backup_proto_rawDesc = "" +
 	" \x01(\tR\bhostPath\x12\x12\n" +
 	"\x04node\x18\v \x01(\tR\x04node\x12\x1c\n" +
 	"\tworkloads\x18\f \x03(\tR\tworkloads\x12#\n" +
-	"\rfailed_places\x18\r \x03(\tR\ffailedPlaces\"H\n" +
+	"\rfailed_places\x18\r \x03(\tR\ffailedPlaces\x12\x1a\n" +
+	"\bunpaused\x18\x0e \x01(\bR\bunpaused\x12/\n" +
+	"\x13consistent_snapshot\x18\x0f \x01(\tR\x12consistentSnapshot\"H\n" +
 	"\x14ListHostPathsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\"P\n" +

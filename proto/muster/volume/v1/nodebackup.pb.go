@@ -522,7 +522,12 @@ type TransferBackup struct {
 	// volumes are the volumes of one group.
 	Volumes []*TransferVolume `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	// barrier, if set, names an open call of SnapshotService.Synchronize, which the capture follows.
-	Barrier       string `protobuf:"bytes,2,opt,name=barrier,proto3" json:"barrier,omitempty"`
+	Barrier string `protobuf:"bytes,2,opt,name=barrier,proto3" json:"barrier,omitempty"`
+	// allow_thin permits a thin capture, during which the agent sends operations for any of the volumes
+	// before the first result. It requires feature level 7.
+	AllowThin bool `protobuf:"varint,3,opt,name=allow_thin,json=allowThin,proto3" json:"allow_thin,omitempty"`
+	// skip_pause has the agent read the volumes while their pods run. It requires feature level 7.
+	SkipPause     bool `protobuf:"varint,4,opt,name=skip_pause,json=skipPause,proto3" json:"skip_pause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -569,6 +574,20 @@ func (x *TransferBackup) GetBarrier() string {
 		return x.Barrier
 	}
 	return ""
+}
+
+func (x *TransferBackup) GetAllowThin() bool {
+	if x != nil {
+		return x.AllowThin
+	}
+	return false
+}
+
+func (x *TransferBackup) GetSkipPause() bool {
+	if x != nil {
+		return x.SkipPause
+	}
+	return false
 }
 
 // TransferRestore creates a volume from a backup.
@@ -956,7 +975,9 @@ type TransferResult struct {
 	// total is the final progress.
 	Total *TransferProgress `protobuf:"bytes,3,opt,name=total,proto3" json:"total,omitempty"`
 	// no_data is true if the error is that the volume has no directory on the node.
-	NoData        bool `protobuf:"varint,4,opt,name=no_data,json=noData,proto3" json:"no_data,omitempty"`
+	NoData bool `protobuf:"varint,4,opt,name=no_data,json=noData,proto3" json:"no_data,omitempty"`
+	// unpaused is true if the tree does not show one instant, because of skip_pause.
+	Unpaused      bool `protobuf:"varint,5,opt,name=unpaused,proto3" json:"unpaused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1019,6 +1040,13 @@ func (x *TransferResult) GetNoData() bool {
 	return false
 }
 
+func (x *TransferResult) GetUnpaused() bool {
+	if x != nil {
+		return x.Unpaused
+	}
+	return false
+}
+
 var File_muster_volume_v1_nodebackup_proto protoreflect.FileDescriptor
 
 const file_muster_volume_v1_nodebackup_proto_rawDesc = "" +
@@ -1046,10 +1074,14 @@ const file_muster_volume_v1_nodebackup_proto_rawDesc = "" +
 	"\toperation\x18\x02 \x01(\v2#.muster.volume.v1.TransferOperationH\x00R\toperation\x12@\n" +
 	"\bprogress\x18\x03 \x01(\v2\".muster.volume.v1.TransferProgressH\x00R\bprogress\x12:\n" +
 	"\x06result\x18\x04 \x01(\v2 .muster.volume.v1.TransferResultH\x00R\x06resultB\t\n" +
-	"\amessage\"f\n" +
+	"\amessage\"\xa4\x01\n" +
 	"\x0eTransferBackup\x12:\n" +
 	"\avolumes\x18\x01 \x03(\v2 .muster.volume.v1.TransferVolumeR\avolumes\x12\x18\n" +
-	"\abarrier\x18\x02 \x01(\tR\abarrier\"\x83\x01\n" +
+	"\abarrier\x18\x02 \x01(\tR\abarrier\x12\x1d\n" +
+	"\n" +
+	"allow_thin\x18\x03 \x01(\bR\tallowThin\x12\x1d\n" +
+	"\n" +
+	"skip_pause\x18\x04 \x01(\bR\tskipPause\"\x83\x01\n" +
 	"\x0fTransferRestore\x128\n" +
 	"\x06volume\x18\x01 \x01(\v2 .muster.volume.v1.TransferVolumeR\x06volume\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\"\n" +
@@ -1075,12 +1107,13 @@ const file_muster_volume_v1_nodebackup_proto_rawDesc = "" +
 	"\x10TransferProgress\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x03R\x05files\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x14\n" +
-	"\x05added\x18\x03 \x01(\x03R\x05added\"\x8d\x01\n" +
+	"\x05added\x18\x03 \x01(\x03R\x05added\"\xa9\x01\n" +
 	"\x0eTransferResult\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x12\n" +
 	"\x04tree\x18\x02 \x01(\fR\x04tree\x128\n" +
 	"\x05total\x18\x03 \x01(\v2\".muster.volume.v1.TransferProgressR\x05total\x12\x17\n" +
-	"\ano_data\x18\x04 \x01(\bR\x06noData*u\n" +
+	"\ano_data\x18\x04 \x01(\bR\x06noData\x12\x1a\n" +
+	"\bunpaused\x18\x05 \x01(\bR\bunpaused*u\n" +
 	"\fTransferVerb\x12\x1d\n" +
 	"\x19TRANSFER_VERB_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12TRANSFER_VERB_LOAD\x10\x01\x12\x16\n" +

@@ -30,6 +30,8 @@ type batch struct {
 	divisible bool
 	// partial is true if other volumes of the application are captured separately.
 	partial bool
+	// skipsPause is true if the volumes are read while their pods run.
+	skipsPause bool
 }
 
 // hosts returns the nodes of the volumes, each once.

@@ -13,6 +13,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -36,6 +37,11 @@ func (r *volumeRun) backUpBatch(ctx, work context.Context, b batch) error {
 	defer stop()
 	began := time.Now()
 	results, together, failure := r.transfer(work, b, records)
+	if maySkipPause(view, b, records, failure) {
+		b.skipsPause = true
+		began = time.Now()
+		results, together, failure = r.transfer(work, b, records)
+	}
 	if errors.Is(failure, storage.ErrStalled) {
 		r.abort(failure)
 	}
@@ -60,10 +66,9 @@ func (r *volumeRun) backUpBatch(ctx, work context.Context, b batch) error {
 			v.setFailure(failure)
 		}
 		if failure == nil && results[i].Err == nil {
-			v.Snapshot = results[i].Snapshot.ID.String()
+			v.setSnapshot(results[i])
 			v.Taken = began
-			v.Inconsistent = b.partial || !together
-			v.Size = results[i].Total.Bytes
+			v.Inconsistent = b.partial || !together || v.Unpaused
 		}
 		put := record[volumeRecord]{key: v.Key(), value: v.storable(view)}.put()
 		put.Precondition = storev1.Precondition_PRECONDITION_UNSPECIFIED
@@ -152,6 +157,7 @@ func (r *volumeRun) capture(ctx context.Context, b batch, targets []remote.Volum
 		nodes[node] = v.node
 		positions[node] = append(positions[node], i)
 	}
+	allowThin := r.config.Replica.Store().View().Level() >= level.DefaultProtection
 	results := make([]remote.Result, len(targets))
 	progress := func(handle string, p restic.Progress) { r.update(func() { r.bytes[handle] = p.Bytes }) }
 	together, err = r.config.Data.Capture(ctx, instant.Request{
@@ -161,6 +167,8 @@ func (r *volumeRun) capture(ctx context.Context, b batch, targets []remote.Volum
 			var own []remote.Volume
 			for _, i := range positions[node] {
 				targets[i].Barrier = barrier
+				targets[i].AllowThin = allowThin
+				targets[i].SkipPause = b.skipsPause
 				own = append(own, targets[i])
 			}
 			for j, result := range r.config.Data.Backup(ctx, nodes[node], own, progress) {

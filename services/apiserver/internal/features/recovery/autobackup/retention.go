@@ -127,6 +127,7 @@ func (s *Service) retention(view state.View, exists map[string]bool) volumerepo.
 	for _, v := range backup.AllVolumes(view) {
 		keep.Handles[v.Handle] = true
 		keep.Snapshots[v.Snapshot] = true
+		keep.Snapshots[v.ConsistentSnapshot] = true
 		if v.Snapshot != "" && v.Size == 0 {
 			keep.Empty[v.Handle] = true
 		}

@@ -82,6 +82,9 @@ func (v volume) describe(last backup.Volume) *backupv1.Volume {
 		Taken:     stamp(last.Taken),
 		Size:      last.Size,
 		Snapshot:  last.Snapshot,
+
+		Unpaused:           last.Unpaused,
+		ConsistentSnapshot: last.ConsistentSnapshot,
 	}
 	if last.Snapshot != "" {
 		status.Repository = last.Location + "/" + last.Repository
