@@ -185,6 +185,8 @@ services:
 		c.equal(renew("web"), "web")
 		c.expect("-web +web")
 		c.equal(renew(), "db web")
+		disablePruning[*corev1.PersistentVolumeClaim](list[*corev1.PersistentVolumeClaim](c.Context(), c)[0].Name)(c)
+		c.fails(c.up(file, options{RenewAnonymous: true}), "nothing was changed", "exempts it from pruning")
 	})
 }
 

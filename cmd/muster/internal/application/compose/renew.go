@@ -51,6 +51,10 @@ func (d *deployment) checkRenewal() error {
 	stopping, claims := d.renewal()
 	var errs []error
 	for _, claim := range claims {
+		if prune.IsKept(claim) {
+			errs = append(errs, fmt.Errorf("volume %s cannot be renewed, because an annotation exempts it from pruning: "+
+				"name only the other services, or remove the annotation", claim.GetName()))
+		}
 		if _, user := unit.UsersOf(d.Before, claim.GetName(), slices.Concat(stopping, d.orphans)); user != "" {
 			errs = append(errs, fmt.Errorf("volume %s cannot be renewed, because %s uses it: name that service too, or remove it",
 				claim.GetName(), user))
