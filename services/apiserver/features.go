@@ -132,7 +132,8 @@ func (s *Server) registerFeatures() {
 	f.trash.Replace = f.recovery.ReplaceFromTrash
 	recoveryv1.RegisterRecoveryServiceServer(s.grpc, f.recovery)
 	recoveryv1.RegisterCaptureServiceServer(s.grpc, capture.New(capture.Config{
-		Replica: s.replica, Objects: s.objects, Agents: s.agents, Audit: s.beginAudit, Logger: s.config.Logger.With("component", "capture"),
+		Replica: s.replica, Objects: s.objects, Agents: s.agents, Backups: f.backups, IsClusterAdmin: s.authorizer.IsClusterAdmin,
+		Audit: s.beginAudit, Logger: s.config.Logger.With("component", "capture"),
 	}))
 	undov1.RegisterUndoServiceServer(s.grpc, undos)
 	if f.metricsHistory != nil { // The other servers query this server's series.

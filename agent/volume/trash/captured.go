@@ -7,12 +7,10 @@ import (
 	"slices"
 
 	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/process/wait"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 )
-
-// maxCaptured is the number of captured entries that a PVC keeps.
-const maxCaptured = 5
 
 func isCaptured(e *trashv1.Entry) bool { return e.GetReason() == trashv1.Reason_REASON_CAPTURED }
 
@@ -59,7 +57,7 @@ func (t *Trash) confirmInstant(e *trashv1.Entry) error {
 	return t.writeRecord(t.path(e.GetId(), keptRecord), e)
 }
 
-// surplus returns the IDs of the captured entries beyond maxCaptured for each PVC. entries are ordered oldest first.
+// surplus returns the IDs of the captured entries beyond the limit for each PVC. entries are ordered oldest first.
 func surplus(entries []*trashv1.Entry) map[string]bool {
 	byClaim := map[string][]*trashv1.Entry{}
 	for _, e := range entries {
@@ -69,27 +67,13 @@ func surplus(entries []*trashv1.Entry) map[string]bool {
 	}
 	ids := map[string]bool{}
 	for _, captured := range byClaim {
-		for len(captured) > maxCaptured {
-			i := leastUseful(captured)
+		for len(captured) > localvolume.MaxCaptures {
+			i := localvolume.LeastUseful(captured)
 			ids[captured[i].GetId()] = true
 			captured = slices.Delete(captured, i, i+1)
 		}
 	}
 	return ids
-}
-
-// leastUseful returns the entry that a PVC's newest capture displaces, so that the attempts of one update do not displace the
-// moments before other updates. That is an entry whose revision was captured again, or else the oldest entry of a failed
-// revision, or else the oldest entry.
-func leastUseful(captured []*trashv1.Entry) int {
-	earlier := captured[:len(captured)-1]
-	for i, e := range earlier {
-		this, next := e.GetMoment(), captured[i+1].GetMoment()
-		if this.GetRevision() != 0 && this.GetRevision() == next.GetRevision() && this.GetApplication() == next.GetApplication() {
-			return i
-		}
-	}
-	return max(0, slices.IndexFunc(earlier, hasFailed))
 }
 
 func hasFailed(e *trashv1.Entry) bool { return e.GetMoment().GetFailed() }

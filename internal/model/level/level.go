@@ -88,7 +88,7 @@ const (
 	// Revocations are recorded at the backup destination, which an older server would not keep current.
 	Revocations = 7
 	// DefaultProtection covers the host paths that backups include automatically, and the records of missing and incomplete
-	// backups and of failed revisions' captures.
+	// backups, of failed revisions' captures and of backups before updates.
 	DefaultProtection = 7
 )
 

@@ -3,6 +3,7 @@ package backup
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"time"
 )
 
@@ -16,7 +17,13 @@ type Name struct {
 	// Cluster is the ShortID of the cluster.
 	Cluster string
 	Server  string
+	// BeforeUpdate marks the restore point of one application. Its other volumes and its images may be older than its
+	// state, so only a restore that names the file takes objects from it.
+	BeforeUpdate bool
 }
+
+// updateSuffix cannot end the name of a server. Older versions read it as a part of that name.
+const updateSuffix = "_update"
 
 const nameTime = "20060102T150405Z"
 
@@ -27,7 +34,11 @@ func ShortID(cluster string) string { return cluster[:min(len(cluster), 12)] }
 
 // String returns a name that sorts by time.
 func (n Name) String() string {
-	return fmt.Sprintf("muster-%s-%s-%s.age", n.Time.UTC().Format(nameTime), n.Cluster, n.Server)
+	writer := n.Server
+	if n.BeforeUpdate {
+		writer += updateSuffix
+	}
+	return fmt.Sprintf("muster-%s-%s-%s.age", n.Time.UTC().Format(nameTime), n.Cluster, writer)
 }
 
 // ParseName parses exactly the names that String produces.
@@ -37,5 +48,12 @@ func ParseName(text string) (Name, bool) {
 		return Name{}, false
 	}
 	taken, err := time.Parse(nameTime, parts[1])
-	return Name{Time: taken, Cluster: parts[2], Server: parts[3]}, err == nil
+	server, beforeUpdate := strings.CutSuffix(parts[3], updateSuffix)
+	return Name{Time: taken, Cluster: parts[2], Server: server, BeforeUpdate: beforeUpdate}, err == nil
+}
+
+// IsClusterBackup reports whether a file is an automatic backup of the whole cluster.
+func IsClusterBackup(file string) bool {
+	name, ok := ParseName(file)
+	return ok && !name.BeforeUpdate
 }

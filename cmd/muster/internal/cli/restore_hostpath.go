@@ -51,14 +51,17 @@ func (f *restoreFlags) restoreHostPath(c *cobra.Command, argument string) (err e
 	if !f.list && f.at == "" {
 		return restoreHostPath(c, &f.access, request)
 	}
-	timeline, err := f.backupsOf(c, request.GetPath())
+	timeline, gaps, err := f.backupsOf(c, request.GetPath())
 	if err != nil {
 		return err
 	}
+	printGaps(c, gaps, f.list)
 	if f.list {
 		return f.output.Print(c.OutOrStdout(), timeline, func(out io.Writer) error { return restore.PrintMoments(out, timeline, time.Now()) })
 	}
-	moment, err := restore.Choose(timeline, f.selection())
+	at := f.selection()
+	at.Gaps = gaps
+	moment, err := restore.Choose(timeline, at)
 	if err != nil {
 		return err
 	}
@@ -67,25 +70,31 @@ func (f *restoreFlags) restoreHostPath(c *cobra.Command, argument string) (err e
 }
 
 // backupsOf returns all backups as the restore points of a directory. The server says if a backup lacks the directory.
-func (f *restoreFlags) backupsOf(c *cobra.Command, dir string) (*recoveryv1.Timeline, error) {
+func (f *restoreFlags) backupsOf(c *cobra.Command, dir string) (*recoveryv1.Timeline, []*recoveryv1.Gap, error) {
 	_, client, err := f.access.Connect()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer client.Close()
 	service := backupv1.NewBackupServiceClient(client.Conn())
 	status, err := backupclient.Call(c.Context(), "list backups", service.GetStatus, &backupv1.GetStatusRequest{Check: true})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	files, err := backupclient.FromStatus(status)
-	slices.SortFunc(files, func(a, b backupclient.Entry) int { return b.Taken.Compare(a.Taken) })
-	timeline := &recoveryv1.Timeline{Target: &recoveryv1.Target{Kind: restore.Directory, Name: dir}, Deleted: true}
+	if err != nil {
+		return nil, nil, err
+	}
+	moments, gaps, err := restore.BackupsBeforeUpdates(c.Context(), client)
+	if err != nil {
+		return nil, nil, err
+	}
 	for _, file := range slices.DeleteFunc(files, func(e backupclient.Entry) bool { return e.Volumes == 0 }) {
-		timeline.Moments = append(timeline.Moments, &recoveryv1.Moment{
+		moments = append(moments, &recoveryv1.Moment{
 			Id: path.Base(file.File), Time: timestamppb.New(file.Taken), Occasion: recoveryv1.Occasion_OCCASION_BACKUP,
 			Description: "Backup, which may lack the directory",
 		})
 	}
-	return timeline, err
+	slices.SortFunc(moments, func(a, b *recoveryv1.Moment) int { return b.GetTime().AsTime().Compare(a.GetTime().AsTime()) })
+	return &recoveryv1.Timeline{Target: &recoveryv1.Target{Kind: restore.Directory, Name: dir}, Deleted: true, Moments: moments}, gaps, nil
 }

@@ -31,8 +31,6 @@ const (
 	Skip_SKIP_UNSPECIFIED Skip = 0
 	// SKIP_NOT_APPLICABLE means that the application has no volume to capture, or that the feature level is below 6.
 	Skip_SKIP_NOT_APPLICABLE Skip = 1
-	// SKIP_EXPENSIVE means that the copy would take long, and was not forced.
-	Skip_SKIP_EXPENSIVE Skip = 2
 	// SKIP_DISABLED means that a node has no trash.
 	Skip_SKIP_DISABLED Skip = 3
 	// SKIP_FAILED covers all other reasons, such as a full disk or a node that does not respond.
@@ -44,14 +42,12 @@ var (
 	Skip_name = map[int32]string{
 		0: "SKIP_UNSPECIFIED",
 		1: "SKIP_NOT_APPLICABLE",
-		2: "SKIP_EXPENSIVE",
 		3: "SKIP_DISABLED",
 		4: "SKIP_FAILED",
 	}
 	Skip_value = map[string]int32{
 		"SKIP_UNSPECIFIED":    0,
 		"SKIP_NOT_APPLICABLE": 1,
-		"SKIP_EXPENSIVE":      2,
 		"SKIP_DISABLED":       3,
 		"SKIP_FAILED":         4,
 	}
@@ -84,6 +80,107 @@ func (Skip) EnumDescriptor() ([]byte, []int) {
 	return file_muster_recovery_v1_capture_proto_rawDescGZIP(), []int{0}
 }
 
+// GetCaptureProgressRequest names an application, as CaptureRequest does.
+type GetCaptureProgressRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// namespace is that of the application's record.
+	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// application is KIND/NAME, such as compose/shop.
+	Application   string `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetCaptureProgressRequest) Reset() {
+	*x = GetCaptureProgressRequest{}
+	mi := &file_muster_recovery_v1_capture_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetCaptureProgressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetCaptureProgressRequest) ProtoMessage() {}
+
+func (x *GetCaptureProgressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_recovery_v1_capture_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetCaptureProgressRequest.ProtoReflect.Descriptor instead.
+func (*GetCaptureProgressRequest) Descriptor() ([]byte, []int) {
+	return file_muster_recovery_v1_capture_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *GetCaptureProgressRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *GetCaptureProgressRequest) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
+// GetCaptureProgressResponse says what a capture is doing.
+type GetCaptureProgressResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// progress is a phrase for users. It is empty if the server is not capturing the application.
+	Progress      string `protobuf:"bytes,1,opt,name=progress,proto3" json:"progress,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetCaptureProgressResponse) Reset() {
+	*x = GetCaptureProgressResponse{}
+	mi := &file_muster_recovery_v1_capture_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetCaptureProgressResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetCaptureProgressResponse) ProtoMessage() {}
+
+func (x *GetCaptureProgressResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_muster_recovery_v1_capture_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetCaptureProgressResponse.ProtoReflect.Descriptor instead.
+func (*GetCaptureProgressResponse) Descriptor() ([]byte, []int) {
+	return file_muster_recovery_v1_capture_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *GetCaptureProgressResponse) GetProgress() string {
+	if x != nil {
+		return x.Progress
+	}
+	return ""
+}
+
 // CaptureRequest names an application that is about to be updated.
 type CaptureRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -93,7 +190,7 @@ type CaptureRequest struct {
 	Application string `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
 	// revision is the revision that is about to be replaced. The call fails with ABORTED unless it is the newest.
 	Revision int32 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// force also captures volumes whose copy is expensive.
+	// force prefers a copy in the trash to a backup, whatever the size of the volumes.
 	Force         bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -101,7 +198,7 @@ type CaptureRequest struct {
 
 func (x *CaptureRequest) Reset() {
 	*x = CaptureRequest{}
-	mi := &file_muster_recovery_v1_capture_proto_msgTypes[0]
+	mi := &file_muster_recovery_v1_capture_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -113,7 +210,7 @@ func (x *CaptureRequest) String() string {
 func (*CaptureRequest) ProtoMessage() {}
 
 func (x *CaptureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_recovery_v1_capture_proto_msgTypes[0]
+	mi := &file_muster_recovery_v1_capture_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -126,7 +223,7 @@ func (x *CaptureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CaptureRequest.ProtoReflect.Descriptor instead.
 func (*CaptureRequest) Descriptor() ([]byte, []int) {
-	return file_muster_recovery_v1_capture_proto_rawDescGZIP(), []int{0}
+	return file_muster_recovery_v1_capture_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *CaptureRequest) GetNamespace() string {
@@ -173,14 +270,16 @@ type CaptureResponse struct {
 	// warnings describe the defects of the moment, such as a failed hook.
 	Warnings []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// omitted names the application's PVCs with data that the moment lacks, because they are not local, or have no trash.
-	Omitted       []string `protobuf:"bytes,7,rep,name=omitted,proto3" json:"omitted,omitempty"`
+	Omitted []string `protobuf:"bytes,7,rep,name=omitted,proto3" json:"omitted,omitempty"`
+	// backup is true if the moment is in a backup, which only administrators can restore.
+	Backup        bool `protobuf:"varint,8,opt,name=backup,proto3" json:"backup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CaptureResponse) Reset() {
 	*x = CaptureResponse{}
-	mi := &file_muster_recovery_v1_capture_proto_msgTypes[1]
+	mi := &file_muster_recovery_v1_capture_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -192,7 +291,7 @@ func (x *CaptureResponse) String() string {
 func (*CaptureResponse) ProtoMessage() {}
 
 func (x *CaptureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_muster_recovery_v1_capture_proto_msgTypes[1]
+	mi := &file_muster_recovery_v1_capture_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -205,7 +304,7 @@ func (x *CaptureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CaptureResponse.ProtoReflect.Descriptor instead.
 func (*CaptureResponse) Descriptor() ([]byte, []int) {
-	return file_muster_recovery_v1_capture_proto_rawDescGZIP(), []int{1}
+	return file_muster_recovery_v1_capture_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CaptureResponse) GetMoment() string {
@@ -257,16 +356,28 @@ func (x *CaptureResponse) GetOmitted() []string {
 	return nil
 }
 
+func (x *CaptureResponse) GetBackup() bool {
+	if x != nil {
+		return x.Backup
+	}
+	return false
+}
+
 var File_muster_recovery_v1_capture_proto protoreflect.FileDescriptor
 
 const file_muster_recovery_v1_capture_proto_rawDesc = "" +
 	"\n" +
-	" muster/recovery/v1/capture.proto\x12\x12muster.recovery.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bmuster/access/v1/role.proto\"\x82\x01\n" +
+	" muster/recovery/v1/capture.proto\x12\x12muster.recovery.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bmuster/access/v1/role.proto\"[\n" +
+	"\x19GetCaptureProgressRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12 \n" +
+	"\vapplication\x18\x02 \x01(\tR\vapplication\"8\n" +
+	"\x1aGetCaptureProgressResponse\x12\x1a\n" +
+	"\bprogress\x18\x01 \x01(\tR\bprogress\"\x82\x01\n" +
 	"\x0eCaptureRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x05R\brevision\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05force\"\xf8\x01\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\"\x90\x02\n" +
 	"\x0fCaptureResponse\x12\x16\n" +
 	"\x06moment\x18\x01 \x01(\tR\x06moment\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x05R\brevision\x12/\n" +
@@ -274,15 +385,16 @@ const file_muster_recovery_v1_capture_proto_rawDesc = "" +
 	"\askipped\x18\x04 \x01(\x0e2\x18.muster.recovery.v1.SkipR\askipped\x12\x16\n" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x1a\n" +
 	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12\x18\n" +
-	"\aomitted\x18\a \x03(\tR\aomitted*m\n" +
+	"\aomitted\x18\a \x03(\tR\aomitted\x12\x16\n" +
+	"\x06backup\x18\b \x01(\bR\x06backup*o\n" +
 	"\x04Skip\x12\x14\n" +
 	"\x10SKIP_UNSPECIFIED\x10\x00\x12\x17\n" +
-	"\x13SKIP_NOT_APPLICABLE\x10\x01\x12\x12\n" +
-	"\x0eSKIP_EXPENSIVE\x10\x02\x12\x11\n" +
+	"\x13SKIP_NOT_APPLICABLE\x10\x01\x12\x11\n" +
 	"\rSKIP_DISABLED\x10\x03\x12\x0f\n" +
-	"\vSKIP_FAILED\x10\x042l\n" +
+	"\vSKIP_FAILED\x10\x04\"\x04\b\x02\x10\x02*\x0eSKIP_EXPENSIVE2\xe9\x01\n" +
 	"\x0eCaptureService\x12Z\n" +
-	"\aCapture\x12\".muster.recovery.v1.CaptureRequest\x1a#.muster.recovery.v1.CaptureResponse\"\x06\xba\xeb\x18\x02\x02\aB@Z>github.com/musterhq/muster/proto/muster/recovery/v1;recoveryv1b\x06proto3"
+	"\aCapture\x12\".muster.recovery.v1.CaptureRequest\x1a#.muster.recovery.v1.CaptureResponse\"\x06\xba\xeb\x18\x02\x02\a\x12{\n" +
+	"\x12GetCaptureProgress\x12-.muster.recovery.v1.GetCaptureProgressRequest\x1a..muster.recovery.v1.GetCaptureProgressResponse\"\x06\xba\xeb\x18\x02\x02\aB@Z>github.com/musterhq/muster/proto/muster/recovery/v1;recoveryv1b\x06proto3"
 
 var (
 	file_muster_recovery_v1_capture_proto_rawDescOnce sync.Once
@@ -297,20 +409,24 @@ func file_muster_recovery_v1_capture_proto_rawDescGZIP() []byte {
 }
 
 var file_muster_recovery_v1_capture_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_muster_recovery_v1_capture_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_muster_recovery_v1_capture_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_muster_recovery_v1_capture_proto_goTypes = []any{
-	(Skip)(0),                   // 0: muster.recovery.v1.Skip
-	(*CaptureRequest)(nil),      // 1: muster.recovery.v1.CaptureRequest
-	(*CaptureResponse)(nil),     // 2: muster.recovery.v1.CaptureResponse
-	(*durationpb.Duration)(nil), // 3: google.protobuf.Duration
+	(Skip)(0),                          // 0: muster.recovery.v1.Skip
+	(*GetCaptureProgressRequest)(nil),  // 1: muster.recovery.v1.GetCaptureProgressRequest
+	(*GetCaptureProgressResponse)(nil), // 2: muster.recovery.v1.GetCaptureProgressResponse
+	(*CaptureRequest)(nil),             // 3: muster.recovery.v1.CaptureRequest
+	(*CaptureResponse)(nil),            // 4: muster.recovery.v1.CaptureResponse
+	(*durationpb.Duration)(nil),        // 5: google.protobuf.Duration
 }
 var file_muster_recovery_v1_capture_proto_depIdxs = []int32{
-	3, // 0: muster.recovery.v1.CaptureResponse.pause:type_name -> google.protobuf.Duration
+	5, // 0: muster.recovery.v1.CaptureResponse.pause:type_name -> google.protobuf.Duration
 	0, // 1: muster.recovery.v1.CaptureResponse.skipped:type_name -> muster.recovery.v1.Skip
-	1, // 2: muster.recovery.v1.CaptureService.Capture:input_type -> muster.recovery.v1.CaptureRequest
-	2, // 3: muster.recovery.v1.CaptureService.Capture:output_type -> muster.recovery.v1.CaptureResponse
-	3, // [3:4] is the sub-list for method output_type
-	2, // [2:3] is the sub-list for method input_type
+	3, // 2: muster.recovery.v1.CaptureService.Capture:input_type -> muster.recovery.v1.CaptureRequest
+	1, // 3: muster.recovery.v1.CaptureService.GetCaptureProgress:input_type -> muster.recovery.v1.GetCaptureProgressRequest
+	4, // 4: muster.recovery.v1.CaptureService.Capture:output_type -> muster.recovery.v1.CaptureResponse
+	2, // 5: muster.recovery.v1.CaptureService.GetCaptureProgress:output_type -> muster.recovery.v1.GetCaptureProgressResponse
+	4, // [4:6] is the sub-list for method output_type
+	2, // [2:4] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
 	2, // [2:2] is the sub-list for extension extendee
 	0, // [0:2] is the sub-list for field type_name
@@ -327,7 +443,7 @@ func file_muster_recovery_v1_capture_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_muster_recovery_v1_capture_proto_rawDesc), len(file_muster_recovery_v1_capture_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

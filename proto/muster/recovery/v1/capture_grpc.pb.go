@@ -19,7 +19,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	CaptureService_Capture_FullMethodName = "/muster.recovery.v1.CaptureService/Capture"
+	CaptureService_Capture_FullMethodName            = "/muster.recovery.v1.CaptureService/Capture"
+	CaptureService_GetCaptureProgress_FullMethodName = "/muster.recovery.v1.CaptureService/GetCaptureProgress"
 )
 
 // CaptureServiceClient is the client API for CaptureService service.
@@ -28,10 +29,13 @@ const (
 //
 // CaptureService is served by API servers.
 type CaptureServiceClient interface {
-	// Capture copies the writable local volumes of an application into their nodes' trash, as one moment. It captures
-	// all of them or none. The caller needs `update` on the ConfigMap of the application's record, and `create` on
-	// `pods` in the namespaces of the volumes.
+	// Capture saves the writable local volumes of an application as one moment: in their nodes' trash, or in a backup if
+	// they are large. It captures all of them or none. The caller needs `update` on the ConfigMap of the application's record,
+	// and `create` on `pods` in the namespaces of the volumes.
 	Capture(ctx context.Context, in *CaptureRequest, opts ...grpc.CallOption) (*CaptureResponse, error)
+	// GetCaptureProgress describes a call of Capture that is running on the same server. The caller needs `update` on the
+	// ConfigMap of the application's record.
+	GetCaptureProgress(ctx context.Context, in *GetCaptureProgressRequest, opts ...grpc.CallOption) (*GetCaptureProgressResponse, error)
 }
 
 type captureServiceClient struct {
@@ -52,16 +56,29 @@ func (c *captureServiceClient) Capture(ctx context.Context, in *CaptureRequest, 
 	return out, nil
 }
 
+func (c *captureServiceClient) GetCaptureProgress(ctx context.Context, in *GetCaptureProgressRequest, opts ...grpc.CallOption) (*GetCaptureProgressResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetCaptureProgressResponse)
+	err := c.cc.Invoke(ctx, CaptureService_GetCaptureProgress_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // CaptureServiceServer is the server API for CaptureService service.
 // All implementations must embed UnimplementedCaptureServiceServer
 // for forward compatibility.
 //
 // CaptureService is served by API servers.
 type CaptureServiceServer interface {
-	// Capture copies the writable local volumes of an application into their nodes' trash, as one moment. It captures
-	// all of them or none. The caller needs `update` on the ConfigMap of the application's record, and `create` on
-	// `pods` in the namespaces of the volumes.
+	// Capture saves the writable local volumes of an application as one moment: in their nodes' trash, or in a backup if
+	// they are large. It captures all of them or none. The caller needs `update` on the ConfigMap of the application's record,
+	// and `create` on `pods` in the namespaces of the volumes.
 	Capture(context.Context, *CaptureRequest) (*CaptureResponse, error)
+	// GetCaptureProgress describes a call of Capture that is running on the same server. The caller needs `update` on the
+	// ConfigMap of the application's record.
+	GetCaptureProgress(context.Context, *GetCaptureProgressRequest) (*GetCaptureProgressResponse, error)
 	mustEmbedUnimplementedCaptureServiceServer()
 }
 
@@ -74,6 +91,9 @@ type UnimplementedCaptureServiceServer struct{}
 
 func (UnimplementedCaptureServiceServer) Capture(context.Context, *CaptureRequest) (*CaptureResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Capture not implemented")
+}
+func (UnimplementedCaptureServiceServer) GetCaptureProgress(context.Context, *GetCaptureProgressRequest) (*GetCaptureProgressResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetCaptureProgress not implemented")
 }
 func (UnimplementedCaptureServiceServer) mustEmbedUnimplementedCaptureServiceServer() {}
 func (UnimplementedCaptureServiceServer) testEmbeddedByValue()                        {}
@@ -114,6 +134,24 @@ func _CaptureService_Capture_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _CaptureService_GetCaptureProgress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetCaptureProgressRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CaptureServiceServer).GetCaptureProgress(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: CaptureService_GetCaptureProgress_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CaptureServiceServer).GetCaptureProgress(ctx, req.(*GetCaptureProgressRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // CaptureService_ServiceDesc is the grpc.ServiceDesc for CaptureService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -124,6 +162,10 @@ var CaptureService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Capture",
 			Handler:    _CaptureService_Capture_Handler,
+		},
+		{
+			MethodName: "GetCaptureProgress",
+			Handler:    _CaptureService_GetCaptureProgress_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

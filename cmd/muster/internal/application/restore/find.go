@@ -122,6 +122,26 @@ func Applications(ctx context.Context, api *sdk.Client, namespace string) (*reco
 	return listed, explain("list the restore points", err)
 }
 
+// BackupsBeforeUpdates returns the backups from before the updates of all applications, which the backup status omits, and
+// what may be missing from them. The ID of each is its file.
+func BackupsBeforeUpdates(ctx context.Context, api *sdk.Client) (all []*recoveryv1.Moment, _ []*recoveryv1.Gap, _ error) {
+	listed, err := Applications(ctx, api, "")
+	for _, t := range listed.GetTimelines() {
+		for _, m := range t.GetMoments() {
+			if m.GetOccasion() != updateOccasion {
+				continue
+			}
+			file, isBackup := strings.CutPrefix(m.GetPoints()[0].GetId(), "backup/")
+			if isBackup {
+				description := m.GetDescription() + " of " + title(t.GetTarget())
+				all = append(all, &recoveryv1.Moment{Id: file, Time: m.GetTime(), Occasion: backupOccasion, Description: description})
+			}
+		}
+	}
+	gaps := slices.DeleteFunc(listed.GetGaps(), func(gap *recoveryv1.Gap) bool { return gap.GetSource() != recoveryv1.Source_SOURCE_BACKUP })
+	return all, gaps, err
+}
+
 // ErrAllDenied means that the user may not list the PVCs of all namespaces.
 var ErrAllDenied = errors.New("you may not list the PVCs of all namespaces")
 

@@ -18,14 +18,13 @@ import (
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 )
 
-// An update waits for a capture for at most captureTimeout, or forcedTimeout with capture.Always.
 const (
-	captureTimeout = 5 * time.Minute
-	forcedTimeout  = time.Hour
+	// captureTimeout is the longest call that a server allows.
+	captureTimeout = 2 * time.Hour
+	// The user hears of a capture after firstProgress, and then at each progressInterval.
+	firstProgress    = 5 * time.Second
+	progressInterval = 30 * time.Second
 )
-
-// firstProgress is how long a capture takes before the user hears of it.
-const firstProgress = 10 * time.Second
 
 // Captured is what the user must learn about the moment before an update. It is empty if no moment was due.
 type Captured struct {
@@ -64,23 +63,32 @@ func (s *Store) Capture(ctx context.Context, r Request, content Content, repeats
 }
 
 func (s *Store) requestCapture(ctx context.Context, number int, mode capture.Mode, progress func(string)) (*recoveryv1.CaptureResponse, error) {
-	timeout := captureTimeout
-	if mode == capture.Always {
-		timeout = forcedTimeout
-	}
 	var reporting sync.WaitGroup
 	defer reporting.Wait()
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, captureTimeout)
 	defer cancel()
-	reporting.Go(func() {
-		begin := time.Now()
-		for delay := firstProgress; wait.Sleep(ctx, delay); delay = time.Minute {
-			progress(fmt.Sprintf("the update is waiting for a capture of the data (%v so far)", time.Since(begin).Round(time.Second)))
-		}
-	})
-	return recoveryv1.NewCaptureServiceClient(s.API.Conn()).Capture(ctx, &recoveryv1.CaptureRequest{
+	r := &recoveryv1.CaptureRequest{
 		Namespace: s.ID.Namespace, Application: string(s.ID.Kind) + "/" + s.ID.Name, Revision: int32(number), Force: mode == capture.Always,
-	})
+	}
+	reporting.Go(func() { s.reportCapture(ctx, r, progress) })
+	return recoveryv1.NewCaptureServiceClient(s.API.Conn()).Capture(ctx, r)
+}
+
+// reportCapture reports what the server is doing, until ctx ends.
+func (s *Store) reportCapture(ctx context.Context, r *recoveryv1.CaptureRequest, progress func(string)) {
+	begin := time.Now()
+	request := &recoveryv1.GetCaptureProgressRequest{Namespace: r.GetNamespace(), Application: r.GetApplication()}
+	for delay := firstProgress; wait.Sleep(ctx, delay); delay = progressInterval {
+		// The note is useful without the server's part.
+		response, _ := recoveryv1.NewCaptureServiceClient(s.API.Conn()).GetCaptureProgress(ctx, request)
+		note := fmt.Sprintf("the update is waiting for a capture of the data (%v so far)", time.Since(begin).Round(time.Second))
+		if response.GetProgress() != "" {
+			note += ": " + printable.Escape(response.GetProgress())
+		}
+		if ctx.Err() == nil {
+			progress(note)
+		}
+	}
 }
 
 func (s *Store) captureSetting() string {
@@ -130,8 +138,6 @@ func (s *Store) describeCapture(r *recoveryv1.CaptureResponse, client applicatio
 	case recoveryv1.Skip_SKIP_UNSPECIFIED:
 		c.Note = s.describeMoment(r, client)
 	case recoveryv1.Skip_SKIP_NOT_APPLICABLE:
-	case recoveryv1.Skip_SKIP_EXPENSIVE:
-		c.Note = fmt.Sprintf("%s; set %s to always or never", skipped, s.captureSetting())
 	case recoveryv1.Skip_SKIP_DISABLED:
 		c.Note = skipped
 	default:
@@ -149,6 +155,9 @@ func (s *Store) describeMoment(r *recoveryv1.CaptureResponse, client application
 		at = fmt.Sprintf("revision/%d -n %s", r.GetRevision(), s.ID.Namespace)
 	}
 	text := "the data is captured"
+	if r.GetBackup() {
+		text += " in a backup, which only administrators can restore"
+	}
 	if omitted := r.GetOmitted(); len(omitted) > 0 {
 		text += ", except for PVC " + strings.Join(omitted, ", ")
 	}

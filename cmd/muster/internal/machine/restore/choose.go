@@ -113,14 +113,13 @@ func (r *Restore) listNewestFirst(ctx context.Context) (all []backup.Name, err e
 	if err != nil {
 		return nil, err
 	}
-	files, err := place.List(ctx, func(string) bool { return true })
+	files, err := place.List(ctx, backup.IsClusterBackup)
 	if err != nil {
 		return nil, fmt.Errorf("list backups in %s: %w", r.place.Location, err)
 	}
 	for _, file := range files {
-		if name, ok := backup.ParseName(file.Name); ok {
-			all = append(all, name)
-		}
+		name, _ := backup.ParseName(file.Name)
+		all = append(all, name)
 	}
 	if len(all) == 0 {
 		return nil, fmt.Errorf("%s has no backups: give the lost cluster's destination, with its prefix", r.place.Location)

@@ -18,7 +18,7 @@ const Annotation = "muster.io/capture-on-update"
 // Mode is an application's setting.
 type Mode string
 
-// The modes. Auto captures where that is cheap, and is the default.
+// The modes. Auto is the default, and updates even if no capture is possible.
 const (
 	Auto   Mode = ""
 	Always Mode = "always"

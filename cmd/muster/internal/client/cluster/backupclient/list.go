@@ -61,7 +61,7 @@ func FromStatus(s *backupv1.GetStatusResponse) ([]Entry, error) {
 
 // List returns the backups in a directory or a bucket, newest first.
 func List(ctx context.Context, place storage.Storage) ([]Entry, error) {
-	files, err := place.List(ctx, func(name string) bool { _, ok := backup.ParseName(name); return ok })
+	files, err := place.List(ctx, backup.IsClusterBackup)
 	if err != nil {
 		return nil, fmt.Errorf("list backups in %s: %w", place.Location(), err)
 	}

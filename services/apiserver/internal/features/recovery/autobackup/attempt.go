@@ -51,16 +51,7 @@ func (s *Service) attempt(ctx context.Context, p record[destination], task task,
 		return err
 	}
 	s.timeline.now(p.value, time.Now(), s.clock.Uptime())
-	work, done := context.WithCancel(ctx)
-	var renewing sync.WaitGroup
-	var superseded bool
-	renewing.Go(func() {
-		superseded = s.renew(work)
-		done()
-	})
-	s.work(work, &p, task)
-	done()
-	renewing.Wait()
+	superseded := s.whileLeased(ctx, func(work context.Context) { s.work(work, &p, task) })
 	if ctx.Err() != nil || superseded {
 		return nil // The attempt stays open, and is retried.
 	}
@@ -68,6 +59,20 @@ func (s *Service) attempt(ctx context.Context, p record[destination], task task,
 	p.value.Files = p.value.Files[:min(len(p.value.Files), maxFiles)]
 	s.report(ctx, p.value)
 	return s.record(ctx, p)
+}
+
+// whileLeased renews the lease during work, and cancels the work if it is superseded.
+func (s *Service) whileLeased(ctx context.Context, work func(context.Context)) (superseded bool) {
+	ctx, done := context.WithCancel(ctx)
+	var renewing sync.WaitGroup
+	renewing.Go(func() {
+		superseded = s.renew(ctx)
+		done()
+	})
+	work(ctx)
+	done()
+	renewing.Wait()
+	return superseded
 }
 
 // record stores the status of an attempt, unless another attempt has started since.
@@ -87,7 +92,7 @@ func (s *Service) record(ctx context.Context, p record[destination]) error {
 
 // acquire returns the operation that takes or renews the lease.
 func (s *Service) acquire(stored record[lease]) *storev1.Operation {
-	stored.value = lease{Server: s.config.Name, Place: s.target().own.Place}
+	stored.value = lease{Server: s.config.Name, Place: s.target().own.Place, ForUpdate: stored.value.ForUpdate}
 	if progress := s.progress.Load(); progress != nil {
 		stored.value.Progress = *progress
 	}
@@ -146,7 +151,7 @@ func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 	}
 	p.Failures = 0
 	if volumes && p.PruneError == "" {
-		p.PruneError = oneLine(s.pruneVolumes(ctx, *p))
+		p.PruneError = oneLine(errors.Join(s.pruneUpdates(ctx), s.pruneVolumes(ctx, *p)))
 	}
 }
 
@@ -231,7 +236,7 @@ func (s *Service) backUpState(ctx context.Context, p *destination, task task) bo
 
 // put stores a backup of all acknowledged writes.
 func (s *Service) put(ctx context.Context, last file) (file, error) {
-	if err := s.target().storage.Sweep(ctx, s.ours); err != nil { // The credentials may not allow it.
+	if err := s.target().storage.Sweep(ctx, s.wrote); err != nil { // The credentials may not allow it.
 		s.logger.Debug("cleanup of unfinished backups failed", "place", s.target().own.Place, "error", err)
 	}
 	view, origin, err := s.origin(ctx)
@@ -249,15 +254,21 @@ func (s *Service) put(ctx context.Context, last file) (file, error) {
 		f.VolumesFailed = uint32(len(failedVolumes(view, s.target().own.Place)))
 	}
 	f.InventoryError = oneLine(s.saveInventory(ctx, view, name, &f))
+	err = s.write(ctx, view, origin, &f)
+	return f, err
+}
+
+// write stores a view under the file's name, and sets the file's size and checksum.
+func (s *Service) write(ctx context.Context, view state.View, origin backup.Origin, f *file) error {
 	key := read[backup.RecoveryKeys](view, keysKey).value.Current()
 	sum := sha256.New()
 	size := new(counter)
-	err = s.target().storage.Put(ctx, name.String(), func(to io.Writer) error {
+	err := s.target().storage.Put(ctx, f.Name, func(to io.Writer) error {
 		return backup.Write(io.MultiWriter(to, sum, size), key, origin, view)
 	})
 	f.Size = int64(*size)
 	f.SHA256 = hex.EncodeToString(sum.Sum(nil))
-	return f, err
+	return err
 }
 
 // origin returns the state and identity to back up.
@@ -339,9 +350,12 @@ func (s *Service) prune(ctx context.Context, p *destination) error {
 	return err
 }
 
-// ours reports whether a file belongs to this destination. Several servers may mount one directory, each with
+// ours reports whether a file is one of this destination's backups of the whole cluster.
+func (s *Service) ours(text string) bool { return s.wrote(text) && backup.IsClusterBackup(text) }
+
+// wrote reports whether a file belongs to this destination. Several servers may mount one directory, each with
 // its own schedule.
-func (s *Service) ours(text string) bool {
+func (s *Service) wrote(text string) bool {
 	name, ok := backup.ParseName(text)
 	return ok && name.Cluster == backup.ShortID(s.config.ClusterID) && (s.target().shared || name.Server == s.config.Name)
 }

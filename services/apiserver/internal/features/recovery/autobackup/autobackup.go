@@ -78,6 +78,9 @@ type Service struct {
 	// progress describes the running backup of volumes, or is nil.
 	progress atomic.Pointer[string]
 	counted  atomic.Pointer[volumeCounts]
+	// updates passes the waiting requests of BackUpForUpdate to Run, which alone uses updateBudget.
+	updates      chan *updateJob
+	updateBudget updateBudget
 	// copied is the revision of the keys in the data directory; uncopied is set if writing them failed. Only
 	// Run uses these fields.
 	copied   uint64
@@ -102,6 +105,7 @@ type Service struct {
 func New(config Config) (*Service, error) {
 	s := &Service{config: config, clock: retention.New(nil), logger: config.Logger.With("component", "backup")}
 	s.recordDue = make(chan struct{}, 1)
+	s.updates = make(chan *updateJob)
 	s.current.Store(&target{})
 	if config.Identity == nil {
 		return s, nil
@@ -196,6 +200,7 @@ func (s *Service) step(ctx context.Context) error {
 	task, at := p.value.next(s.target().own.Every, request, s.config.Name, now)
 	isDue := task != nothing && (!at.After(now) || s.isDueEarly(view, p.value, now, uptime))
 	if !isDue {
+		s.serveUpdate(ctx, p.value)
 		return nil
 	}
 	if s.uncopied {

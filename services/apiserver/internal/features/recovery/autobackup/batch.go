@@ -32,6 +32,8 @@ type batch struct {
 	partial bool
 	// skipsPause is true if the volumes are read while their pods run.
 	skipsPause bool
+	// needsPause rules that out.
+	needsPause bool
 }
 
 // hosts returns the nodes of the volumes, each once.

@@ -58,6 +58,8 @@ type lease struct {
 	Place  string `json:"place"`
 	// Progress describes the running backup of volumes.
 	Progress string `json:"progress,omitempty"`
+	// ForUpdate is set for a backup before an update, which opens no attempt. It requires level.DefaultProtection.
+	ForUpdate bool `json:"forUpdate,omitempty"`
 }
 
 // record is an entry with the revision at which it was read. Writes are conditional on that revision.

@@ -117,7 +117,7 @@ func (s *Service) retention(view state.View, exists map[string]bool) volumerepo.
 		Empty:     map[string]bool{},
 		Expired: func(name backup.Name) bool {
 			// Another server may still be writing its backup.
-			finished := s.ours(name.String()) || time.Since(name.Time) > attemptTimeout
+			finished := s.wrote(name.String()) || time.Since(name.Time) > attemptTimeout
 			return finished && !exists[name.String()]
 		},
 	}

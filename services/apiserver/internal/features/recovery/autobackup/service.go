@@ -105,7 +105,7 @@ func (s *Service) describe(view state.View, own server, now time.Time) *backupv1
 		out.Keep = maxByAge
 	}
 	held := read[lease](view, leaseKey).value
-	if p.Open && held.Place == own.Place {
+	if (p.Open || held.ForUpdate) && held.Place == own.Place {
 		out.Running = held.Server
 		out.Progress = held.Progress
 	} else {

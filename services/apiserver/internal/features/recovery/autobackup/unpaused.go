@@ -15,7 +15,7 @@ const consistentAge = 24 * time.Hour
 // maySkipPause reports whether a batch whose backup has failed is tried again without pausing its pods. A batch of
 // several groups is not, because the second pass may find that only one of the groups is busy.
 func maySkipPause(view state.View, b batch, records []volumeRecord, failure error) bool {
-	if !errors.Is(failure, remote.ErrTooBusy) || b.divisible || view.Level() < level.DefaultProtection {
+	if !errors.Is(failure, remote.ErrTooBusy) || b.divisible || b.needsPause || view.Level() < level.DefaultProtection {
 		return false
 	}
 	for i, r := range records {

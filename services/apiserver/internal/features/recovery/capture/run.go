@@ -18,12 +18,14 @@ import (
 // finishTimeout limits each call that follows the copies.
 const finishTimeout = 30 * time.Second
 
-// capture is one call of Capture.
+// capture is one attempt to copy volumes into the trash.
 type capture struct {
 	Config
 	parts []*part
 	pods  []*corev1.Pod
 	force bool
+	// tooLarge is set if a node has declined because of the size of its volumes.
+	tooLarge bool
 }
 
 // part is a node's share of a capture.
@@ -95,11 +97,10 @@ func (c *capture) skipped() *recoveryv1.CaptureResponse {
 		switch declined := p.response.GetDeclined(); {
 		case p.err != nil:
 			return skip(recoveryv1.Skip_SKIP_FAILED, p.node.Name, status.Convert(p.err).Message())
-		case declined == trashv1.Decline_DECLINE_EXPENSIVE:
-			return skip(recoveryv1.Skip_SKIP_EXPENSIVE, p.node.Name, p.response.GetDetail())
 		case declined == trashv1.Decline_DECLINE_DISABLED:
 			return skip(recoveryv1.Skip_SKIP_DISABLED, p.node.Name, p.response.GetDetail())
 		case declined != trashv1.Decline_DECLINE_UNSPECIFIED:
+			c.tooLarge = declined == trashv1.Decline_DECLINE_EXPENSIVE || declined == trashv1.Decline_DECLINE_NO_SPACE
 			return skip(recoveryv1.Skip_SKIP_FAILED, p.node.Name, p.response.GetDetail())
 		}
 	}

@@ -1,4 +1,5 @@
-// Package capture takes the moment before an update: it has the nodes copy an application's volumes into their trash.
+// Package capture takes the moment before an update: it has the nodes copy an application's volumes into their trash, or
+// requests a backup of large volumes.
 package capture
 
 import (
@@ -6,22 +7,22 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/application"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/security/access"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/autobackup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/instant"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
@@ -34,6 +35,9 @@ type Config struct {
 	Replica objects.Replica
 	Objects *objects.Service
 	Agents  instant.Agents
+	Backups *autobackup.Service
+	// IsClusterAdmin is the check that admits a user to the methods of backups.
+	IsClusterAdmin func(access.User) bool
 	// Audit records a call in the audit log, and returns the function that records its result.
 	Audit  func(context.Context, audit.Call) func(error)
 	Logger *slog.Logger
@@ -44,6 +48,8 @@ type Service struct {
 	recoveryv1.UnimplementedCaptureServiceServer
 	cfg   Config
 	slots *fair.Slots
+	// progress has a string for the application.ID of each running capture.
+	progress sync.Map
 }
 
 // New returns a Service.
@@ -64,48 +70,34 @@ func (s *Service) Capture(ctx context.Context, r *recoveryv1.CaptureRequest) (_ 
 }
 
 func (s *Service) capture(ctx context.Context, r *recoveryv1.CaptureRequest) (*recoveryv1.CaptureResponse, error) {
-	kind, name, _ := strings.Cut(r.GetApplication(), "/")
-	id := application.ID{Namespace: r.GetNamespace(), Kind: application.Kind(kind), Name: name}
+	id, err := s.authorizedID(ctx, r.GetNamespace(), r.GetApplication())
+	if err != nil {
+		return nil, err
+	}
+	defer s.progress.Delete(id)
+	u := update{Service: s, id: id, revision: int(r.GetRevision())}
+	return save(ctx, u, r.GetForce() || !s.cfg.Backups.HasOneDestination())
+}
+
+// GetCaptureProgress implements CaptureService.
+func (s *Service) GetCaptureProgress(ctx context.Context, r *recoveryv1.GetCaptureProgressRequest) (*recoveryv1.GetCaptureProgressResponse, error) {
+	id, err := s.authorizedID(ctx, r.GetNamespace(), r.GetApplication())
+	if err != nil {
+		return nil, rpc.Refused(err)
+	}
+	value, _ := s.progress.Load(id)
+	text, _ := value.(string)
+	return &recoveryv1.GetCaptureProgressResponse{Progress: text}, nil
+}
+
+// authorizedID returns the application KIND/NAME if the caller may update it.
+func (s *Service) authorizedID(ctx context.Context, namespace, text string) (application.ID, error) {
+	kind, name, _ := strings.Cut(text, "/")
+	id := application.ID{Namespace: namespace, Kind: application.Kind(kind), Name: name}
 	if id.Namespace == "" || id.Name == "" || (id.Kind != application.Compose && id.Kind != application.Manifests) {
-		return nil, status.Error(codes.InvalidArgument, "a namespace and an application, as compose/NAME or manifests/NAME, are required")
+		return id, status.Error(codes.InvalidArgument, "a namespace and an application, as compose/NAME or manifests/NAME, are required")
 	}
-	if err := s.authorize(ctx, "update", "configmaps", id.Namespace, id.RecordName()); err != nil {
-		return nil, err
-	}
-	user, _ := access.UserFrom(ctx)
-	release, err := s.slots.Acquire(ctx, fair.TenantOf(user.Name))
-	if err != nil {
-		return nil, status.FromContextError(err).Err()
-	}
-	defer release()
-	view, err := s.cfg.Replica.Read(ctx)
-	if err != nil {
-		return nil, status.Error(codes.Unavailable, err.Error())
-	}
-	volumes, omitted := volumesOf(view, id)
-	if view.Level() < level.Moments || len(volumes) == 0 {
-		return &recoveryv1.CaptureResponse{Skipped: recoveryv1.Skip_SKIP_NOT_APPLICABLE}, nil
-	}
-	for _, v := range volumes { // A pod could read the volume, and could be what a hook runs in.
-		if err := s.authorize(ctx, "create", "pods", v.claim.Namespace, ""); err != nil {
-			return nil, err
-		}
-	}
-	moment, err := newMoment(view, id, int(r.GetRevision()))
-	if err != nil {
-		return nil, err
-	}
-	parts, skipped := divide(view, volumes, moment)
-	if skipped != nil {
-		return skipped, nil
-	}
-	c := &capture{Config: s.cfg, parts: parts, pods: podsOf(view, volumes), force: r.GetForce()}
-	response := c.run(ctx, moment)
-	response.Omitted = omitted
-	if slices.ContainsFunc(volumes, func(v volume) bool { return v.claim.Namespace != id.Namespace }) {
-		response.Revision = 0 // A restore finds revisions only in the namespace of the PVCs.
-	}
-	return response, nil
+	return id, s.authorize(ctx, "update", "configmaps", id.Namespace, id.RecordName())
 }
 
 func (s *Service) authorize(ctx context.Context, verb, resource, namespace, name string) error {

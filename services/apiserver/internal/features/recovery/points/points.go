@@ -21,6 +21,7 @@ import (
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/appdata"
+	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
@@ -198,15 +199,26 @@ func (l *listing) addBackups(ctx context.Context) {
 		l.gap(fromBackup, unreadable, "Backups may be missing: "+status.Convert(err).Message())
 	}
 	for _, c := range saved {
-		p := &recoveryv1.Point{
-			Id: "backup/" + c.File, Source: fromBackup, Description: "Backup of the cluster",
-			Namespace: c.Namespace, Claim: c.Name, Time: timestamppb.New(c.Taken), Bytes: c.Size,
-		}
-		l.add(ctx, point{
-			Point: p, occasion: recoveryv1.Occasion_OCCASION_BACKUP, set: p.GetId(), title: "Backup",
-			application: c.Application, content: c.Snapshot, inconsistent: c.Inconsistent,
-		})
+		l.add(ctx, backupPoint(c))
 	}
+}
+
+func backupPoint(c restore.SavedClaim) point {
+	p := point{application: c.Application, inconsistent: c.Inconsistent, Point: &recoveryv1.Point{
+		Id: "backup/" + c.File, Source: fromBackup, Description: "Backup of the cluster",
+		Namespace: c.Namespace, Claim: c.Name, Time: timestamppb.New(c.Taken), Bytes: c.Size,
+	}}
+	if c.Moment != nil { // It has no content, so that a later backup of the same data does not hide it.
+		p.occasion = recoveryv1.Occasion_OCCASION_UPDATE
+		p.moment = c.Moment
+		p.Description = c.Moment.GetDescription() + ", in a backup"
+		return p
+	}
+	p.occasion = recoveryv1.Occasion_OCCASION_BACKUP
+	p.set = p.GetId()
+	p.title = "Backup"
+	p.content = c.Snapshot
+	return p
 }
 
 func (l *listing) addTrash(ctx context.Context) {

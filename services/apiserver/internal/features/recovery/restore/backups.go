@@ -39,6 +39,12 @@ func (s *Service) read(ctx context.Context, r *volumev1.RestoreNamespaceRequest)
 	if err != nil {
 		return nil, err
 	}
+	if r.GetBackup() == "" {
+		files = slices.DeleteFunc(files, func(file backup.Source) bool { return !backup.IsClusterBackup(file.Name) })
+	}
+	if len(files) == 0 {
+		return nil, status.Error(codes.NotFound, "the destination has only the restore points of updates: `muster restore NAME --list` shows them")
+	}
 	backup.SortByRevision(files)
 	var locked error
 	n := s.newNamespace(r)

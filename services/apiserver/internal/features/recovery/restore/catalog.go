@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/appdata"
@@ -34,6 +36,8 @@ type SavedClaim struct {
 	Snapshot, Application string
 	// Inconsistent means that the data may show another instant than that of the application's other PVCs.
 	Inconsistent bool
+	// Moment is set if the backup was taken before an update of the PVC's application.
+	Moment *trashv1.Moment
 }
 
 // SavedClaims lists the PVCs' data in all backups, newest backup first. It checks no
@@ -102,6 +106,12 @@ func (s *Service) claimsIn(ctx context.Context, file backup.Source) ([]SavedClai
 		return nil, err
 	}
 	data := backup.Volumes(view, summary.Server)
+	var moment *trashv1.Moment
+	if !backup.IsClusterBackup(file.Name) {
+		update := backup.UpdateIn(view, file.Name)
+		moment = update.GetMoment()
+		maps.DeleteFunc(data, func(handle string, _ backup.Volume) bool { return !slices.Contains(update.Handles, handle) })
+	}
 	for claim := range stored.List[corev1.PersistentVolumeClaim](view, claims, "") {
 		pv := stored.BoundVolume(view, claim)
 		if pv == nil || volumebinding.LocalHost(pv) == "" {
@@ -110,7 +120,7 @@ func (s *Service) claimsIn(ctx context.Context, file backup.Source) ([]SavedClai
 		if d, ok := data[pv.Spec.CSI.VolumeHandle]; ok {
 			saved = append(saved, SavedClaim{
 				File: file.Name, Namespace: claim.Namespace, Name: claim.Name, Taken: d.Taken, Size: d.Size, Snapshot: d.Snapshot,
-				Application: appdata.NameFor(view, claim), Inconsistent: d.Inconsistent,
+				Application: appdata.NameFor(view, claim), Inconsistent: d.Inconsistent, Moment: moment,
 			})
 		}
 	}
