@@ -46,9 +46,11 @@ func TestFullDiskByKubectl(t *testing.T) {
 		if out, err := exec.Command("fallocate", "-l", "200M", ballast).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
+		large := filepath.Join(t.TempDir(), "large")
+		harness.Must(t, os.WriteFile(large, []byte(strings.Repeat("x", 100<<10)), 0o600))
 		refused := ""
 		poll.NoError(t, func() error {
-			refused, _ = kubectl("create", "configmap", "refused"+strconv.Itoa(rand.Int()))
+			refused, _ = kubectl("create", "configmap", "refused"+strconv.Itoa(rand.Int()), "--from-file", large)
 			if !strings.Contains(refused, "disk is full") {
 				return fmt.Errorf("a write is not refused for want of room: %s", refused)
 			}
@@ -72,7 +74,7 @@ func TestFullDiskByKubectl(t *testing.T) {
 			t.Fatal(err)
 		}
 		poll.NoError(t, func() error {
-			_, err := kubectl("create", "configmap", "after")
+			_, err := kubectl("create", "configmap", "after", "--from-file", large)
 			return err
 		})
 	})

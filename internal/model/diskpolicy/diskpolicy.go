@@ -43,8 +43,8 @@ const (
 	MetricsFloor = 256 << 20
 	// BackupFloor is where backups to a directory fail.
 	BackupFloor = 256 << 20
-	// RaftFloor is where the cluster rejects writes and image pushes. It covers the next log segment, which is the
-	// largest single allocation, elections, and what other programs write between two checks.
+	// RaftFloor is where the cluster rejects image pushes and the writes that grow its state. Stops and deletions
+	// continue below it, in the space that the Raft log has preallocated.
 	RaftFloor = 96 << 20
 )
 

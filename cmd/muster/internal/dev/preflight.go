@@ -28,7 +28,7 @@ func checkEmpty(dir string) error {
 	return err
 }
 
-// minimumSpace is the free space that a new cluster needs. Servers reject writes below 96 MiB.
+// minimumSpace is the free space that a new cluster needs. Servers restrict writes below 96 MiB.
 const minimumSpace = 200 << 20
 
 // checkDiskSpace fails early on a problem that would otherwise appear only in the logs.

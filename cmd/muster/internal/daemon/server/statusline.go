@@ -7,7 +7,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver"
 )
 
-// statusLine returns why this server keeps pods from starting, for `systemctl status`, or "".
+// statusLine returns why this server restricts writes or keeps pods from starting, for `systemctl status`, or "".
 func (s *controlPlane) statusLine(ready bool) string {
 	var disk error
 	if s.Alone() {
@@ -16,11 +16,11 @@ func (s *controlPlane) statusLine(ready bool) string {
 	return describeOutage(ready, s.peers(), disk)
 }
 
-// describeOutage is statusLine for a server with these peers. disk is why the only server's disk rejects writes.
+// describeOutage is statusLine for a server with these peers. disk is why the only server's disk restricts writes.
 func describeOutage(ready bool, peers []string, disk error) string {
 	switch {
 	case disk != nil:
-		return fmt.Sprintf("No pod can start, because the only server cannot store writes: %v. Writes then resume automatically", disk)
+		return fmt.Sprintf("The only server accepts only deletions and small changes: %v. All writes then resume automatically", disk)
 	case ready || len(peers) == 0:
 		return ""
 	}

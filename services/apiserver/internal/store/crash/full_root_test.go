@@ -8,10 +8,12 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
 	"github.com/musterhq/muster/internal/testing/poll"
+	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 )
 
 // diskSize is what the disk of a member holds, in bytes: a few segments.
@@ -62,6 +64,14 @@ func (c *cluster) stuff(p *process, leave int64) {
 	}
 }
 
+// dropBallast lets another program take the space that a member with a full disk has reserved for snapshots.
+func (c *cluster) dropBallast(p *process) {
+	c.t.Helper()
+	if err := os.Rename(filepath.Join(p.config.Dir, datadir.BallastFile), ballast(p)+".taken"); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
 func (c *cluster) relieve(p *process) {
 	c.t.Helper()
 	if err := os.Remove(ballast(p)); err != nil {
@@ -80,13 +90,30 @@ func (c *cluster) goesOn(p *process) {
 	}
 }
 
-// refuses checks that writes by a member are refused for want of room on the disks
-// of some members, and that reads go on there.
+// grow creates a large entry, and deletes it again.
+func (c *cluster) grow(p *process) error {
+	keys := []string{"b" + strconv.Itoa(c.random.Int())}
+	_, err := p.tell(order{Do: "fill", Keys: keys})
+	if err == nil {
+		c.must(p.tell(order{Do: "delete", Keys: keys}))
+	}
+	return err
+}
+
+// accepts checks that a member accepts large entries again.
+func (c *cluster) accepts(p *process) {
+	c.t.Helper()
+	poll.NoError(c.t, func() error { return c.grow(p) })
+	c.goesOn(p)
+}
+
+// refuses checks that a member rejects large entries because the disks of some members are full, and that reads and
+// deletions continue there, also when they share a batch with a large entry.
 func (c *cluster) refuses(p *process, on ...*process) {
 	c.t.Helper()
 	var err error
-	poll.True(c.t, p.config.ID+" refuses writes", func() bool {
-		err = c.history.write(p)
+	poll.True(c.t, p.config.ID+" rejects large entries", func() bool {
+		err = c.grow(p)
 		return err != nil && strings.Contains(err.Error(), "disk is full")
 	})
 	for _, full := range on {
@@ -94,11 +121,18 @@ func (c *cluster) refuses(p *process, on ...*process) {
 			c.t.Errorf("the refusal does not say what to do about %s: %v", full.config.ID, err)
 		}
 	}
-	for range 20 {
-		c.must(p.tell(order{Do: "dump"}))
-		if err := c.history.write(p); err == nil {
-			c.t.Errorf("%s took a write", p.config.ID)
+	c.must(p.tell(order{Do: "dump"}))
+	for range 5 {
+		var deletion sync.WaitGroup
+		deletion.Go(func() {
+			if _, err := p.tell(order{Do: "delete", Keys: []string{"b-absent"}}); err != nil {
+				c.t.Errorf("a deletion by %s: %v", p.config.ID, err)
+			}
+		})
+		if c.grow(p) == nil {
+			c.t.Errorf("%s accepted a large entry", p.config.ID)
 		}
+		deletion.Wait()
 	}
 }
 
@@ -123,7 +157,7 @@ func TestDisksFill(t *testing.T) {
 	}
 	c.relieve(first)
 	for _, p := range c.members {
-		c.goesOn(p)
+		c.accepts(p)
 	}
 	c.relieve(second)
 	stop()
@@ -131,14 +165,15 @@ func TestDisksFill(t *testing.T) {
 }
 
 // A follower's disk is full, to its last byte or so far that its log can begin no
-// segment, while the others write more than there is room for; it catches up when
-// there is room.
+// segment, and it cannot take a snapshot, while the others write more than its reserve
+// holds; it catches up when there is room.
 func TestFollowerWithoutRoom(t *testing.T) {
 	for _, left := range []int64{0, 8 << 20} {
 		c := newCluster(t, 3, ownDisk(t))
 		stop := c.load()
 		leader, full := c.leader()
 		c.stuff(full, left)
+		c.dropBallast(full)
 		for n := range 340 {
 			c.must(leader.tell(order{Do: "fill", Keys: []string{"b" + strconv.Itoa(n%4)}}))
 		}
@@ -154,7 +189,7 @@ func TestFollowerWithoutRoom(t *testing.T) {
 }
 
 // The disk of a member alone is full to its last byte: it is read from, and
-// written to when there is room. It may also be killed meanwhile.
+// accepts large entries when there is room. It may also be killed meanwhile.
 func TestSingleMemberWithFullDisk(t *testing.T) {
 	c := newCluster(t, 1, ownDisk(t))
 	alone := c.members[0]
@@ -166,7 +201,7 @@ func TestSingleMemberWithFullDisk(t *testing.T) {
 	c.stuff(alone, 0)
 	c.refuses(alone, alone)
 	c.relieve(alone)
-	c.goesOn(alone)
+	c.accepts(alone)
 	c.stuff(alone, 0)
 	c.refuses(alone, alone)
 	alone.kill()
@@ -174,7 +209,57 @@ func TestSingleMemberWithFullDisk(t *testing.T) {
 	c.ready(alone)
 	c.refuses(alone, alone)
 	c.relieve(alone)
-	c.goesOn(alone)
+	c.accepts(alone)
 	stop()
+	c.check()
+}
+
+// fullMember starts a sole member with the log of a real server, stores the large entry b0, and fills the member's disk.
+func fullMember(t *testing.T) (*cluster, *process) {
+	c := newCluster(t, 1, ownDisk(t), func(p *process) { p.config.LongLog = true })
+	alone := c.members[0]
+	c.must(alone.tell(order{Do: "fill", Keys: []string{"b0"}}))
+	c.stuff(alone, 0)
+	c.refuses(alone, alone)
+	return c, alone
+}
+
+// Routine writes pass through the reserve several times, and a compacted segment becomes the next spare.
+func TestLogReusesItsReserve(t *testing.T) {
+	c, alone := fullMember(t)
+	for n := range 800 {
+		poll.NoError(t, func() error { // The writes may be ahead of the compaction.
+			_, err := alone.tell(order{Do: "fill", Keys: []string{"b0"}})
+			return err
+		})
+		if n == 400 {
+			alone.kill()
+			alone.start(t, "")
+			c.ready(alone)
+		}
+	}
+	poll.NoError(t, func() error {
+		_, err := os.Stat(filepath.Join(alone.config.Dir, datadir.LogDir, "spare"))
+		return err
+	})
+	c.refuses(alone, alone)
+	c.check()
+}
+
+// Without snapshots nothing is compacted, so routine writes must stop before the reserve ends.
+func TestDeletionsOutlastRoutineWrites(t *testing.T) {
+	c, alone := fullMember(t)
+	c.dropBallast(alone)
+	var err error
+	for n := 0; err == nil && n < 1000; n++ {
+		_, err = alone.tell(order{Do: "fill", Keys: []string{"b0"}})
+	}
+	if err == nil || !strings.Contains(err.Error(), "kept for deletions") {
+		t.Fatalf("the routine writes ended with: %v", err)
+	}
+	alone.kill()
+	alone.start(t, "")
+	c.ready(alone)
+	c.must(alone.tell(order{Do: "delete", Keys: []string{"b0"}}))
 	c.check()
 }

@@ -40,6 +40,7 @@ const orderTimeout = 10 * time.Second
 
 // memberConfig says which member a process is.
 type memberConfig struct {
+	LongLog          bool // keeps as many entries as a real server
 	ID, Dir, Address string
 	Bootstrap        bool
 	// Segment is how many bytes a segment of the log holds; 0 is raft-wal's default.
@@ -99,11 +100,15 @@ func (c memberConfig) replica() replica.Config {
 	if c.Level > 0 {
 		limits.Level = c.Level
 	}
+	// Snapshots and cuts of the log come several times a second.
+	timing := replica.Timing{SnapshotInterval: 100 * time.Millisecond, SnapshotThreshold: 100, TrailingLogs: 50}
+	if c.LongLog {
+		timing = replica.Timing{SnapshotInterval: timing.SnapshotInterval}
+	}
 	return replica.Config{
 		ID: c.ID, ClusterID: clusterID, Dir: c.Dir, Bootstrap: c.Bootstrap, Store: state.NewWithLimits(limits),
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
-		// Snapshots and cuts of the log come several times a second.
-		Timing: replica.Timing{SnapshotInterval: 100 * time.Millisecond, SnapshotThreshold: 100, TrailingLogs: 50},
+		Timing: timing,
 	}
 }
 

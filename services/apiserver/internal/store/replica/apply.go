@@ -20,8 +20,8 @@ type Outcome struct {
 
 // Apply commits a transaction through the leader and returns its result. A failed precondition is a result,
 // not an error. Apply retries until ctx ends, and the transaction is applied at most once. If ctx ends first,
-// the error is ErrNoLeader and the transaction may still be applied. Other errors are ErrInvalid, ErrUnknown
-// and ErrStopped.
+// the error is ErrNoLeader and the transaction may still be applied. Other errors are ErrInvalid, ErrUnknown,
+// ErrDiskFull and ErrStopped.
 func (r *Replica) Apply(ctx context.Context, tx *storev1.Transaction) (*storev1.Result, error) {
 	outcome := r.ApplyAll(ctx, []*storev1.Transaction{tx})[0]
 	return outcome.Result, outcome.Err
@@ -32,9 +32,17 @@ func (r *Replica) Apply(ctx context.Context, tx *storev1.Transaction) (*storev1.
 // order unless the leader changes or they exceed one log entry. To guarantee an order, wait for the earlier
 // transaction or use preconditions.
 func (r *Replica) ApplyAll(ctx context.Context, transactions []*storev1.Transaction) []Outcome {
+	outcomes := r.propose(ctx, transactions, false)
+	r.retryAlone(ctx, transactions, outcomes)
+	return outcomes
+}
+
+// propose queues transactions and waits for their outcomes. With alone, they share no batch with other callers.
+func (r *Replica) propose(ctx context.Context, transactions []*storev1.Transaction, alone bool) []Outcome {
 	outcomes := make([]Outcome, len(transactions))
 	groups := r.group(ctx, transactions, outcomes)
 	for i, g := range groups {
+		g.alone = alone
 		if err := r.proposals.add(ctx, g.proposal); err != nil {
 			for _, late := range groups[i:] {
 				late.answer(nil, err)

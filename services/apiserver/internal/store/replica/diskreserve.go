@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -18,11 +17,16 @@ import (
 	"github.com/musterhq/muster/internal/model/diskpolicy"
 	"github.com/musterhq/muster/internal/process/tick"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 )
 
 const (
-	// reserveBytes is the free space on the log's disk below which writes are rejected. Everything else continues.
-	reserveBytes = diskpolicy.RaftFloor
+	// floorBytes is the free space on the log's disk below which writes are restricted.
+	floorBytes = diskpolicy.RaftFloor
+	// refillMargin is what reserving space leaves free above the floor.
+	refillMargin = 16 << 20
+	// refillBackoff is the delay after reserving space has failed, as on a file system without fallocate.
+	refillBackoff = time.Hour
 	// checkInterval is how often free space is checked, and whether encryption at rest has begun.
 	checkInterval = 500 * time.Millisecond
 	// A sole member checks less often, up to maxCheckInterval, while its free space would last that long at
@@ -32,53 +36,62 @@ const (
 	holdsLog         = "the Raft log"
 )
 
-// diskReserve keeps writes from filling the log's disk. On a full disk Raft could not elect a leader, and
-// reads would fail too. A leader that is low on space transfers leadership to a voter with space, or else
-// rejects writes. It also rejects writes if no quorum has space. A failed disk counts as one without space.
+// diskReserve watches the log's disk, and keeps the space that the log and the snapshots reserve there. A leader that
+// is low on space transfers leadership to a voter with space, or else restricts writes (admission.go). It also restricts
+// writes if no quorum has space. A failed disk counts as one without space.
 type diskReserve struct {
 	replica   *Replica
-	free      func() (uint64, error) // free bytes; nil in memory
-	full      atomic.Bool            // the local disk is below the reserve
-	reason    atomic.Pointer[string] // why this leader rejects writes
+	free      func() (uint64, error)   // free bytes; nil in memory
+	lastFree  atomic.Uint64            // the last result of free
+	full      atomic.Bool              // the local disk is below the floor
+	shortage  atomic.Pointer[shortage] // nil unless this leader restricts writes
 	health    *diskhealth.Monitor
 	sidelined atomic.Bool
+	// refillAfter delays the next attempt to reserve space after a failure. It belongs to run.
+	refillAfter time.Time
 }
 
 func newDiskReserve(r *Replica) *diskReserve {
 	m := &diskReserve{replica: r}
 	m.health = diskhealth.New(new(diskhealth.Host), r.config.Logger, diskhealth.At(r.config.Dir, holdsLog))
 	if !r.config.InMemory {
-		m.free = func() (uint64, error) { return freeBytes(r.config.Dir) }
+		m.free = func() (uint64, error) { return datadir.FreeBytes(r.config.Dir) }
 	}
 	return m
 }
 
-// freeBytes returns the space available on a directory's file system.
-func freeBytes(dir string) (uint64, error) {
-	var stat unix.Statfs_t
-	if err := unix.Statfs(dir, &stat); err != nil {
-		return 0, fmt.Errorf("check free disk space of %s: %w", dir, err)
-	}
-	return stat.Bavail * uint64(stat.Bsize), nil
-}
-
-// CheckDiskSpace returns ErrDiskFull if a directory's disk is below the reserve. Other writers to the log's
+// CheckDiskSpace returns ErrDiskFull if a directory's disk is below the floor. Other writers to the log's
 // disk use it to stop at the same point as the log.
 func CheckDiskSpace(dir string) error {
-	bytes, err := freeBytes(dir)
-	if err == nil && bytes < reserveBytes {
+	bytes, err := datadir.FreeBytes(dir)
+	if err == nil && bytes < floorBytes {
 		err = fmt.Errorf("%w: %d MiB are left on the disk of %s, and %d MiB are reserved for the Raft log; free space there",
-			ErrDiskFull, bytes>>20, dir, reserveBytes>>20)
+			ErrDiskFull, bytes>>20, dir, floorBytes>>20)
 	}
 	return err
 }
 
-// rejection returns the error for writes while this leader rejects them, or nil.
-func (m *diskReserve) rejection() error {
-	if reason := m.reason.Load(); reason != nil {
-		return fmt.Errorf("%w: %s", ErrDiskFull, *reason)
+// left returns how many bytes the log can still store.
+func (m *diskReserve) left() int64 {
+	return m.replica.storage.logs.Reserved() + int64(m.lastFree.Load())
+}
+
+// refill reserves space for the log and the next snapshot, but never so much that writes would be restricted.
+func (m *diskReserve) refill(free uint64) {
+	s := m.replica.storage
+	if s.files == nil || free < floorBytes+refillMargin || time.Now().Before(m.refillAfter) {
+		return
 	}
-	return nil
+	surplus := int64(free - floorBytes - refillMargin)
+	before := s.logs.Reserved()
+	err := s.logs.Refill(surplus)
+	if err == nil {
+		err = s.files.Refill(surplus - max(0, s.logs.Reserved()-before))
+	}
+	if err != nil {
+		m.replica.config.Logger.Warn("reserving disk space failed, so deletions may fail once the disk is full", "error", err)
+		m.refillAfter = time.Now().Add(refillBackoff)
+	}
 }
 
 // failure describes how the local disk has failed, or is empty.
@@ -115,10 +128,10 @@ func (m *diskReserve) run(ctx context.Context) error {
 
 // nextCheck returns the delay until free space is checked again.
 func nextCheck(free uint64, members int) time.Duration {
-	if members > 1 || free < reserveBytes {
+	if members > 1 || free < floorBytes {
 		return checkInterval
 	}
-	lasts := time.Duration((free-reserveBytes)/maxFillRate) * time.Second
+	lasts := time.Duration((free-floorBytes)/maxFillRate) * time.Second
 	return min(max(lasts, checkInterval), maxCheckInterval)
 }
 
@@ -136,10 +149,12 @@ func (m *diskReserve) check(ctx context.Context) uint64 {
 		log.Warn("checking free disk space failed", "error", err)
 		return 0
 	}
-	full := bytes < reserveBytes
+	m.lastFree.Store(bytes)
+	m.refill(bytes)
+	full := bytes < floorBytes
 	if m.full.Swap(full) != full {
 		if full {
-			log.Warn("too little free disk space for writes", "path", m.replica.config.Dir, "bytes", bytes, "reserve", reserveBytes)
+			log.Warn("too little free disk space for writes", "path", m.replica.config.Dir, "bytes", bytes, "floor", floorBytes)
 		} else {
 			log.Info("free disk space recovered", "path", m.replica.config.Dir, "bytes", bytes)
 		}
@@ -160,11 +175,11 @@ func (m *diskReserve) anotherLeads(ctx context.Context) bool {
 	return false
 }
 
-// updateAdmission decides whether the leader accepts writes.
+// updateAdmission decides whether the leader restricts writes.
 func (m *diskReserve) updateAdmission(ctx context.Context) {
 	r := m.replica
 	if !r.leaders.ready() {
-		m.reason.Store(nil)
+		m.shortage.Store(nil)
 		return
 	}
 	voters := r.voters()
@@ -178,23 +193,22 @@ func (m *diskReserve) updateAdmission(ctx context.Context) {
 		r.config.Logger.Warn("leadership transfer to a member with free disk space failed", "to", target, "error", err)
 	}
 	if len(fullVoters) == 0 {
-		m.reason.Store(nil)
+		m.shortage.Store(nil)
 		return
 	}
-	m.reason.Store(new(rejectionReason(fullVoters, found)))
+	m.shortage.Store(shortageOf(fullVoters, found))
 }
 
-func rejectionReason(fullVoters []string, found map[string]*clusterv1.StatusResponse) string {
+func shortageOf(fullVoters []string, found map[string]*clusterv1.StatusResponse) *shortage {
 	for _, id := range fullVoters {
 		if failure := found[id].GetDiskFailure(); failure != "" {
-			return fmt.Sprintf("server %s cannot store writes, because %s", id, failure)
+			return &shortage{reason: fmt.Sprintf("server %s cannot store writes, because %s", id, failure), failed: true}
 		}
 	}
-	return fmt.Sprintf("less than %d MiB are left on the Raft log's disk of %s; free space there, and writes resume automatically",
-		reserveBytes>>20, strings.Join(fullVoters, ", "))
+	return &shortage{reason: fmt.Sprintf("less than %d MiB are left on the Raft log's disk of %s", floorBytes>>20, strings.Join(fullVoters, ", "))}
 }
 
-// assessDisks returns the voters whose full disks block writes, and a voter to transfer leadership to. A nil
+// assessDisks returns the voters whose full disks restrict writes, and a voter to transfer leadership to. A nil
 // status means no response.
 func assessDisks(leader string, voters []Member, found map[string]*clusterv1.StatusResponse) (fullVoters []string, target string) {
 	var withSpace []string

@@ -50,12 +50,7 @@ func TestAssessDisks(t *testing.T) {
 // forwarded it, and says the same.
 func TestDiskFullErrorIsForwarded(t *testing.T) {
 	reason := "less than 96 MiB are left"
-	m := &diskReserve{}
-	if m.rejection() != nil {
-		t.Error("refused for no reason")
-	}
-	m.reason.Store(&reason)
-	here := m.rejection()
+	here := (&shortage{reason: reason}).rejection(errors.New("so it is rejected"))
 	there := asStatus(here)
 	for _, err := range []error{here, there} {
 		if !isDiskFull(err) || !errors.Is(asDiskFull(err), ErrDiskFull) || asDiskFull(err).Error() != here.Error() || !strings.Contains(here.Error(), reason) {

@@ -19,7 +19,7 @@ func TestMemberWithAFailedDiskReportsTheLeader(t *testing.T) {
 	if got[0].GetState() != clusterv1.MemberState_MEMBER_STATE_DISK_FAILED || got[0].GetLeader() || !got[1].GetLeader() {
 		t.Errorf("members: %v", got)
 	}
-	if reason := rejectionReason([]string{"a"}, found); !strings.Contains(reason, "the disk does not respond") {
-		t.Errorf("writes are rejected with %q", reason)
+	if short := shortageOf([]string{"a"}, found); !short.failed || !strings.Contains(short.reason, "the disk does not respond") {
+		t.Errorf("writes are rejected for %+v", short)
 	}
 }

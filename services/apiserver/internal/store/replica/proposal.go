@@ -31,6 +31,8 @@ type proposal struct {
 	// retried is true if this member retries until the outcome is known. A forwarded proposal is attempted
 	// once, and its origin retries.
 	retried bool
+	// alone keeps other proposals out of its batch.
+	alone bool
 	// answer is called once, with a result for each transaction or an error. It must not block.
 	answer func([]*storev1.Result, error)
 }
@@ -99,8 +101,11 @@ func (b *batch) add(p *proposal) {
 	b.bytes += len(p.encoded)
 }
 
-// fits reports whether a proposal fits in the batch.
+// fits reports whether a proposal fits in the batch, which is not empty.
 func (b *batch) fits(p *proposal) bool {
+	if p.alone || b.proposals[0].alone {
+		return false
+	}
 	return b.count+p.count <= maxBatchCount && b.bytes+len(p.encoded) <= maxBatchBytes
 }
 

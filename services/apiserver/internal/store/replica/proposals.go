@@ -11,6 +11,7 @@ import (
 
 	"github.com/musterhq/muster/internal/process/failpoint"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/store/diskbudget"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -42,11 +43,12 @@ type proposals struct {
 	stopped  chan struct{}
 
 	// The fields below belong to run.
-	inFlight      int       // unfinished batches
-	inFlightCount int       // transactions in those batches
-	next          *batch    // the batch being filled, or nil
-	held          *proposal // did not fit into next
-	again         []*batch  // batches to retry after a delay
+	inFlight      int               // unfinished batches
+	inFlightCount int               // transactions in those batches
+	next          *batch            // the batch being filled, or nil
+	held          *proposal         // did not fit into next
+	again         []*batch          // batches to retry after a delay
+	budget        diskbudget.Budget // see admit
 
 	lingering bool        // see startLinger
 	linger    *time.Timer // ends lingering
@@ -142,11 +144,12 @@ func (q *proposals) try(b *batch) {
 		}
 		return p.ctx.Err() == nil
 	})
+	if leads {
+		q.admit(b)
+	}
 	switch {
 	case b.count == 0:
 		q.finish(b)
-	case leads && r.diskReserve.rejection() != nil:
-		q.tried(b, nil, r.diskReserve.rejection())
 	case leads && r.bootstrapping() && !r.leaders.ready():
 		b.changed = r.leaders.change()
 		q.tried(b, nil, errNotLeader)

@@ -22,6 +22,7 @@ const (
 	MarkFile     = "log.mark"
 	LogDir       = "log"
 	SnapshotsDir = "snapshots"
+	BallastFile  = "snapshots.ballast"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -42,6 +43,15 @@ type Config struct {
 
 // LockPath returns the file that a running member locks in its data directory.
 func LockPath(dir string) string { return filepath.Join(dir, lockFile) }
+
+// FreeBytes returns the space available on a directory's file system.
+func FreeBytes(dir string) (uint64, error) {
+	var stat syscall.Statfs_t
+	if err := syscall.Statfs(dir, &stat); err != nil {
+		return 0, fmt.Errorf("check free disk space of %s: %w", dir, err)
+	}
+	return stat.Bavail * uint64(stat.Bsize), nil
+}
 
 // Lock locks the data directory until the file is closed or the process exits.
 func Lock(path string) (*os.File, error) {

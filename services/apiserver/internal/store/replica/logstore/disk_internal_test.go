@@ -264,7 +264,7 @@ func (t *logTest) cut(info types.SegmentInfo, offset int64) {
 		t.Fatal(err)
 	}
 	defer func() { _ = file.Close() }()
-	if err := zero(file, offset); err != nil {
+	if err := erase(file, offset); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -44,11 +44,14 @@ func (b *zeroFill) extend(file io.WriterAt, from, to int64) error {
 
 // preallocate allocates the first MiB of a file, so that writes within it succeed on a full disk. Raft stops
 // if it cannot store its term. Errors are ignored, because there is no alternative.
-func preallocate(path string) {
+func preallocate(path string) { _ = allocate(path, keepSize, 1<<20) }
+
+// allocate allocates the first size bytes of an existing file.
+func allocate(path string, mode uint32, size int64) error {
 	fd, err := unix.Open(path, unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return
+		return err
 	}
-	_ = fallocate(fd, keepSize, 1<<20)
-	_ = unix.Close(fd)
+	defer func() { _ = unix.Close(fd) }()
+	return fallocate(fd, mode, size)
 }

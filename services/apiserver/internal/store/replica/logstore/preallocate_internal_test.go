@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 )
 
@@ -33,7 +34,7 @@ func emptySegment(t *testing.T, room int64) (*segmentWriter, *noting) {
 		t.Fatal(err)
 	}
 	file := &noting{File: made}
-	w, err := newSegmentWriter(file, false)
+	w, err := newSegmentWriter(file, false, new(atomic.Int64))
 	if err != nil {
 		t.Fatal(err)
 	}

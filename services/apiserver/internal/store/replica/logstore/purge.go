@@ -15,7 +15,8 @@ import (
 // when it finds the tail sealed after an append.
 type sealingFiler struct {
 	types.SegmentFiler
-	before atomic.Uint64 // segments with a lower ID are sealed by their next append
+	reserve *reserve
+	before  atomic.Uint64 // segments with a lower ID are sealed by their next append
 }
 
 // Create creates a segment.
@@ -24,6 +25,7 @@ func (e *sealingFiler) Create(info types.SegmentInfo) (types.SegmentWriter, erro
 	if err != nil {
 		return nil, err
 	}
+	e.reserve.setTail(info)
 	return sealingWriter{w, e, info.ID}, nil
 }
 
@@ -33,6 +35,7 @@ func (e *sealingFiler) RecoverTail(info types.SegmentInfo) (types.SegmentWriter,
 	if err != nil {
 		return nil, err
 	}
+	e.reserve.setTail(info)
 	return sealingWriter{w, e, info.ID}, nil
 }
 

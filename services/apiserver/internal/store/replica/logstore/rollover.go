@@ -65,7 +65,7 @@ func (r *rolloverDB) CommitState(state types.PersistentState) error {
 
 // finishSeal marks the tail as sealed if it has a complete index, and removes a partly written index.
 func finishSeal(dir string, tail *types.SegmentInfo) (sealed bool, err error) {
-	w, err := newSegments(dir).RecoverTail(*tail)
+	w, err := newSegments(newReserve(dir)).RecoverTail(*tail)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil // raft-wal creates it
 	}
@@ -86,7 +86,7 @@ func finishSeal(dir string, tail *types.SegmentInfo) (sealed bool, err error) {
 		return false, err
 	}
 	if !sealed {
-		return false, errors.Join(zero(file, int64(start)-frameHeader), file.Sync())
+		return false, errors.Join(erase(file, int64(start)-frameHeader), file.Sync())
 	}
 	tail.SealTime, tail.MaxIndex, tail.IndexStart = time.Now(), w.LastIndex(), start
 	return true, file.Sync()
@@ -132,13 +132,4 @@ func ignoreEOF(err error) error {
 		return nil
 	}
 	return err
-}
-
-// zero zeroes a file from offset to its end.
-func zero(file *os.File, offset int64) error {
-	info, err := file.Stat()
-	if err != nil {
-		return err
-	}
-	return errors.Join(file.Truncate(offset), file.Truncate(info.Size()))
 }

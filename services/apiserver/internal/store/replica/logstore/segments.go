@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 
 	walfs "github.com/hashicorp/raft-wal/fs"
@@ -18,27 +19,43 @@ import (
 )
 
 // segmentFS is raft-wal's file system, extended with failpoints and the handling of full disks.
-type segmentFS struct{ *walfs.FS }
+type segmentFS struct {
+	*walfs.FS
+	reserve *reserve
+}
 
-func newSegments(dir string) *segment.Filer { return segment.NewFiler(dir, segmentFS{walfs.New()}) }
+func newSegments(r *reserve) *segment.Filer {
+	return segment.NewFiler(r.dir, segmentFS{walfs.New(), r})
+}
 
-// Create creates a segment, preallocated if there is enough space.
+// Create creates a segment, preallocated if there is enough space or a spare.
 func (s segmentFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	failpoint.Hit("replica/segment/noted")
-	file, err := s.FS.Create(dir, name, size)
+	file, err := s.FS.Create(dir, name, uint64(allocationFor(int64(size))))
 	if isNoSpace(err) {
-		// raft-wal cannot retry Create. Skip the preallocation, so that the appends fail instead, which can
-		// be retried.
-		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
-		}
-		file, err = s.FS.Create(dir, name, 0)
+		file, err = s.createOnFullDisk(dir, name)
 	}
 	if err != nil {
 		return nil, err
 	}
 	failpoint.Hit("replica/segment/made")
-	return newSegmentWriter(file, false)
+	return newSegmentWriter(file, false, &s.reserve.written)
+}
+
+// createOnFullDisk replaces a segment whose preallocation has failed.
+func (s segmentFS) createOnFullDisk(dir, name string) (types.WritableFile, error) {
+	if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	if err := s.reserve.take(name); err != nil {
+		// raft-wal cannot retry Create. Skip the preallocation, so that the appends fail instead, which can
+		// be retried.
+		return s.FS.Create(dir, name, 0)
+	}
+	if err := durable.SyncDir(dir); err != nil {
+		return nil, err
+	}
+	return s.FS.OpenWriter(dir, name)
 }
 
 // OpenWriter opens the tail segment. It syncs the directory, because the process that created the segment may
@@ -51,13 +68,16 @@ func (s segmentFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if err := durable.SyncDir(dir); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return newSegmentWriter(file, true)
+	return newSegmentWriter(file, true, &s.reserve.written)
 }
 
-// Delete removes a segment.
+// Delete removes a segment, or makes it the spare.
 func (s segmentFS) Delete(dir, name string) error {
 	failpoint.Hit("replica/segment/remove")
-	err := s.FS.Delete(dir, name)
+	gone, err := s.reserve.recycle(name)
+	if !gone {
+		err = s.FS.Delete(dir, name)
+	}
 	failpoint.Hit("replica/segment/removed")
 	return err
 }
@@ -67,7 +87,6 @@ type segmentFile interface {
 	types.WritableFile
 	Truncate(size int64) error
 	Stat() (os.FileInfo, error)
-	Fd() uintptr
 }
 
 // segmentWriter is the tail segment. raft-wal writes each batch with one call and syncs it with the next.
@@ -76,9 +95,11 @@ type segmentWriter struct {
 	// torn is set while a partly written batch may follow the last complete one.
 	torn bool
 	fill zeroFill
+	// written receives the end of each batch.
+	written *atomic.Int64
 }
 
-func newSegmentWriter(file types.WritableFile, torn bool) (*segmentWriter, error) {
+func newSegmentWriter(file types.WritableFile, torn bool, written *atomic.Int64) (*segmentWriter, error) {
 	segment, ok := file.(segmentFile)
 	if !ok {
 		return nil, errors.Join(fmt.Errorf("unexpected raft-wal segment file %T", file), file.Close())
@@ -87,7 +108,7 @@ func newSegmentWriter(file types.WritableFile, torn bool) (*segmentWriter, error
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return &segmentWriter{segmentFile: segment, torn: torn, fill: zeroFill{size: info.Size()}}, nil
+	return &segmentWriter{segmentFile: segment, torn: torn, fill: zeroFill{size: info.Size()}, written: written}, nil
 }
 
 // WriteAt writes a batch.
@@ -114,24 +135,21 @@ func (w *segmentWriter) WriteAt(p []byte, offset int64) (int, error) {
 		}
 		return n, err
 	}
+	w.written.Store(offset + int64(n))
 	return n, err
 }
 
 // clear removes a partly written batch, whose end would otherwise survive behind a shorter one. Entries hold
 // user data, which could look like valid frames.
 func (w *segmentWriter) clear(offset int64) error {
+	if err := erase(w.segmentFile, offset); err != nil {
+		return err
+	}
 	info, err := w.Stat()
-	if err != nil || info.Size() <= offset {
+	if err != nil {
 		return err
 	}
-	if err := w.Truncate(offset); err != nil {
-		return err
-	}
-	// Preallocate the space again, if it is available.
-	w.fill = zeroFill{}
-	if fallocate(int(w.Fd()), 0, info.Size()) == nil {
-		w.fill.size = info.Size()
-	}
+	w.fill = zeroFill{size: info.Size()}
 	return nil
 }
 

@@ -46,6 +46,7 @@ type Store struct {
 
 	stall   *stall
 	disk    *diskLog // nil in memory
+	reserve *reserve // nil in memory
 	closers []io.Closer
 }
 
@@ -91,7 +92,11 @@ func (s *Store) open(config Config) error {
 			return datadir.Damaged(path, err)
 		}
 	}
-	codec, filer := &logCodec{}, &sealingFiler{SegmentFiler: newSegments(path)}
+	s.reserve = newReserve(path)
+	if err := s.reserve.recover(); err != nil {
+		config.Logger.Warn("preparing the spare log segment failed", "error", err)
+	}
+	codec, filer := &logCodec{}, &sealingFiler{SegmentFiler: newSegments(s.reserve), reserve: s.reserve}
 	log, database, err := openWAL(path, config.Logger, codec, filer)
 	if err != nil {
 		if datadir.IsHostError(err) {
@@ -160,7 +165,7 @@ func openWAL(path string, logger hclog.Logger, codec *logCodec, filer *sealingFi
 		}
 	}()
 	log, err = wal.Open(path, wal.WithMetaStore(&rolloverDB{BoltMetaDB: database}),
-		wal.WithSegmentFiler(filer), wal.WithLogger(logger), wal.WithCodec(codec))
+		wal.WithSegmentFiler(filer), wal.WithSegmentSize(segmentSize()), wal.WithLogger(logger), wal.WithCodec(codec))
 	return log, database, err
 }
 

@@ -33,6 +33,7 @@ type sink struct {
 	unsynced int
 	meta     raft.SnapshotMeta
 	closed   bool
+	borrowed bool // uses the space of the ballast
 }
 
 // ID of the snapshot.
@@ -60,15 +61,24 @@ func (k *sink) Close() error {
 		return nil
 	}
 	k.closed = true
-	defer k.store.count(-1)
+	defer k.end()
 	err := k.finish()
 	if err != nil {
 		_ = os.RemoveAll(k.dir)
 		return fmt.Errorf("finish snapshot %s: %w", k.meta.ID, err)
 	}
 	failpoint.Hit("replica/snapshot/finished")
-	k.store.reap()
+	k.store.newestSize.Store(k.meta.Size)
+	k.store.reap(snapshotsKept)
 	return nil
+}
+
+// end runs when the snapshot has been finished or removed.
+func (k *sink) end() {
+	if k.borrowed {
+		k.store.repay()
+	}
+	k.store.count(-1)
 }
 
 // finish orders its steps so that a crash leaves either a temporary directory or a complete snapshot.
@@ -135,6 +145,6 @@ func (k *sink) Cancel() error {
 		return nil
 	}
 	k.closed = true
-	defer k.store.count(-1)
+	defer k.end()
 	return errors.Join(k.file.Close(), os.RemoveAll(k.dir))
 }

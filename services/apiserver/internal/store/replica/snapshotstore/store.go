@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -42,6 +43,8 @@ type Store struct {
 	keys   *datadir.KeyManager
 	logger *slog.Logger
 	fail   func(error) // called when corruption is found after startup
+	// newestSize is the size of the newest snapshot, in bytes.
+	newestSize atomic.Int64
 
 	mu      sync.Mutex
 	checked string // snapshot that the next Open need not verify
@@ -58,6 +61,12 @@ func Open(dir string, keys *datadir.KeyManager, logger *slog.Logger, fail func(e
 		return nil, err
 	}
 	all, err := s.all()
+	if len(all) > 0 {
+		s.newestSize.Store(all[0].Size)
+	}
+	if s.wasBorrowed() {
+		s.restoreBallast()
+	}
 	if err != nil || len(all) == 0 {
 		return s, err
 	}
@@ -162,13 +171,14 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, members
 	}
 	failpoint.Hit("replica/snapshot/create")
 	s.count(1)
+	k.borrowed = s.borrow()
 	err := os.MkdirAll(k.dir, 0o700)
 	if err == nil {
 		k.file, err = os.OpenFile(filepath.Join(k.dir, stateFile), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	}
 	if err != nil {
 		_ = os.RemoveAll(k.dir)
-		s.count(-1)
+		k.end()
 		return nil, fmt.Errorf("create snapshot: %w", err)
 	}
 	failpoint.Hit("replica/snapshot/created")
@@ -177,10 +187,10 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, members
 	return k, nil
 }
 
-// reap removes surplus snapshots. The newest is already durable, so a failure is harmless.
-func (s *Store) reap() {
+// reap removes all but the newest snapshots. The newest is already durable, so a failure is harmless.
+func (s *Store) reap(kept int) {
 	all, err := s.all()
-	for _, old := range all[min(len(all), snapshotsKept):] {
+	for _, old := range all[min(len(all), kept):] {
 		err = errors.Join(err, s.remove(old.ID))
 	}
 	if err != nil {
