@@ -23,7 +23,7 @@ func titleOf(o order.Order) string {
 	return "Upgrade to " + o.Version
 }
 
-// Follow prints the machines' reports until the upgrade is done or has stopped. It stops a rollback at a machine that is down.
+// Follow prints the machines' reports until the upgrade is done or has stopped.
 func (u *Client) Follow(ctx context.Context) error {
 	reported := map[string]string{}
 	report := func(who, what string) {
@@ -32,14 +32,10 @@ func (u *Client) Follow(ctx context.Context) error {
 		}
 		reported[who] = what
 	}
-	var quiet silence
 	for {
 		v, err := u.Status(ctx)
 		if err != nil {
 			report("waiting", grpccall.Simplify(err.Error()))
-		}
-		if down := quiet.observe(v, time.Now()); down != "" {
-			_ = u.stopAt(ctx, v, down) // The next status shows the result, and after a conflict the attempt is repeated.
 		}
 		// Print finished machines first, or it would look as if two were upgrading at the same time.
 		for _, state := range []upgradestatus.State{upgradestatus.Reached, upgradestatus.Waiting, upgradestatus.Trying} {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/upgradestatus"
+	"github.com/musterhq/muster/internal/model/nodestate"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -89,6 +90,8 @@ func (s *nodeCoordinator) claim(ctx context.Context, r upgradestatus.Report) err
 type serverCoordinator struct {
 	*cluster
 	board *upgradestatus.Board
+	// silence lasts from step to step.
+	silence *upgradestatus.Silence
 }
 
 // read also advances the upgrade, as every server's upgrader does.
@@ -126,17 +129,34 @@ func (s *serverCoordinator) read(ctx context.Context, seen int64) (v view, err e
 }
 
 func (s *serverCoordinator) advance(ctx context.Context, o order.Order, members []*clusterv1.Member) error {
-	before := s.board.Progress
-	turn, ok := before.Turn(o)
-	if !ok || turn.Server {
-		var report *upgradestatus.Report
-		if find(members, turn.Name) != nil {
-			report = new(s.board.Servers[turn.Name])
-		}
-		s.board.Progress = before.Advance(o, report, time.Now())
-		return nil
+	turn, ok := s.board.Progress.Turn(o)
+	switch {
+	case ok && !turn.Server:
+		return s.advanceAtNode(ctx, o, turn.Name)
+	case find(members, turn.Name) != nil:
+		return s.advanceAtServer(ctx, o, turn.Name)
 	}
-	node, err := sdk.Get[*corev1.Node](ctx, s.client, "", turn.Name)
+	s.board.Progress = s.board.Progress.Advance(o, nil, time.Now())
+	return nil
+}
+
+func (s *serverCoordinator) advanceAtServer(ctx context.Context, o order.Order, name string) error {
+	m := upgradestatus.Machine{Name: name, Healthy: true, Report: s.board.Servers[name]}
+	// The members' states take a request to every server, and matter only while a rollback waits for a report.
+	if o.Back && m.Report.Serial != o.Serial && name != s.server {
+		members, err := s.members(ctx, true)
+		if err != nil {
+			return err
+		}
+		m.Healthy = find(members, name).GetState() == clusterv1.MemberState_MEMBER_STATE_HEALTHY
+	}
+	s.advanceAt(o, m)
+	return nil
+}
+
+func (s *serverCoordinator) advanceAtNode(ctx context.Context, o order.Order, name string) error {
+	before := s.board.Progress
+	node, err := sdk.Get[*corev1.Node](ctx, s.client, "", name)
 	if apierrors.IsNotFound(err) {
 		s.board.Progress = before.Advance(o, nil, time.Now())
 		return nil
@@ -144,10 +164,20 @@ func (s *serverCoordinator) advance(ctx context.Context, o order.Order, members 
 	if err != nil {
 		return err
 	}
-	if s.board.Progress = before.Advance(o, new(upgradestatus.ReportOf(node)), time.Now()); s.board.Progress != before {
-		return upgradestatus.Withdraw(ctx, s.client, turn.Name)
+	s.advanceAt(o, upgradestatus.Machine{Name: name, Healthy: nodestate.Ready(node), Report: upgradestatus.ReportOf(node)})
+	if s.board.Progress != before {
+		return upgradestatus.Withdraw(ctx, s.client, name)
 	}
 	return upgradestatus.AssignOrder(ctx, s.client, node, s.board.Order)
+}
+
+// advanceAt updates the progress from the machine whose turn it is.
+func (s *serverCoordinator) advanceAt(o order.Order, m upgradestatus.Machine) {
+	before := s.board.Progress
+	s.board.Progress = before.Advance(o, &m.Report, time.Now())
+	if s.board.Progress == before {
+		s.board.Progress = s.silence.Observe(o, before, m, time.Now())
+	}
 }
 
 func (s *serverCoordinator) publish(ctx context.Context, r upgradestatus.Report) error {

@@ -52,6 +52,7 @@ type upgrader struct {
 	record  record
 	// waiting replaces record.Last in reports while a task cannot start.
 	waiting upgradestatus.Attempt
+	silence upgradestatus.Silence
 	// lastCheck is when the version in use was last tested as an upgrader.
 	lastCheck time.Time
 	// installing is when the running package installation was first seen.
@@ -149,7 +150,7 @@ func (u *upgrader) step(ctx context.Context) (busy bool, err error) {
 	case err != nil:
 		return false, err
 	case u.cluster.server != "":
-		coordinator = &serverCoordinator{cluster: u.cluster}
+		coordinator = &serverCoordinator{cluster: u.cluster, silence: &u.silence}
 	default:
 		coordinator = &nodeCoordinator{cluster: u.cluster}
 	}
