@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/musterhq/muster/internal/linux/durable"
@@ -40,11 +41,25 @@ func (t *Tracker) SaveRequests(accepted map[string]Requested) error {
 	if err := os.MkdirAll(t.Dir, 0o750); err != nil {
 		return err
 	}
-	if err := durable.ReplaceFile(t.requestsPath(), text, 0o600); err != nil {
+	err = durable.ReplaceFile(t.requestsPath(), text, 0o600)
+	isDiskFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	if isDiskFull && onlyStops(accepted) {
+		err = nil // The container may be what fills the disk. The next agent finds the request on the pod, and repeats the stop.
+	}
+	if err != nil {
 		return fmt.Errorf("record container requests: %w", err)
 	}
 	t.Requested = all
 	return nil
+}
+
+func onlyStops(requests map[string]Requested) bool {
+	for _, r := range requests {
+		if r.Last.Action != dockercompat.Stop {
+			return false
+		}
+	}
+	return true
 }
 
 // ResetLimit gives a container all its restarts again after a reboot. The container also starts if the disk is full.
