@@ -155,9 +155,13 @@ func (p *copyReporter) report(ctx context.Context, group []localVolume, at time.
 // publish writes the time of a copy. The time of the transition identifies the copy.
 func (p *copyReporter) publish(ctx context.Context, v localVolume, at time.Time) bool {
 	since := time.Unix(0, p.records.get(v.Handle).Copy.Since)
+	reason := "Replicated"
+	if p.states.get(v.uid()).yields {
+		reason = localvolume.ReasonYielding
+	}
 	return p.setCondition(ctx, v, corev1.PersistentVolumeClaimCondition{
 		Status:             corev1.ConditionTrue,
-		Reason:             "Replicated",
+		Reason:             reason,
 		Message:            fmt.Sprintf("Node %s has a copy of the volume as of the last probe time", p.host),
 		LastProbeTime:      metav1.NewTime(at),
 		LastTransitionTime: metav1.NewTime(since),

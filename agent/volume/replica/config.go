@@ -76,6 +76,8 @@ type Store interface {
 type Volume struct {
 	Handle string
 	Size   int64
+	// Yields is true in Receive for the copy of an optional standby.
+	Yields bool
 }
 
 // Place is where a node has a volume's data.
@@ -125,12 +127,17 @@ type Disk interface {
 	Receive(ctx context.Context, v Volume, first bool, peer io.ReadWriter) error
 	// Apply replays and removes the journal, if there is one. It can be repeated after a crash.
 	Apply(v Volume) error
+	// Surplus reports whether the disk needs the space of copies that yield, and returns the handles that should go in
+	// addition to those in named.
+	Surplus(ctx context.Context, named []string) (handles []string, isShort bool)
 }
 
 // Capture is the content of a group at one instant.
 type Capture interface {
 	// Send transfers the i-th volume.
 	Send(ctx context.Context, i int, peer io.ReadWriter) error
+	// Pause returns how long the pods were paused.
+	Pause() time.Duration
 	// Release ends the use of Send.
 	Release()
 	// Unchanged reports whether the volumes still have this content. It is called after Release.

@@ -71,6 +71,7 @@ func (n *Node) inspectAll(ctx context.Context) (own map[string]bool, interval ti
 			n.reporter.inspectCopy(ctx, handle, r)
 		}
 	}
+	n.reporter.offerSurplus(ctx)
 	return own, interval
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -26,6 +27,31 @@ type job struct {
 func (j job) key() string {
 	epochs := each(j.group, func(v localVolume) string { return fmt.Sprint(v.uid(), "/", v.Epoch) })
 	return fmt.Sprint(j.target, j.interval, epochs)
+}
+
+// optional reports whether the job only updates an optional standby.
+func (j job) optional() bool {
+	return !slices.ContainsFunc(j.group, func(v localVolume) bool { return !v.optionalOn(j.target) })
+}
+
+func (j job) has(v localVolume) bool {
+	return slices.ContainsFunc(j.group, func(own localVolume) bool { return own.uid() == v.uid() })
+}
+
+// sender controls the goroutine of a job. A job that becomes required, as by a move, does not restart, because its next
+// transfer would compare everything.
+type sender struct {
+	cancel   context.CancelFunc
+	optional atomic.Bool
+	// required ends the wait of a job that is no longer optional.
+	required signal
+}
+
+func (s *sender) setOptional(optional bool) {
+	wasOptional := s.optional.Swap(optional)
+	if wasOptional && !optional {
+		s.required.notify()
+	}
 }
 
 func byHandle(a, b localVolume) int { return strings.Compare(a.Handle, b.Handle) }
@@ -103,25 +129,29 @@ func (n *Node) replicated() (volumes []localVolume) {
 // runSenders keeps one goroutine for each job.
 func (n *Node) runSenders(ctx context.Context) error {
 	var wg sync.WaitGroup
-	running := map[string]context.CancelFunc{}
+	running := map[string]*sender{}
 	defer wg.Wait()
 	for {
 		var jobs map[string]job
 		if volumes := n.replicated(); len(volumes) > 0 {
 			jobs = plan(groupsOf(volumes, n.cfg.Pods()))
 		}
-		for key, cancel := range running {
+		for key, s := range running {
 			if _, wanted := jobs[key]; !wanted {
-				cancel()
+				s.cancel()
 				delete(running, key)
 			}
 		}
 		for key, j := range jobs {
-			if running[key] == nil {
-				ctx, cancel := context.WithCancel(ctx)
-				running[key] = cancel
-				wg.Go(func() { n.runJob(ctx, j) })
+			if s := running[key]; s != nil {
+				s.setOptional(j.optional())
+				continue
 			}
+			ctx, cancel := context.WithCancel(ctx)
+			s := &sender{cancel: cancel, required: make(signal, 1)}
+			s.setOptional(j.optional())
+			running[key] = s
+			wg.Go(func() { n.runJob(ctx, j, s) })
 		}
 		if err := n.replan.wait(ctx, 0); err != nil {
 			return err

@@ -135,6 +135,7 @@ func (n *Node) receiveVolume(ctx context.Context, stream volumev1.ReplicaService
 		},
 		receive: func() (frame, error) { return stream.Recv() },
 	}
+	v.Yields = v.optionalOn(n.cfg.Host)
 	if err := n.cfg.Disk.Receive(ctx, v.Volume, first, p); err != nil {
 		if first && errors.Is(err, ErrFull) {
 			n.reporter.reportNoCopy(ctx, v, localvolume.ReasonDiskFull)
@@ -156,6 +157,7 @@ func (n *Node) commit(ctx context.Context, group []localVolume, refs []*volumev1
 			next.Journaled = r.complete()
 			next.Since = cmp.Or(r.Copy.Since, time.Now().UnixNano())
 			next.Retain = retained(v)
+			next.Optional = v.optionalOn(n.cfg.Host)
 			next.Directory = r.Copy.Directory
 			r.Copy = next
 			// After a restore of the cluster, the Live directory can be ahead of the volume. It must not pass for the next epoch.
@@ -215,7 +217,7 @@ func (n *Node) Confirm(ctx context.Context, request *volumev1.ConfirmRequest) (*
 		r := n.records.get(v.Handle)
 		has := n.reporter.reportIfNoCopy(ctx, v, r.complete())
 		sameGeneration := r.UID == v.uid() && r.Copy.Generation == request.GetGeneration() && r.Copy.Epoch == v.Epoch
-		samePolicy := r.Copy.Retain == retained(v)
+		samePolicy := r.Copy.Retain == retained(v) && r.Copy.Optional == v.optionalOn(n.cfg.Host)
 		if !has || !sameGeneration || !samePolicy {
 			return &volumev1.ConfirmResponse{}, nil
 		}

@@ -55,6 +55,8 @@ type CopyRecord struct {
 	Time  int64 `json:"time"`
 	// Retain is true if the data must outlive the PersistentVolume.
 	Retain bool `json:"retain,omitempty"`
+	// Optional is true if the generation was received for an optional standby.
+	Optional bool `json:"optional,omitempty"`
 	// Filled is true if the generation has been applied, and is not empty.
 	Filled bool `json:"filled,omitempty"`
 	// Directory is the ID of the directory that has the generation.

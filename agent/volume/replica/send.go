@@ -14,7 +14,6 @@ import (
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/process/budget"
 	"github.com/musterhq/muster/internal/process/panics"
-	"github.com/musterhq/muster/internal/process/wait"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -48,41 +47,36 @@ func (n *Node) lastSent(j job) sent {
 	return last
 }
 
-func (n *Node) runJob(ctx context.Context, j job) {
+func (n *Node) runJob(ctx context.Context, j job, s *sender) {
 	defer n.sent.Delete(j.route())
 	defer n.states.setUnreadable(j, nil)
-	retry := firstRetry
+	next := newSchedule(j.interval)
 	failures := 0
 	for {
 		start := time.Now()
-		paused, err := n.update(ctx, j)
+		spent, err := n.update(ctx, j)
 		if ctx.Err() != nil {
 			return
 		}
 		n.states.setTransferError(j.group, err)
 		n.states.setUnreadable(j, err)
-		// A transfer that takes longer than the interval must not pause the pods back to back.
-		delay := max(j.interval-time.Since(start), j.interval/4)
+		optional := s.optional.Load()
+		var delay time.Duration
 		if err == nil {
-			retry = firstRetry
 			failures = 0
-			if !paused {
-				// Idle groups share one wakeup, and their status writes one Raft log entry.
-				delay = untilNextMultiple(j.interval)
-			}
+			delay = next.afterSuccess(spent, time.Since(start), optional)
 		} else {
 			failures++
-			// A single failure to connect is normal while the placement changes.
-			if failures > 1 || paused {
-				n.warnOfFailedTransfer(j, err)
-			}
-			if paused {
-				retry = max(retry, j.interval/4)
-			}
-			delay = min(retry, j.interval)
-			retry = min(2*retry, j.interval)
+			delay = next.afterFailure(spent, time.Since(start), optional)
 		}
-		if !wait.Sleep(ctx, delay) {
+		// A single failure to connect is normal while the placement changes.
+		if err != nil && (failures > 1 || spent.captured) {
+			n.warnOfFailedTransfer(j, err)
+		}
+		if err == nil && optional {
+			n.announceInterval(ctx, j, spent.interval())
+		}
+		if s.required.wait(ctx, delay) != nil {
 			return
 		}
 	}
@@ -96,21 +90,21 @@ func (n *Node) warnOfFailedTransfer(j job, err error) {
 	}
 }
 
-// update brings the target up to date, without a capture if nothing has changed. It reports whether it may have
-// paused the pods.
-func (n *Node) update(ctx context.Context, j job) (paused bool, err error) {
+// update brings the target up to date, without a capture if nothing has changed. It returns what that has cost
+// the pods.
+func (n *Node) update(ctx context.Context, j job) (_ cost, err error) {
 	defer panics.Recover(n.cfg.Logger, "sending a volume", &err)
 	last := n.lastSent(j)
 	start := time.Now()
 	if last.capture != nil && last.capture.Unchanged(ctx) {
 		current, err := n.confirm(ctx, j, last.generation, start)
 		if err != nil || current {
-			return false, err
+			return cost{}, err
 		}
 	}
 	for _, v := range j.group {
 		if err := n.ensureActive(ctx, v); err != nil {
-			return false, err
+			return cost{}, err
 		}
 	}
 	return n.send(ctx, j, false)
@@ -173,13 +167,13 @@ func (n *Node) Seal(ctx context.Context, request *volumev1.SealRequest) (*volume
 	return &volumev1.SealResponse{}, nil
 }
 
-// send transfers one generation of active volumes, and reports whether it may have paused their pods. A final
+// send transfers one generation of active volumes, and returns what that has cost their pods. A final
 // generation waits for no other transfer.
-func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err error) {
+func (n *Node) send(ctx context.Context, j job, final bool) (spent cost, err error) {
 	keys := each(j.group, func(v localVolume) string { return j.target + "/" + v.Handle })
 	ctx, release, err := n.sends.acquire(ctx, final, keys...)
 	if err != nil {
-		return false, err
+		return spent, err
 	}
 	defer release()
 	ctx, cancel := budget.WithTime(ctx, totalSize(j.group))
@@ -187,11 +181,11 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err er
 	defer func() { err = budget.Explain(ctx, err) }()
 	lineages, err := n.verify(j.group)
 	if err != nil {
-		return false, err
+		return spent, err
 	}
 	stream, accepted, err := n.openStream(ctx, j, lineages)
 	if err != nil {
-		return false, err
+		return spent, err
 	}
 	if !final {
 		slots := n.updates
@@ -200,7 +194,7 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err er
 		}
 		leave, err := slots.Acquire(ctx, j.namespace())
 		if err != nil {
-			return false, context.Cause(ctx)
+			return spent, context.Cause(ctx)
 		}
 		defer leave()
 	}
@@ -208,17 +202,23 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err er
 	if base.generation != accepted.GetGeneration() {
 		base = sent{}
 	}
+	spent.captured = true
+	start := time.Now()
 	capture, err := n.cfg.Disk.Capture(ctx, handles(j.group), base.capture)
 	if err != nil {
-		return true, err
+		return spent, err
 	}
 	defer capture.Release()
+	spent.pause = capture.Pause()
+	if base.capture != nil { // The first capture copies everything, and says nothing about the next.
+		spent.capture = time.Since(start)
+	}
 	captured, err := n.verify(j.group)
 	if err != nil {
-		return true, err
+		return spent, err
 	}
 	if !slices.Equal(captured, lineages) {
-		return true, failedPrecondition("a volume's directory was replaced during the transfer")
+		return spent, failedPrecondition("a volume's directory was replaced during the transfer")
 	}
 	generation, err := transfer(ctx, stream, capture, len(j.group))
 	if err == nil && !final {
@@ -226,7 +226,7 @@ func (n *Node) send(ctx context.Context, j job, final bool) (paused bool, err er
 	} else if ctx.Err() == nil {
 		n.sent.Delete(j.route()) // After an error, the copy may be damaged. The next transfer compares everything.
 	}
-	return true, err
+	return spent, err
 }
 
 // openStream starts a stream, and waits until the target has accepted it.

@@ -16,6 +16,8 @@ type volumeState struct {
 	leaseError    string
 	// noCopyReason is the reason with which the PVC says that this node has no copy.
 	noCopyReason string
+	// yields is true while the PVC says that this node needs the space of its copy.
+	yields bool
 	// conditionChecked is true once the PVC is known not to describe a copy on another disk.
 	conditionChecked bool
 	// unreadable is true if the last update of the standby failed with an I/O error of this node.

@@ -44,6 +44,12 @@ func (v localVolume) targets() []string {
 	return slices.DeleteFunc(hosts, func(host string) bool { return host == v.primary })
 }
 
+// optionalOn reports whether a node receives the volume only as its optional standby.
+func (v localVolume) optionalOn(host string) bool {
+	isMoveTarget := v.Move != nil && v.Move.To == host
+	return v.Optional && v.Standby == host && !isMoveTarget
+}
+
 // formerIndex returns the index of a node in Former, or -1.
 func (v localVolume) formerIndex(host string) int {
 	return slices.IndexFunc(v.Former, func(f localvolume.Former) bool { return f.Node == host })

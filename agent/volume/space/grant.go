@@ -25,6 +25,8 @@ const (
 type Grant struct {
 	Handle, Dir string
 	Size        int64
+	// Optional is true for the copy of an optional standby, which is promised nothing.
+	Optional bool
 	// isCopy is true for the copy of another node's volume.
 	isCopy bool
 }
@@ -50,7 +52,9 @@ func (k *Keeper) grants() (grants []Grant, known bool) {
 	}
 	for _, g := range k.cfg.Copies() {
 		g.isCopy = true
-		grants = append(grants, g)
+		if !g.Optional {
+			grants = append(grants, g)
+		}
 	}
 	return grants, known
 }

@@ -57,6 +57,7 @@ type Keeper struct {
 
 	mu       sync.Mutex
 	measured map[string]measurement // by directory
+	demand   demand
 }
 
 // New returns a Keeper.
@@ -142,10 +143,10 @@ func (k *Keeper) Owed(ctx context.Context) int64 {
 	return max(0, k.promised(ctx, grants, false)-free)
 }
 
-// Withheld returns how much of a disk's free space cannot be granted to volumes. It is negative if the cache and
-// the trash, which make way for new volumes, outweigh the rest.
+// Withheld returns how much of a disk's free space cannot be granted to volumes. It is negative if the cache, the
+// trash and the optional copies, which make way for new volumes, outweigh the rest.
 func (k *Keeper) Withheld(ctx context.Context, disk runtime.Disk) int64 {
-	withheld := k.cfg.Reserve(ctx, disk) - k.yielding()
+	withheld := k.cfg.Reserve(ctx, disk) - k.yielding() - k.lent(ctx)
 	if !k.cfg.Local.SharesBlocks() {
 		return withheld
 	}

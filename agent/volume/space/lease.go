@@ -104,12 +104,15 @@ func (k *Keeper) newLease(ctx context.Context, r Request) (*Lease, error) {
 		l.floor = max(l.reserve, min(diskpolicy.VolumeCopyFloor(disk.Capacity), others))
 		l.strict = all <= free
 	}
+	if r.Optional {
+		return l, l.restrictOptional(disk.Capacity)
+	}
 	return l, nil
 }
 
 // trash returns the part of the trash that gives way to the lease.
 func (l *Lease) trash() Trash {
-	if l.request.Kind == Spare {
+	if l.request.Kind == Spare || l.request.Optional {
 		return noCache{}
 	}
 	return l.keeper.cfg.Trash
@@ -135,6 +138,9 @@ func (l *Lease) Ensure(need int64) (spare int64, err error) {
 	if err == nil && b.missing() > 0 && b.missing() <= l.trash().Size() {
 		l.trash().Free(l.ctx, b.missing())
 		b, err = l.balance(need, true)
+	}
+	if err == nil && b.missing() > 0 {
+		l.noteDemand(b.missing())
 	}
 	return -b.missing(), cmp.Or(err, l.ctx.Err(), b.err())
 }
@@ -229,6 +235,7 @@ func (l *Lease) watch() {
 			left, err = l.left()
 		}
 		if err == nil && left < 0 {
+			l.noteDemand(-left)
 			l.revoke(revoked(l.keeper.cfg.Local.Dir, l.floor))
 		}
 		untilShort := time.Duration(float64(left) / fastestWrite * float64(time.Second))

@@ -107,6 +107,8 @@ const (
 
 // The causes of notices, which show missing protection, and are not problems.
 const (
+	NoCurrentStandby      Code = "NoCurrentStandby"
+	NoHourlyBackup        Code = "NoHourlyBackup"
 	OrphanedData          Code = "OrphanedData"
 	RecoveryKeyNotFetched Code = "RecoveryKeyNotFetched"
 	SettingIgnored        Code = "SettingIgnored"

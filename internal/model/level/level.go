@@ -87,8 +87,8 @@ const (
 	NamespaceBoundary = 7
 	// Revocations are recorded at the backup destination, which an older server would not keep current.
 	Revocations = 7
-	// DefaultProtection covers the host paths that backups include automatically, and the records of missing and incomplete
-	// backups, of failed revisions' captures and of backups before updates.
+	// DefaultProtection covers optional standbys, thin and unpaused backups, the host paths that backups include automatically, and
+	// the records of missing and incomplete backups, of failed revisions' captures and of backups before updates.
 	DefaultProtection = 7
 )
 
@@ -148,6 +148,7 @@ func Features() []Feature {
 		{NetworkSettings, "The settings `overlay` and `trusted-networks`, and [WireGuard as the default](../how-to/encrypt-pod-network.md)"},
 		{NamespaceBoundary, "the [limits of a namespace's users](access-control.md#limits-of-a-namespaces-users)"},
 		{Revocations, "[revocations that outlast a restore](restores.md#revocations)"},
+		{DefaultProtection, "[standbys by default](standbys.md#optional-standbys)"},
 		{DefaultProtection, "[backups of host paths by default](backups.md#host-paths)"},
 	}
 }

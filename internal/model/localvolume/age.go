@@ -19,6 +19,9 @@ const (
 	ReasonDiskFailed = "DiskFailed"
 )
 
+// ReasonYielding is a reason for which ConditionStandby is true. The node has a complete copy, but needs its space.
+const ReasonYielding = "Yielding"
+
 // StandbyCondition returns a PVC's ConditionStandby, or the zero value.
 func StandbyCondition(claim *corev1.PersistentVolumeClaim) corev1.PersistentVolumeClaimCondition {
 	for _, c := range claim.Status.Conditions {
@@ -46,8 +49,9 @@ func StandbyTime(claim *corev1.PersistentVolumeClaim) time.Time {
 	return time.Time{}
 }
 
-// StaleAfter is the age at which a standby copy is stale. It allows for one missed update and a slow transfer.
-// The dashboard has the same rule.
-func (p Policy) StaleAfter() time.Duration {
-	return 2*cmp.Or(p.Interval, DefaultInterval) + 3*time.Minute
+// StaleAfter returns the age at which the standby copy of a volume with these annotations is stale. It allows for one
+// missed update and a slow transfer. The dashboard has the same rule.
+func StaleAfter(annotations map[string]string) time.Duration {
+	interval := cmp.Or(PolicyOf(annotations).Interval, DefaultInterval)
+	return 2*max(interval, LengthenedInterval(annotations)) + 3*time.Minute
 }

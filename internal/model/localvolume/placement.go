@@ -43,6 +43,9 @@ type Placement struct {
 	Epoch int64 `json:"epoch,omitempty"`
 	// Standby is the node that keeps the standby copy.
 	Standby string `json:"standby,omitempty"`
+	// Optional is true if no volume of the group has requested the standby. Such a standby has no reserved capacity,
+	// gives way when its disk is needed, and is updated less often if updates are costly. It needs feature level 7.
+	Optional bool `json:"optional,omitempty"`
 	// Term increases whenever Armed, Standby or Epoch changes.
 	Term int64 `json:"term,omitempty"`
 	// Armed is true if the primary needs the standby's lease, which allows automatic failover.

@@ -11,7 +11,8 @@ import (
 // The annotations with which an administrator configures a PersistentVolume. The provisioner sets them from
 // the StorageClass parameters in the comments.
 const (
-	// AnnotationStandby (standby) is "true" for a standby copy on a second node.
+	// AnnotationStandby (standby) is "true" for a standby copy that has reserved capacity on a second node, and "false"
+	// for none. Without the annotation, the volume gets an optional standby.
 	AnnotationStandby = "muster.io/standby"
 	// AnnotationInterval (standbyInterval) is how often the standby is updated.
 	AnnotationInterval = "muster.io/standby-interval"
@@ -59,10 +60,11 @@ func PolicyProblem(annotation, value string) string {
 	return ""
 }
 
-// Policy is how a volume is protected. The zero value is a volume with backups and no standby.
+// Policy is how a volume is protected. The zero value is a volume with backups and an optional standby.
 type Policy struct {
-	Standby bool
-	// Interval is set if Standby is.
+	// Standby requests a standby, and NoStandby declines one.
+	Standby, NoStandby bool
+	// Interval is 0 if the volume neither requests a standby nor names an interval.
 	Interval time.Duration
 	// Automatic promotes the standby when the primary's node fails.
 	Automatic   bool
@@ -74,15 +76,17 @@ type Policy struct {
 func PolicyOf(annotations map[string]string) Policy {
 	p := Policy{
 		Standby:     annotations[AnnotationStandby] == "true",
+		NoStandby:   annotations[AnnotationStandby] == "false",
 		MoveOnDrain: annotations[AnnotationMoveOnDrain] == "true",
 		SkipBackup:  annotations[AnnotationBackup] == "false",
 	}
 	if p.Standby {
 		p.Automatic = annotations[AnnotationFailover] == "automatic"
 		p.Interval = DefaultInterval
-		if d, err := time.ParseDuration(annotations[AnnotationInterval]); err == nil && d > 0 {
-			p.Interval = d
-		}
+	}
+	d, err := time.ParseDuration(annotations[AnnotationInterval])
+	if err == nil && d > 0 && !p.NoStandby {
+		p.Interval = d
 	}
 	return p
 }

@@ -26,6 +26,7 @@ func internalKeys() []Key {
 		written(Annotation, "muster.io/move-to", volume, "A request of `muster volume move`"),
 		written(Annotation, "muster.io/promote", volume, "A request of `muster volume promote`"),
 		written(Annotation, "muster.io/disarmed", volume, "The primary runs without a lease, so automatic failover is off"),
+		written(Annotation, "muster.io/standby-lengthened", volume, "The longer interval at which an optional standby is updated"),
 		written(Annotation, "muster.io/data-lost", volume, "Why the node cannot read the data"),
 		written(Annotation, "muster.io/data-source", volume, "The snapshot, volume, backup or entry of the trash that the volume waits for"),
 		written(Annotation, "muster.io/held-for-restore", volume, "The restore that keeps pods off the volume"),

@@ -110,14 +110,14 @@ func volumeKeys() []Key {
 			"how-to/volume-backups.md#exclude-a-volume").from("backup"),
 		annotation("muster.io/trash-days", volume, "0 to 365", "The days for which deleted data stays in the trash",
 			"reference/volumes.md#trash-retention").from("trashDays"),
-		annotation(standby, volume, "`true` or `false`", "Keep a standby copy", page+"#request-a-standby").from("standby"),
+		annotation(standby, volume, "`true` or `false`", "Reserve capacity for a standby copy, or keep none", page+"#request-a-standby").from("standby"),
 		annotation("muster.io/standby-interval", volume, "A duration", "The time between updates of the standby",
-			page+"#request-a-standby").from("standbyInterval").requires(standby),
+			page+"#request-a-standby").from("standbyInterval"),
 		annotation("muster.io/failover", volume, "`manual` or `automatic`", "How the standby is promoted",
 			page+"#enable-automatic-failover").from("failover").requires(standby),
 		annotation("muster.io/move-on-drain", volume, "`true` or `false`", "Move the volume with an evicted pod",
 			page+"#drain-a-node-with-its-volumes").from("moveOnDrain"),
-		annotation("muster.io/no-standbys", node, "`true`", "Replace the standbys on a cordoned node", page+"#drain-a-node-with-its-volumes"),
+		annotation("muster.io/no-standbys", node, "`true`", "Keep no optional standbys on the node, and none while it is cordoned", page+"#turn-standbys-off"),
 		annotation("muster.io/snapshot-set", snapshot, "A name", "Take snapshots together", "how-to/volume-snapshots.md#take-a-snapshot").asLabel(),
 	}
 }

@@ -70,13 +70,17 @@ func NewLocal(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass
 }
 
 // LocalHosts returns the hostname labels of the nodes whose capacity a local volume uses: its primary, its
-// standby, and the target of its move.
+// standby unless that is optional, and the target of its move.
 func LocalHosts(volume *corev1.PersistentVolume) []string {
 	primary := LocalHost(volume)
 	if primary == "" {
 		return nil
 	}
-	hosts, placement := []string{primary}, localvolume.PlacementOf(volume)
+	hosts := []string{primary}
+	placement := localvolume.PlacementOf(volume)
+	if placement.Optional {
+		placement.Standby = ""
+	}
 	for _, host := range []string{placement.Standby, ptr.Deref(placement.Move, localvolume.Move{}).To} {
 		if host != "" && !slices.Contains(hosts, host) {
 			hosts = append(hosts, host)

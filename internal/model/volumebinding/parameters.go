@@ -20,8 +20,11 @@ func LocalAnnotations(parameters map[string]string) (map[string]string, error) {
 		}
 		annotations[annotation] = value
 	}
-	if parameters["standby"] != "true" && (parameters["standbyInterval"] != "" || parameters["failover"] == "automatic") {
-		return nil, errors.New(`the parameters standbyInterval and failover require the parameter standby: "true"`)
+	switch {
+	case parameters["standby"] != "true" && parameters["failover"] == "automatic":
+		return nil, errors.New(`the parameter failover requires the parameter standby: "true"`)
+	case parameters["standby"] == "false" && parameters["standbyInterval"] != "":
+		return nil, errors.New(`the parameter standbyInterval contradicts the parameter standby: "false"`)
 	}
 	return annotations, nil
 }

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"context"
 	"errors"
 	"strconv"
 
@@ -15,12 +16,27 @@ import (
 // of its copies, so it has no other source for their sizes after a restart.
 const sizeAttribute = "user.muster.size"
 
+// optionalSize is the sizeAttribute of an optional copy, which has no space kept for its growth.
+const optionalSize = "optional"
+
 // partialSuffix ends the name of a journal while delta.Receive writes it.
 const partialSuffix = ".partial"
 
 // noteSize is best effort: a copy without the attribute has no space kept for its growth.
 func (d Disk) noteSize(v replica.Volume) {
-	_ = unix.Setxattr(d.home(v), sizeAttribute, strconv.AppendInt(nil, v.Size, 10), 0)
+	text := strconv.FormatInt(v.Size, 10)
+	if v.Yields {
+		text = optionalSize
+	}
+	_ = unix.Setxattr(d.home(v), sizeAttribute, []byte(text), 0)
+}
+
+// Surplus implements replica.Disk.
+func (d Disk) Surplus(ctx context.Context, named []string) (handles []string, isShort bool) {
+	if d.Failure != nil && d.Failure() != nil { // A system call could hang.
+		return nil, false
+	}
+	return d.Space.Surplus(ctx, named)
 }
 
 // Grants returns the sizes up to which the copies in a volumes directory may grow.
@@ -35,7 +51,7 @@ func Grants(local directory.Driver) (grants []space.Grant) {
 			continue
 		}
 		size, _ := strconv.ParseInt(string(text[:n]), 10, 64)
-		grants = append(grants, space.Grant{Handle: handle, Dir: d.path(v, replica.Copy), Size: size})
+		grants = append(grants, space.Grant{Handle: handle, Dir: d.path(v, replica.Copy), Size: size, Optional: string(text[:n]) == optionalSize})
 	}
 	return grants
 }

@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/replica"
@@ -65,6 +66,8 @@ func (c *capture) Send(ctx context.Context, i int, peer io.ReadWriter) (err erro
 	return c.trees[i].Verify(ctx)
 }
 
+func (c *capture) Pause() time.Duration { return c.trees[0].Pause }
+
 func (c *capture) Release() { c.release() }
 
 func (c *capture) Unchanged(ctx context.Context) bool {
@@ -84,7 +87,7 @@ func (d Disk) Receive(ctx context.Context, v replica.Volume, first bool, peer io
 	}
 	d.noteSize(v)
 	to := delta.Destination{Dir: d.path(v, replica.Copy)}
-	request := space.Request{Kind: space.Copy, Handle: v.Handle, Paths: []string{to.Dir}}
+	request := space.Request{Kind: space.Copy, Handle: v.Handle, Optional: v.Yields, Paths: []string{to.Dir}}
 	if !first {
 		to.Journal = d.journal(v)
 		request.Kind = space.Journal

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/musterhq/muster/agent/volume/replica"
 )
@@ -99,3 +100,9 @@ func (p process) List() (handles []string, _ error) {
 	slices.Sort(handles)
 	return handles, p.fault()
 }
+
+// SetPause sets how long each capture claims to have paused the pods.
+func (m *Machine) SetPause(pause time.Duration) { m.do(func() { m.pause = pause }) }
+
+// NeedSpace names the copies whose space the disk needs.
+func (m *Machine) NeedSpace(handles ...string) { m.do(func() { m.surplus = handles }) }

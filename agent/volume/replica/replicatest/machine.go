@@ -22,6 +22,8 @@ type Machine struct {
 	disk
 	unplugged    disk
 	broken, full bool
+	pause        time.Duration
+	surplus      []string
 	aside        []string
 	users        map[string][]string
 	deadlines    map[string]time.Time
@@ -221,6 +223,11 @@ func (p process) writeCopy(handle, content string) error {
 	})
 }
 
+func (p process) Surplus(context.Context, []string) (handles []string, isShort bool) {
+	p.do(func() { handles = p.surplus })
+	return handles, len(handles) > 0
+}
+
 func (p process) Apply(v replica.Volume) error {
 	var content string
 	var exists bool
@@ -284,6 +291,11 @@ func (c capture) Send(_ context.Context, i int, peer io.ReadWriter) error {
 		_, err = peer.Write(text)
 	}
 	return err
+}
+
+func (c capture) Pause() (pause time.Duration) {
+	c.machine.do(func() { pause = c.machine.pause })
+	return pause
 }
 
 func (capture) Release() {}

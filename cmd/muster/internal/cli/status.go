@@ -49,9 +49,9 @@ quorum, the list has only that problem, because any other may be out of date.
 
 A failure that has lasted for a minute stays a problem until its workloads work again.
 It is then shown as recovering, for as long as its alert would stay open. Notices show
-missing protection of data, and an administrator also sees the host paths that no backup
-protects. None of these is a problem. The command exits with status 1 if it finds a
-problem.`,
+missing protection of data, such as volumes without a current standby or hourly backups.
+An administrator also sees the host paths, which have no standby. None of these is a
+problem. The command exits with status 1 if it finds a problem.`,
 		Example: `  muster status
   muster status -n shop --watch
   muster status -o json`,
@@ -135,14 +135,14 @@ func (f *statusFlags) open(ctx context.Context, views viewv1.ViewServiceClient) 
 
 func isQuorumLost(p *viewv1.Problem) bool { return p.GetCause() == string(finding.QuorumLost) }
 
-// noteHostPaths names the unprotected host paths. Other callers than administrators, and older servers, have none.
+// noteHostPaths names the host paths, which have less protection than volumes. Other callers than administrators, and older servers, have none.
 func (f *statusFlags) noteHostPaths(c *cobra.Command, client *sdk.Client) {
 	paths, _ := backupclient.HostPaths(c.Context(), client, &backupv1.ListHostPathsRequest{Namespace: f.namespace})
 	out := c.OutOrStdout()
 	if !f.output.IsTable() {
 		out = c.ErrOrStderr()
 	}
-	_, _ = io.WriteString(out, backupclient.DescribeUnprotected(paths))
+	_, _ = io.WriteString(out, backupclient.DescribeUnprotected(paths)+backupclient.DescribeBackedUp(paths))
 }
 
 // checkNamespace keeps a mistyped namespace from looking healthy.

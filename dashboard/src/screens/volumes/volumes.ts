@@ -45,10 +45,15 @@ export const hostOf = (pv: PersistentVolume | undefined) =>
 
 const units: Record<string, number> = { h: 3600, m: 60, s: 1, ms: 1e-3 }
 
-/** The age in seconds at which a copy is stale, as in Policy.StaleAfter. */
+function seconds(duration = '') {
+  const parts = [...duration.matchAll(/([\d.]+)([^\d.]+)/g)]
+  return parts.reduce((sum, [, n, unit = '']) => sum + Number(n) * (units[unit] ?? 0), 0)
+}
+
+/** The age in seconds at which a copy is stale, as in localvolume.StaleAfter. */
 function staleAfter(pv: PersistentVolume) {
-  const parts = [...(annotation(pv, 'standby-interval') ?? '').matchAll(/([\d.]+)([^\d.]+)/g)]
-  return 2 * (parts.reduce((sum, [, n, unit = '']) => sum + Number(n) * (units[unit] ?? 0), 0) || 60) + 180
+  const interval = seconds(annotation(pv, 'standby-interval')) || 60
+  return 2 * Math.max(interval, seconds(annotation(pv, 'standby-lengthened'))) + 180
 }
 
 /** Names a PVC, which need not exist. */

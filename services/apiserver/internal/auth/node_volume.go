@@ -60,7 +60,7 @@ func (a *Authorizer) lacksHost(node string) string {
 }
 
 // restrictedVolume allows a node only to record where a volume's data is, that the data is complete, lost or
-// deleted, and that the node runs without a lease.
+// deleted, how often it updates the standby, and that it runs without a lease.
 func (a *Authorizer) restrictedVolume(node string, old, obj metav1.Object) string {
 	was, _ := old.(*corev1.PersistentVolume)
 	now, _ := obj.(*corev1.PersistentVolume)
@@ -75,7 +75,8 @@ func (a *Authorizer) restrictedVolume(node string, old, obj metav1.Object) strin
 	if slices.Contains(now.Finalizers, volumebinding.LocalData) && !slices.Contains(was.Finalizers, volumebinding.LocalData) {
 		return fmt.Sprintf("node %q cannot add finalizers to a volume", node)
 	}
-	own := []string{pathAnnotation, sizeAnnotation, localvolume.AnnotationDisarmed, localvolume.AnnotationDataLost}
+	own := []string{pathAnnotation, sizeAnnotation, localvolume.AnnotationDisarmed, localvolume.AnnotationDataLost, localvolume.AnnotationLengthened}
+	settable := strings.Join(own, ", ")
 	if _, kept := now.Annotations[localvolume.AnnotationSource]; !kept {
 		own = append(own, localvolume.AnnotationSource)
 	}
@@ -87,7 +88,7 @@ func (a *Authorizer) restrictedVolume(node string, old, obj metav1.Object) strin
 	}
 	if !equality.Semantic.DeepEqual(was, now) {
 		return fmt.Sprintf("node %q can only set a volume's annotations %s, and remove its annotation %s and its finalizer %s",
-			node, strings.Join(own[:4], ", "), localvolume.AnnotationSource, volumebinding.LocalData)
+			node, settable, localvolume.AnnotationSource, volumebinding.LocalData)
 	}
 	return ""
 }

@@ -15,9 +15,11 @@ import (
 
 const (
 	namespaceIndex = "local volumes by namespace"
-	// managedIndex has the managed volumes by namespace, and all of them under anyNamespace.
-	managedIndex = "local volumes with a policy or placement"
-	anyNamespace = "*"
+	// stateIndex has all local volumes under allVolumes, and under unsettled those that a change of capacity can affect.
+	stateIndex = "local volumes by state"
+	allVolumes = "all"
+	unsettled  = "unsettled"
+	lentIndex  = "local volumes by the host of their optional standby"
 )
 
 // cache implements Cluster.
@@ -34,11 +36,21 @@ func newCache(caches *controller.Caches) cache {
 		}
 		return []string{namespaceOf(pv)}
 	})
-	c.Volumes.AddIndex(managedIndex, func(pv *corev1.PersistentVolume) []string {
-		if !live(pv) || !managed(pv) {
+	c.Volumes.AddIndex(stateIndex, func(pv *corev1.PersistentVolume) []string {
+		if !live(pv) {
 			return nil
 		}
-		return []string{namespaceOf(pv), anyNamespace}
+		p := model.PlacementOf(pv)
+		if p.Standby == "" || p.Problem != "" || p.Move != nil {
+			return []string{allVolumes, unsettled}
+		}
+		return []string{allVolumes}
+	})
+	c.Volumes.AddIndex(lentIndex, func(pv *corev1.PersistentVolume) []string {
+		if p := model.PlacementOf(pv); p.Optional {
+			return []string{p.Standby}
+		}
+		return nil
 	})
 	return c
 }
@@ -60,13 +72,11 @@ func namespaceOf(pv *corev1.PersistentVolume) string {
 }
 
 func (c cache) manages(namespace string) bool {
-	return len(c.Volumes.ByIndex(managedIndex, namespace)) > 0
+	return len(c.Volumes.ByIndex(namespaceIndex, namespace)) > 0
 }
 
-func (c cache) groups(namespace string) []Group {
-	if !c.manages(namespace) {
-		return nil
-	}
+// groups returns the groups of a namespace. hasDefaults is true if the feature level allows optional standbys.
+func (c cache) groups(namespace string, hasDefaults bool) []Group {
 	groups := Groups(c.Volumes.ByIndex(namespaceIndex, namespace), c.users)
 	claim := func(name string) *corev1.PersistentVolumeClaim {
 		found, _ := c.Claims.Get(namespace, name)
@@ -83,6 +93,12 @@ func (c cache) groups(namespace string) []Group {
 			}
 			if reason := model.StandbyLack(bound); reason != "" {
 				groups[i].MissingCopies = append(groups[i].MissingCopies, reason)
+			}
+			if hasDefaults && model.StandbyByDefault(pv, bound) {
+				groups[i].ByDefault = true
+			}
+			if model.StandbyYields(bound) {
+				groups[i].Yields = true
 			}
 		}
 	}
@@ -124,6 +140,14 @@ func (c cache) users(pv *corev1.PersistentVolume) []*corev1.Pod {
 // Node implements Cluster.
 func (c cache) Node(host string) *corev1.Node { return c.NodeOf(host) }
 
+// Lent implements Cluster.
+func (c cache) Lent(host string) (sum int64) {
+	for _, pv := range c.Volumes.ByIndex(lentIndex, host) {
+		sum += volumebinding.Size(pv.Spec.Capacity)
+	}
+	return sum
+}
+
 // PodsOn implements Cluster.
 func (c cache) PodsOn(node *corev1.Node) []*corev1.Pod { return c.pods.On(node.Name) }
 
@@ -138,20 +162,26 @@ func (c cache) Topologies(name string) []corev1.TopologySelectorTerm {
 // planned is a Cluster that also counts the copies that were assigned in the current pass.
 type planned struct {
 	cache
-	bytes map[string]int64
+	bytes, lent map[string]int64
 }
 
 // Available implements Cluster.
 func (p planned) Available(host string) int64 { return p.cache.Available(host) - p.bytes[host] }
 
+// Lent implements Cluster.
+func (p planned) Lent(host string) int64 { return p.cache.Lent(host) + p.lent[host] }
+
 func (p planned) add(s Step) {
 	for i, pv := range s.Write {
-		was := decode(s.Volumes[i])
-		now := decode(pv)
-		for _, host := range []string{now.Standby, now.target()} {
-			if host != "" && host != was.Standby && host != was.target() {
-				p.bytes[host] += volumebinding.Size(pv.Spec.Capacity)
+		size := volumebinding.Size(pv.Spec.Capacity)
+		for _, host := range volumebinding.LocalHosts(pv) {
+			if !slices.Contains(volumebinding.LocalHosts(s.Volumes[i]), host) {
+				p.bytes[host] += size
 			}
+		}
+		now := model.PlacementOf(pv)
+		if now.Optional && now.Standby != model.PlacementOf(s.Volumes[i]).Standby {
+			p.lent[now.Standby] += size
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (d *decision) choose(unfit func(host string) string, standby bool) (host, w
 			continue
 		}
 		rank := d.rank(node, standby)
-		free := d.cluster.Available(candidate)
+		free := d.spare(candidate)
 		better := rank > bestRank || (rank == bestRank && free > bestFree)
 		if host == "" || better {
 			host = candidate
@@ -57,6 +57,9 @@ func (d *decision) choose(unfit func(host string) string, standby bool) (host, w
 	}
 	return "", cmp.Or(strings.Join(reasons, "; "), "no other node is Ready and schedulable")
 }
+
+// spare returns the capacity that a node has left for optional standbys. It can be negative.
+func (d *decision) spare(host string) int64 { return d.cluster.Available(host) - d.cluster.Lent(host) }
 
 // rank scores a candidate. Each criterion outweighs all later criteria together.
 func (d *decision) rank(node *corev1.Node, standby bool) int {
@@ -77,6 +80,23 @@ func (d *decision) rank(node *corev1.Node, standby bool) int {
 
 // unfit returns why a node cannot receive the group, or "". The text continues "node NAME".
 func (d *decision) unfit(host string) string {
+	if why := d.unable(host); why != "" {
+		return why
+	}
+	var size int64
+	for _, v := range d.volumes {
+		if !slices.Contains(volumebinding.LocalHosts(v.PersistentVolume), host) {
+			size += volumebinding.Size(v.Spec.Capacity)
+		}
+	}
+	if size != 0 && size > d.cluster.Available(host) {
+		return fmt.Sprintf("does not have %s of free capacity", volumebinding.Bytes(size))
+	}
+	return ""
+}
+
+// unable is unfit without regard to capacity.
+func (d *decision) unable(host string) string {
 	node := d.cluster.Node(host)
 	switch {
 	case node == nil:
@@ -96,19 +116,7 @@ func (d *decision) unfit(host string) string {
 	if other := d.sameHandle(host); other != "" {
 		return fmt.Sprintf("has PersistentVolume %s with the same volume handle", other)
 	}
-	var size int64
-	for _, v := range d.volumes {
-		if v.Standby != host && v.target() != host {
-			size += volumebinding.Size(v.Spec.Capacity)
-		}
-	}
-	if why := d.mismatch(node); why != "" {
-		return why
-	}
-	if size != 0 && size > d.cluster.Available(host) {
-		return fmt.Sprintf("does not have %s of free capacity", volumebinding.Bytes(size))
-	}
-	return ""
+	return d.mismatch(node)
 }
 
 // unfitTarget is unfit for a move. Anti-affinity only lowers a standby's rank, because its copy still protects

@@ -5,19 +5,29 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 
+	"github.com/musterhq/muster/internal/model/level"
 	model "github.com/musterhq/muster/internal/model/localvolume"
+	"github.com/musterhq/muster/internal/model/nodefault"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 )
+
+// levelPoll is how often the controller checks whether an upgrade has raised the feature level.
+const levelPoll = time.Minute
 
 // Config configures a Controller.
 type Config struct {
@@ -35,6 +45,8 @@ type Controller struct {
 	cache cache
 	clock *retention.Clock
 	wg    sync.WaitGroup
+	// hasDefaults is true once the feature level allows optional standbys. An older leader would remove them.
+	hasDefaults atomic.Bool
 
 	mu sync.Mutex
 	// started cancels the current steps, by namespace and key. A finished step stays until the caches show its effect.
@@ -58,10 +70,10 @@ func (c *Controller) Name() string { return "localvolume" }
 func (c *Controller) Inputs() []controller.Input {
 	return []controller.Input{
 		controller.For(func(pv *corev1.PersistentVolume) []controller.Request {
-			if managed(pv) {
-				return []controller.Request{{Name: namespaceOf(pv)}}
+			if volumebinding.LocalHost(pv) == "" {
+				return nil
 			}
-			return c.ifManaged(namespaceOf(pv))
+			return []controller.Request{{Name: namespaceOf(pv)}}
 		}),
 		// Each standby updates its PVC once per interval, which concerns no decision.
 		controller.Reads[*corev1.PersistentVolumeClaim](),
@@ -81,8 +93,19 @@ func (c *Controller) Inputs() []controller.Input {
 			}
 			return c.ifManaged(pod.Namespace)
 		}),
-		controller.For(func(*corev1.Node) []controller.Request { return c.allManaged() }),
-		controller.For(func(*storagev1.CSIStorageCapacity) []controller.Request { return c.allManaged() }),
+		// Most updates of a Node concern no decision either.
+		controller.Reads[*corev1.Node](),
+		controller.News("nodes that fail, return or change", func(add func(controller.Request)) func() {
+			return controller.Cache[*corev1.Node](c.cfg.Caches).OnChange(func(old, now *corev1.Node) {
+				if !affectsPlacement(old, now) {
+					return
+				}
+				for _, request := range c.namespacesOf(allVolumes) {
+					add(request)
+				}
+			})
+		}),
+		controller.For(func(*storagev1.CSIStorageCapacity) []controller.Request { return c.namespacesOf(unsettled) }),
 		controller.Reads[*storagev1.StorageClass](),
 	}
 }
@@ -92,7 +115,21 @@ func affectsDecision(old, now *corev1.PersistentVolumeClaim) bool {
 	if old == nil || now == nil || old.UID != now.UID {
 		return true
 	}
-	return !old.DeletionTimestamp.Equal(now.DeletionTimestamp) || model.StandbyLack(old) != model.StandbyLack(now)
+	return !old.DeletionTimestamp.Equal(now.DeletionTimestamp) || model.StandbyCondition(old).Reason != model.StandbyCondition(now).Reason
+}
+
+// affectsPlacement reports whether Decide depends on a change of a Node. Either version may be nil.
+func affectsPlacement(old, now *corev1.Node) bool {
+	if old == nil || now == nil || old.UID != now.UID {
+		return true
+	}
+	same := maps.Equal(old.Labels, now.Labels) &&
+		old.Annotations[model.AnnotationNoStandbys] == now.Annotations[model.AnnotationNoStandbys] &&
+		equality.Semantic.DeepEqual(old.Spec, now.Spec) &&
+		readiness(old).Status == readiness(now).Status &&
+		nodefault.Of(old, nodefault.DiskFailed).Reason == nodefault.Of(now, nodefault.DiskFailed).Reason &&
+		slices.Equal(old.Status.DeclaredFeatures, now.Status.DeclaredFeatures)
+	return !same
 }
 
 // Outputs implements controller.Controller.
@@ -112,8 +149,9 @@ func (c *Controller) ifManaged(namespace string) []controller.Request {
 	return []controller.Request{{Name: namespace}}
 }
 
-func (c *Controller) allManaged() (all []controller.Request) {
-	for _, pv := range c.cache.Volumes.ByIndex(managedIndex, anyNamespace) {
+// namespacesOf returns the requests for the volumes under a key of stateIndex.
+func (c *Controller) namespacesOf(state string) (all []controller.Request) {
+	for _, pv := range c.cache.Volumes.ByIndex(stateIndex, state) {
 		all = append(all, controller.Request{Name: namespaceOf(pv)})
 	}
 	return all
@@ -122,9 +160,14 @@ func (c *Controller) allManaged() (all []controller.Request) {
 // Reconcile implements controller.Controller. It starts the new steps and cancels the obsolete ones. The steps
 // outlive the call, and end with the runner's context.
 func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (controller.Result, error) {
+	var result controller.Result
+	hasDefaults := c.allowsDefaults(ctx)
+	if !hasDefaults && c.cache.manages(req.Name) {
+		result.RequeueAfter = levelPoll
+	}
 	steps := map[string]Step{}
-	cluster := planned{cache: c.cache, bytes: map[string]int64{}}
-	for _, g := range c.cache.groups(req.Name) {
+	cluster := planned{cache: c.cache, bytes: map[string]int64{}, lent: map[string]int64{}}
+	for _, g := range c.cache.groups(req.Name, hasDefaults) {
 		for _, s := range Decide(g, cluster, c.clock.Now(replaceAfter)) {
 			steps[s.key()] = s
 			cluster.add(s)
@@ -153,7 +196,22 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	} else {
 		c.started[req.Name] = current
 	}
-	return controller.Result{}, nil
+	return result, nil
+}
+
+// allowsDefaults reports whether the feature level is known to allow optional standbys. It must not delay a failover.
+func (c *Controller) allowsDefaults(ctx context.Context) bool {
+	if c.hasDefaults.Load() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	current, err := c.cfg.Client.FeatureLevel(ctx)
+	if err != nil || current < level.DefaultProtection {
+		return false
+	}
+	c.hasDefaults.Store(true)
+	return true
 }
 
 // Wait waits for the canceled steps. Call it after the runner has stopped, and before it runs again.

@@ -24,6 +24,8 @@ type Cluster interface {
 	Nodes() []*corev1.Node
 	// Available returns the bytes of a node's disk that no volume or copy has claimed.
 	Available(host string) int64
+	// Lent returns the total size of the volumes that have an optional standby on a node.
+	Lent(host string) int64
 	// On returns the volumes whose primary is the node.
 	On(host string) []*corev1.PersistentVolume
 	// PodsOn returns the pods that are bound to a node.
@@ -96,7 +98,7 @@ type decision struct {
 // Decide returns the steps that a group can take now. They run concurrently: the first to write makes the
 // others obsolete.
 func Decide(g Group, cluster Cluster, now time.Time) []Step {
-	if !slices.ContainsFunc(g.Volumes, managed) {
+	if !g.ByDefault && !slices.ContainsFunc(g.Volumes, managed) {
 		return nil
 	}
 	d := &decision{Group: g, cluster: cluster, now: now, host: volumebinding.LocalHost(g.Volumes[0])}
@@ -158,8 +160,12 @@ func (d *decision) report(p problem) []Step {
 	if d.all(func(v volume) bool { return v.hasProblem(p) && v.Group == d.groupName() }) {
 		return nil
 	}
+	if p.text == "" && !slices.ContainsFunc(d.Volumes, managed) {
+		return nil // A group that uses no feature needs no name.
+	}
 	var event *Event
-	if p.text != "" {
+	isExpected := p.reason == model.ProblemNoStandby && !d.requestsStandby()
+	if p.text != "" && !isExpected {
 		event = warning("VolumeProblem", "%s", p.text)
 	}
 	s := d.write(event, func(v *volume) { v.setProblem(p) })

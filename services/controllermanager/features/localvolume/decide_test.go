@@ -23,6 +23,7 @@ import (
 type world struct {
 	nodes  map[string]*corev1.Node
 	free   map[string]int64
+	lent   map[string]int64
 	pod    *corev1.Pod
 	others []*corev1.Pod
 }
@@ -42,6 +43,7 @@ func newWorld() *world {
 
 func (w *world) Node(host string) *corev1.Node                   { return w.nodes[host] }
 func (w *world) Available(host string) int64                     { return w.free[host] }
+func (w *world) Lent(host string) int64                          { return w.lent[host] }
 func (w *world) On(string) []*corev1.PersistentVolume            { return nil }
 func (w *world) Topologies(string) []corev1.TopologySelectorTerm { return nil }
 

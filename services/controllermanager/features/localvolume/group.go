@@ -20,6 +20,10 @@ type Group struct {
 	Held []volumebinding.Held
 	// MissingCopies has a reason of model.StandbyLack for each volume of which the standby reports no complete copy.
 	MissingCopies []string
+	// ByDefault is true if a volume gets an optional standby, by model.StandbyByDefault and the cluster's feature level.
+	ByDefault bool
+	// Yields is true if the standby's node needs the space of a copy.
+	Yields bool
 }
 
 // Groups partitions the local volumes of a namespace. users returns the pods of a volume.
@@ -59,7 +63,7 @@ func byName[T interface{ GetName() string }](a, b T) int {
 	return cmp.Compare(a.GetName(), b.GetName())
 }
 
-// managed reports whether a volume uses any feature of this controller.
+// managed reports whether a volume has a placement, or requests a feature of this controller.
 func managed(pv *corev1.PersistentVolume) bool {
 	a := pv.Annotations
 	policy := model.PolicyOf(a)
@@ -107,6 +111,12 @@ const maxFormer = 16
 func (v volume) edit(change func(*volume)) *corev1.PersistentVolume {
 	next := decode(v.DeepCopy())
 	change(&next)
+	if next.Standby == "" {
+		next.Optional = false
+	}
+	if !next.Optional {
+		delete(next.Annotations, model.AnnotationLengthened)
+	}
 	if next.Armed != v.Armed || next.Standby != v.Standby || next.Epoch != v.Epoch {
 		next.Term = v.Term + 1
 	}

@@ -20,7 +20,7 @@ var (
 
 // Collect reports the standbys of bound volumes.
 func (c *Controller) Collect(out chan<- prometheus.Metric) {
-	for _, pv := range c.cache.Volumes.ByIndex(managedIndex, anyNamespace) {
+	for _, pv := range c.cache.Volumes.ByIndex(stateIndex, allVolumes) {
 		// A PVC's UID can be in the claimRef of several volumes, and a duplicate series would fail the scrape.
 		if claim := c.cache.claim(pv); claim != nil && claim.Spec.VolumeName == pv.Name {
 			collect(out, decode(pv), claim, time.Now())
@@ -38,5 +38,5 @@ func collect(out chan<- prometheus.Metric, v volume, claim *corev1.PersistentVol
 		age = max(now.Sub(copied).Seconds(), 0)
 	}
 	out <- prometheus.MustNewConstMetric(standbyAge, prometheus.GaugeValue, age, claim.Namespace, claim.Name)
-	out <- prometheus.MustNewConstMetric(standbyStaleAfter, prometheus.GaugeValue, v.policy.StaleAfter().Seconds(), claim.Namespace, claim.Name)
+	out <- prometheus.MustNewConstMetric(standbyStaleAfter, prometheus.GaugeValue, model.StaleAfter(v.Annotations).Seconds(), claim.Namespace, claim.Name)
 }

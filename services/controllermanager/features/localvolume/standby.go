@@ -55,11 +55,11 @@ func (d *decision) assign() (steps []Step, p problem) {
 			"Node %s is not Ready. If the node is off, promote the standby with `muster volume promote`", d.host)
 	case d.lost(): // The annotation explains that.
 		return nil, problem{}
-	case !d.some(func(v volume) bool { return v.policy.Standby }):
-		if d.some(func(v volume) bool { return v.Standby != "" }) {
-			steps = append(steps, d.setStandby("", normal("StandbyRemoved", "The volume no longer requests a standby")))
-		}
-		return steps, problem{}
+	case !d.requestsStandby():
+		return d.assignOptional()
+	case current != "" && d.some(volume.optional):
+		event := normal("StandbyAssigned", "Node %s reserves capacity for the standby copy", current)
+		return []Step{d.write(event, func(v *volume) { v.Optional = false })}, problem{}
 	}
 	var delay time.Duration
 	leaving := node != nil && node.Spec.Unschedulable && node.Annotations[model.AnnotationNoStandbys] == "true"
@@ -88,6 +88,10 @@ func (d *decision) assign() (steps []Step, p problem) {
 	return nil, p
 }
 
+func (d *decision) requestsStandby() bool {
+	return d.some(func(v volume) bool { return v.policy.Standby })
+}
+
 // standbyFault returns why the standby's node cannot keep the group, or "", and how long to wait for a repair. A full
 // disk is left only if it has no copy of any volume.
 func (d *decision) standbyFault(node *corev1.Node) (why string, wait time.Duration) {
@@ -109,6 +113,7 @@ func (d *decision) standbyFault(node *corev1.Node) (why string, wait time.Durati
 func (d *decision) setStandby(host string, event *Event) Step {
 	s := d.write(event, func(v *volume) {
 		v.Standby = host
+		v.Optional = !d.requestsStandby()
 		v.Armed = false
 	})
 	if d.some(func(v volume) bool { return v.Standby != "" }) {

@@ -164,7 +164,7 @@ func claimOf(ctx context.Context, client *sdk.Client, pv *corev1.PersistentVolum
 // together, so all need a standby.
 func (p Plan) keepOneSource() {
 	for i, v := range p {
-		if v.backup != nil && v.backup.GetTime().AsTime().After(v.standby.Add(localvolume.PolicyOf(v.pv.Annotations).StaleAfter())) {
+		if v.backup != nil && v.backup.GetTime().AsTime().After(v.standby.Add(localvolume.StaleAfter(v.pv.Annotations))) {
 			p[i].standby = time.Time{}
 		}
 	}

@@ -38,6 +38,7 @@ func findNotices(s *scan, controlPlane *viewv1.GetControlPlaneResponse) (out []*
 		rules.orphans()
 		rules.ignoredFlags(controlPlane.GetRaft())
 	}
+	rules.lessProtected(controlPlane.GetBackups())
 	rules.twoWriters()
 	if len(rules.notices) == 0 {
 		return nil

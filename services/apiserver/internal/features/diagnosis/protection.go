@@ -68,19 +68,22 @@ func (s *volumeRules) claimStandbys() {
 	}
 	for claim := range each[corev1.PersistentVolumeClaim](s.scan, claims, s.namespace) {
 		policy, copied := localvolume.PolicyOf(claim.Annotations), localvolume.StandbyTime(claim)
+		staleAfter := localvolume.StaleAfter(claim.Annotations)
 		p := &problem{subject: claims.of(claim), next: "Ask an administrator to check the volume's nodes.", namesAdmin: true,
 			command: claims.of(claim).describe()}
 		switch lack := localvolume.StandbyLack(claim); {
 		case claim.DeletionTimestamp != nil:
 			continue
+		case lack == localvolume.ReasonDiskFull && !policy.Standby: // An optional standby needs free space.
+			continue
 		case lack != "" && lack != localvolume.ReasonNoCopy:
 			p.cause = finding.StandbyMissing
 			p.title = claim.Name + " has no complete standby copy"
 			p.explanation = sentence(localvolume.StandbyCondition(claim).Message)
-		case policy.Standby && !copied.IsZero() && s.past(copied, policy.StaleAfter()):
+		case policy.Standby && !copied.IsZero() && s.past(copied, staleAfter):
 			p.cause = finding.StandbyStale
 			p.title = "The standby of " + claim.Name + " is stale"
-			p.since = copied.Add(policy.StaleAfter())
+			p.since = copied.Add(staleAfter)
 			p.explanation = fmt.Sprintf("The copy is from %s. If the volume's node fails, later writes are lost.", copied.UTC().Format(copyTime))
 		default:
 			continue
@@ -130,7 +133,7 @@ func (s *volumeRules) dataLost(pv *corev1.PersistentVolume) {
 
 func (s *volumeRules) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) *problem {
 	host, placement, copied := volumebinding.LocalHost(pv), localvolume.PlacementOf(pv), localvolume.StandbyTime(claim)
-	staleAfter, at := localvolume.PolicyOf(pv.Annotations).StaleAfter(), copied.UTC().Format(copyTime)
+	staleAfter, at := localvolume.StaleAfter(pv.Annotations), copied.UTC().Format(copyTime)
 	const check = "Check both nodes, their free disk space, and the logs of their agents."
 	lack := localvolume.StandbyLack(claim)
 	var p *problem
@@ -144,6 +147,8 @@ func (s *volumeRules) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.
 		if volumetext.Reason(placement) == localvolume.ProblemPrimaryNotReady { // It repeats the explanation.
 			return p
 		}
+	case placement.Optional: // A notice names the volume.
+		return nil
 	case placement.Standby == "" && s.past(modified(pv), grace):
 		p = &problem{cause: finding.StandbyMissing, title: claim.Name + " has no standby",
 			explanation: fmt.Sprintf("The volume requests a standby, but only node %s has its data.", host),

@@ -94,6 +94,7 @@ func validateLocal(obj *corev1.PersistentVolume) (errs field.ErrorList) {
 		return unless(isCounter(v) && term <= localvolume.PlacementOf(obj).Term, "must be the volume's term, or an earlier term")
 	})
 	check(localvolume.AnnotationDataLost, func(v string) string { return unless(v != "", "must say why the data is lost") })
+	check(localvolume.AnnotationLengthened, func(v string) string { return localvolume.PolicyProblem(localvolume.AnnotationInterval, v) })
 	check(localvolume.AnnotationSource, sourceProblem)
 	check(localvolume.AnnotationPlacement, func(v string) string { return placementProblem(v, volumebinding.LocalHost(obj)) })
 	return errs
@@ -135,6 +136,8 @@ func placementProblem(text, primary string) string {
 	case p.Standby != "" && !other(p.Standby), p.Move != nil && !other(p.Move.To),
 		slices.ContainsFunc(p.Former, func(f localvolume.Former) bool { return !other(f.Node) }):
 		return "standby, move.to and former must name nodes other than the primary"
+	case p.Optional && (p.Standby == "" || p.Armed):
+		return "optional requires a standby that is not armed"
 	}
 	return unless(!p.Armed || p.Standby != "", "armed requires a standby")
 }

@@ -50,13 +50,23 @@ func HostPaths(ctx context.Context, client *sdk.Client, request *backupv1.ListHo
 
 // DescribeUnprotected returns lines about the host paths whose data no backup has, or "".
 func DescribeUnprotected(paths []*backupv1.Volume) string {
-	paths = slices.DeleteFunc(slices.Clone(paths), func(v *backupv1.Volume) bool {
-		return v.GetState() != backupv1.VolumeState_VOLUME_STATE_UNPROTECTED
-	})
+	const heading = "Unprotected: backups omit the data in these host paths. For the reasons, run `muster backup`."
+	return describeIn(backupv1.VolumeState_VOLUME_STATE_UNPROTECTED, heading, paths)
+}
+
+// DescribeBackedUp returns lines about the host paths that only backups protect, or "".
+func DescribeBackedUp(paths []*backupv1.Volume) string {
+	const heading = "No standby: if their node fails, these host paths lose the writes since the last backup. A volume would get a standby."
+	return describeIn(backupv1.VolumeState_VOLUME_STATE_PROTECTED, heading, paths)
+}
+
+// describeIn lists the first few host paths that have a state.
+func describeIn(state backupv1.VolumeState, heading string, paths []*backupv1.Volume) string {
+	paths = slices.DeleteFunc(slices.Clone(paths), func(v *backupv1.Volume) bool { return v.GetState() != state })
 	if len(paths) == 0 {
 		return ""
 	}
-	text := "\nUnprotected: backups omit the data in these host paths. For the reasons, run `muster backup`.\n"
+	text := "\n" + heading + "\n"
 	for _, v := range paths[:min(len(paths), maxNoted)] {
 		text += "  " + withWorkloads(v.GetName(), v) + "\n"
 	}

@@ -203,7 +203,7 @@ func (v *Volume) describe(pv *corev1.PersistentVolume) {
 		s.State = missing
 	case s.Time.IsZero():
 		s.State = "Copying"
-	case time.Since(s.Time) > policy.StaleAfter():
+	case time.Since(s.Time) > localvolume.StaleAfter(pv.Annotations):
 		s.State = "Stale"
 	default:
 		s.State = "Current"

@@ -131,6 +131,7 @@ func (s *Service) relocate(ctx context.Context, view state.View, at step, host s
 	next := localvolume.Placement{Epoch: was.Epoch + 1, Term: unusedTerm(was.Term), Group: was.Group, Former: former}
 	if was.Standby != host {
 		next.Standby = was.Standby
+		next.Optional = was.Optional
 	}
 	localvolume.SetPlacement(pv, next)
 	annotations := fields{localvolume.AnnotationPlacement: pv.Annotations[localvolume.AnnotationPlacement]}

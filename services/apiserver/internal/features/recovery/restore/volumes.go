@@ -167,7 +167,7 @@ func cancelPendingChanges(pv *corev1.PersistentVolume) {
 	_, placed := pv.Annotations[localvolume.AnnotationPlacement]
 	if placed || localvolume.PolicyOf(pv.Annotations).Standby {
 		p := localvolume.PlacementOf(pv)
-		next := localvolume.Placement{Epoch: p.Epoch, Standby: p.Standby, Term: unusedTerm(p.Term), Group: p.Group}
+		next := localvolume.Placement{Epoch: p.Epoch, Standby: p.Standby, Optional: p.Optional, Term: unusedTerm(p.Term), Group: p.Group}
 		localvolume.SetPlacement(pv, next)
 	}
 }

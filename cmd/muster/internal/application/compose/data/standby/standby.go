@@ -60,6 +60,8 @@ func (p *Planner) Check(ctx context.Context) error {
 			if err != nil || !hasPolicy(pv, policy) {
 				p.Changed = append(p.Changed, v.Claim)
 			}
+		case hasStandby && localvolume.PolicyOf(policy).NoStandby:
+			p.Report.Warnf("volume %s keeps its standby, because you may not patch PersistentVolumes", v.Claim)
 		case hasStandby != localvolume.PolicyOf(policy).Standby:
 			errs = append(errs, fmt.Errorf("volume %s: x-muster.standby needs permission to get and patch PersistentVolumes: "+
 				"have an administrator run up once, or replace the key with an x-muster.storage_class that has standbys", v.Claim))
@@ -122,7 +124,7 @@ func (p *Planner) applyStandby(ctx context.Context, v translate.Volume) error {
 	}
 	if wanted {
 		p.Report.Progress("volume "+v.Claim, "requested a standby, which `muster volume list` shows")
-	} else if localvolume.PolicyOf(pv.Annotations).Standby {
+	} else if localvolume.PolicyOf(pv.Annotations).Standby || localvolume.PlacementOf(pv).Standby != "" {
 		p.Report.Progress("volume "+v.Claim, "no longer requests a standby")
 	}
 	return nil
