@@ -6,6 +6,7 @@ import (
 
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
+	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 	"github.com/musterhq/muster/services/apiserver/internal/features/view"
@@ -24,11 +25,12 @@ func (s *Server) newViews() *view.Service {
 	})
 }
 
-// controlPlaneProblems returns the state of the control plane. It describes each volume only while backups fail,
-// because that decodes all PersistentVolumes.
+// controlPlaneProblems returns the state of the control plane. It describes each volume only while backups fail or skip
+// their pause, because that decodes all PersistentVolumes.
 func (s *Server) controlPlaneProblems(ctx context.Context) (*viewv1.GetControlPlaneResponse, error) {
 	status, err := s.controlPlane().Status(ctx)
-	if slices.ContainsFunc(status.GetBackups().GetPlaces(), func(p *backupv1.Place) bool { return p.GetProblem() != "" }) {
+	fails := slices.ContainsFunc(status.GetBackups().GetPlaces(), func(p *backupv1.Place) bool { return p.GetProblem() != "" })
+	if fails || (err == nil && backup.HasUnpaused(s.replica.Store().View())) {
 		status.Backups, err = s.features.backups.GetStatus(ctx, &backupv1.GetStatusRequest{Volumes: true})
 	}
 	return status, err

@@ -120,8 +120,8 @@ type Disk interface {
 	// "" if there is no directory. Moving a Copy discards its journal.
 	Move(v Volume, from, to Place) (path string, err error)
 	// Capture returns the Live content of volumes at one instant. base is nil, or the earlier capture of the same
-	// volumes that the receiver has.
-	Capture(ctx context.Context, handles []string, base Capture) (Capture, error)
+	// volumes that the receiver has. An optional capture uses only space that nothing else needs.
+	Capture(ctx context.Context, handles []string, base Capture, optional bool) (Capture, error)
 	// Receive is the other end of Capture.Send. If first is true, it writes the Copy, which may be missing or
 	// partial. Otherwise it replaces the Copy's journal.
 	Receive(ctx context.Context, v Volume, first bool, peer io.ReadWriter) error

@@ -21,17 +21,14 @@ type job struct {
 	target   string
 	group    []localVolume
 	interval time.Duration
+	// optional is true if the job only updates an optional standby.
+	optional bool
 }
 
 // key changes whenever the job has to restart.
 func (j job) key() string {
 	epochs := each(j.group, func(v localVolume) string { return fmt.Sprint(v.uid(), "/", v.Epoch) })
 	return fmt.Sprint(j.target, j.interval, epochs)
-}
-
-// optional reports whether the job only updates an optional standby.
-func (j job) optional() bool {
-	return !slices.ContainsFunc(j.group, func(v localVolume) bool { return !v.optionalOn(j.target) })
 }
 
 func (j job) has(v localVolume) bool {
@@ -106,6 +103,7 @@ func plan(groups [][]localVolume) map[string]job {
 	jobs := map[string]job{}
 	for _, j := range byGroup {
 		j.interval = max(cmp.Or(j.interval, localvolume.DefaultInterval), time.Second)
+		j.optional = !slices.ContainsFunc(j.group, func(v localVolume) bool { return !v.optionalOn(j.target) })
 		// Sending only a part of a group would leave the copies at different instants.
 		// A former primary first turns its data into the copy, which saves a full transfer.
 		mustWait := func(v localVolume) bool { return v.awaitsData() || v.formerIndex(j.target) >= 0 }
@@ -144,12 +142,12 @@ func (n *Node) runSenders(ctx context.Context) error {
 		}
 		for key, j := range jobs {
 			if s := running[key]; s != nil {
-				s.setOptional(j.optional())
+				s.setOptional(j.optional)
 				continue
 			}
 			ctx, cancel := context.WithCancel(ctx)
 			s := &sender{cancel: cancel, required: make(signal, 1)}
-			s.setOptional(j.optional())
+			s.setOptional(j.optional)
 			running[key] = s
 			wg.Go(func() { n.runJob(ctx, j, s) })
 		}

@@ -54,26 +54,26 @@ func (n *Node) runJob(ctx context.Context, j job, s *sender) {
 	failures := 0
 	for {
 		start := time.Now()
+		j.optional = s.optional.Load()
 		spent, err := n.update(ctx, j)
 		if ctx.Err() != nil {
 			return
 		}
 		n.states.setTransferError(j.group, err)
 		n.states.setUnreadable(j, err)
-		optional := s.optional.Load()
 		var delay time.Duration
 		if err == nil {
 			failures = 0
-			delay = next.afterSuccess(spent, time.Since(start), optional)
+			delay = next.afterSuccess(spent, time.Since(start), j.optional)
 		} else {
 			failures++
-			delay = next.afterFailure(spent, time.Since(start), optional)
+			delay = next.afterFailure(spent, time.Since(start), j.optional)
 		}
 		// A single failure to connect is normal while the placement changes.
 		if err != nil && (failures > 1 || spent.captured) {
 			n.warnOfFailedTransfer(j, err)
 		}
-		if err == nil && optional {
+		if err == nil && j.optional {
 			n.announceInterval(ctx, j, spent.interval())
 		}
 		if s.required.wait(ctx, delay) != nil {
@@ -204,7 +204,7 @@ func (n *Node) send(ctx context.Context, j job, final bool) (spent cost, err err
 	}
 	spent.captured = true
 	start := time.Now()
-	capture, err := n.cfg.Disk.Capture(ctx, handles(j.group), base.capture)
+	capture, err := n.cfg.Disk.Capture(ctx, handles(j.group), base.capture, j.optional)
 	if err != nil {
 		return spent, err
 	}

@@ -48,8 +48,9 @@ func (m *Manager) Capture(ctx context.Context, handles []string) (trees []Tree, 
 }
 
 // CaptureChanges is like Capture, and also returns what has changed in the trees since its previous call.
-func (m *Manager) CaptureChanges(ctx context.Context, handles []string) (trees []Tree, release func(), err error) {
-	return m.CaptureWith(ctx, handles, Options{takesChanges: true})
+// optional is space.Request.Optional.
+func (m *Manager) CaptureChanges(ctx context.Context, handles []string, optional bool) (trees []Tree, release func(), err error) {
+	return m.CaptureWith(ctx, handles, Options{takesChanges: true, optional: optional})
 }
 
 // HostDir is a directory outside the volumes directory.
@@ -70,7 +71,7 @@ type Options struct {
 	// SkipPause gives up the instant: the volumes are read while their pods run.
 	SkipPause bool
 
-	takesChanges bool
+	takesChanges, optional bool
 }
 
 // CaptureWith is Capture with options.
@@ -87,7 +88,7 @@ func (m *Manager) CaptureWith(ctx context.Context, handles []string, options Opt
 		shadows[i] = m.hold(m.targetFor(handle, options))
 		targets[i] = shadows[i].target
 	}
-	lease, err := m.update(ctx, shadows, targets, m.plan(options, b))
+	lease, err := m.update(ctx, shadows, targets, space.Request{Kind: space.Capture, Optional: options.optional}, m.plan(options, b))
 	m.measure(shadows)
 	if err != nil {
 		// The next attempt continues with a partial copy, if there is space for it.
@@ -111,7 +112,7 @@ func (m *Manager) CaptureWith(ctx context.Context, handles []string, options Opt
 	}
 	return trees, sync.OnceFunc(func() {
 		revoked := lease.End()
-		if revoked != nil {
+		if revoked != nil && !options.optional {
 			m.noteResult(targets, revoked)
 		}
 		m.letGo(ctx, shadows, revoked != nil)
@@ -126,12 +127,12 @@ func (m *Manager) targetFor(handle string, options Options) *target {
 	return m.newTarget(handle, m.scratch())
 }
 
-func (m *Manager) update(ctx context.Context, shadows []*shadow, targets []*target, fill plan) (*space.Lease, error) {
+func (m *Manager) update(ctx context.Context, shadows []*shadow, targets []*target, request space.Request, fill plan) (*space.Lease, error) {
 	for _, s := range shadows {
 		s.mirroring.Lock()
 		defer s.mirroring.Unlock()
 	}
-	return m.take(ctx, targets, space.Request{Kind: space.Capture}, fill)
+	return m.take(ctx, targets, request, fill)
 }
 
 // CaptureInto copies volumes at one instant to the caller's directories, and makes the copies durable. dirs maps the

@@ -36,6 +36,13 @@ func (k *Keeper) lent(ctx context.Context) (sum int64) {
 func (l *Lease) restrictOptional(capacity int64) error {
 	k := l.keeper
 	l.strict = false
+	if l.request.Kind == Capture {
+		// A shadow that exists, or shares its blocks, needs almost no space.
+		if l.request.Bytes > 0 {
+			l.floor = max(l.floor, diskpolicy.OptionalStandbyFloor(capacity, l.reserve))
+		}
+		return nil
+	}
 	if l.request.Kind == Journal {
 		l.floor = max(l.floor, diskpolicy.OptionalStandbyFloor(capacity, l.reserve)-k.cache.Size())
 		return nil

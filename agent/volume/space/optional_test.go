@@ -68,6 +68,9 @@ func TestOptionalCopyLeavesMoreSpaceThanOthers(t *testing.T) {
 	if !r.fits(first, 190) || r.fits(first, 202) || !r.fits(journal, 202) || r.fits(journal, 215) {
 		t.Error("the floors are not at 80 and 72 units")
 	}
+	if capture := (space.Request{Kind: space.Capture, Optional: true}); !r.fits(capture, 202) || r.fits(capture, 215) {
+		t.Error("the floor of a capture is not at 72 units")
+	}
 	r.expectSurplus(nil)
 	if !r.fits(space.Request{Kind: space.Copy, Handle: "new"}, 250) {
 		t.Error("a requested copy does not fit")

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
@@ -61,6 +62,11 @@ func AllVolumes(view state.View) (all []Volume) {
 		}
 	}
 	return all
+}
+
+// HasUnpaused reports whether the last backup of some volume has skipped its pause.
+func HasUnpaused(view state.View) bool {
+	return slices.ContainsFunc(AllVolumes(view), func(v Volume) bool { return v.Unpaused })
 }
 
 // Volumes returns, by handle, the volume snapshots that belong to a backup that a server wrote

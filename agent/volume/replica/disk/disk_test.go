@@ -21,7 +21,7 @@ import (
 // atRest captures a directory that nothing writes to.
 type atRest string
 
-func (dir atRest) CaptureChanges(context.Context, []string) ([]snapshot.Tree, func(), error) {
+func (dir atRest) CaptureChanges(context.Context, []string, bool) ([]snapshot.Tree, func(), error) {
 	return []snapshot.Tree{{Dir: string(dir)}}, func() {}, nil
 }
 
@@ -55,7 +55,7 @@ func newDisk(t *testing.T, source string, free int64, grants map[string]int64) d
 
 func transfer(t *testing.T, d disk.Disk, v replica.Volume, content string, first bool) error {
 	must(t, os.WriteFile(filepath.Join(string(d.Snapshots.(atRest)), "file"), []byte(content), 0o600))
-	capture, err := d.Capture(t.Context(), []string{v.Handle}, nil)
+	capture, err := d.Capture(t.Context(), []string{v.Handle}, nil, false)
 	must(t, err)
 	near, far := net.Pipe()
 	sent := make(chan error)

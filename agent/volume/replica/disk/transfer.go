@@ -27,7 +27,7 @@ const blockSize = 4 << 10
 
 // Snapshots is the part of snapshot.Manager that Disk uses.
 type Snapshots interface {
-	CaptureChanges(ctx context.Context, handles []string) (trees []snapshot.Tree, release func(), err error)
+	CaptureChanges(ctx context.Context, handles []string, optional bool) (trees []snapshot.Tree, release func(), err error)
 	Unchanged(ctx context.Context, tree snapshot.Tree) bool
 }
 
@@ -40,8 +40,8 @@ type capture struct {
 }
 
 // Capture implements replica.Disk.
-func (d Disk) Capture(ctx context.Context, handles []string, base replica.Capture) (replica.Capture, error) {
-	trees, release, err := d.Snapshots.CaptureChanges(ctx, handles)
+func (d Disk) Capture(ctx context.Context, handles []string, base replica.Capture, optional bool) (replica.Capture, error) {
+	trees, release, err := d.Snapshots.CaptureChanges(ctx, handles, optional)
 	if err != nil {
 		return nil, err
 	}

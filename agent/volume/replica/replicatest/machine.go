@@ -267,7 +267,7 @@ type capture struct {
 	handles, contents []string
 }
 
-func (p process) Capture(_ context.Context, handles []string, _ replica.Capture) (replica.Capture, error) {
+func (p process) Capture(_ context.Context, handles []string, _ replica.Capture, _ bool) (replica.Capture, error) {
 	c := capture{machine: p.Machine, handles: handles}
 	err := p.store("capture", func() { c.contents = c.current() })
 	if err == nil && len(c.contents) < len(handles) {

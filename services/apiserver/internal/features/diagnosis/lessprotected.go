@@ -83,8 +83,8 @@ func (s *noticeRules) lessProtected(backups *backupv1.GetStatusResponse) {
 			cause:       finding.NoHourlyBackup,
 			title:       advice.Count(len(names), "volume") + " would lose more than an hour of writes if all machines were lost",
 			explanation: noBackup.String(),
-			next:        "Set up hourly backups. Protect the volumes that Muster cannot back up with their storage system.",
-			command:     onCluster(advice.SetUpBackups),
+			next:        "Check that backups are set up and run every hour. Protect other than local volumes with their storage system.",
+			command:     onCluster(advice.OpenBackups),
 		}, names...)
 	}
 }
@@ -120,6 +120,9 @@ func backupShortfall(pv *corev1.PersistentVolume, backups *backupv1.GetStatusRes
 	}
 	if why := cmp.Or(backups.GetInactive(), backups.GetVolumesInactive()); why != "" {
 		return "No backup has the data (" + why + ")"
+	}
+	if slices.ContainsFunc(backups.GetVolumes(), func(v *backupv1.Volume) bool { return v.GetUnpaused() && v.GetName() == pv.Name }) {
+		return "The volume is too busy to be paused, so a database may not start from its backups. Add a hook that writes a dump, or use XFS or btrfs"
 	}
 	var shortest time.Duration
 	for _, place := range backups.GetPlaces() {

@@ -40,6 +40,7 @@ func TestLessProtectedVolumesAreNamed(t *testing.T) {
 		"excluded":      {local, `muster.io/backup: "false"`, "", &backupv1.GetStatusResponse{VolumesInactive: "none"}, nil},
 		"no backups":    {local, optional, copied("1m"), &backupv1.GetStatusResponse{VolumesInactive: "none"}, list{noBackup + "…(none)"}},
 		"rare backups":  {local, optional, copied("1m"), every(12 * time.Hour), list{noBackup + "…only every 12h"}},
+		"too busy":      {local, optional, copied("1m"), &backupv1.GetStatusResponse{Volumes: []*backupv1.Volume{{Name: "pv", Unpaused: true}}}, list{noBackup + "…too busy"}},
 		"only manual":   {local, optional, copied("1m"), every(0), list{noBackup + "No backups are scheduled"}},
 		"other storage": {"csi.example.com", "", "", hourly, list{noBackup + "Backups include only local volumes"}},
 	} {
