@@ -88,7 +88,9 @@ func (m *Manager) CaptureWith(ctx context.Context, handles []string, options Opt
 		shadows[i] = m.hold(m.targetFor(handle, options))
 		targets[i] = shadows[i].target
 	}
-	lease, err := m.update(ctx, shadows, targets, space.Request{Kind: space.Capture, Optional: options.optional}, m.plan(options, b))
+	// With an uploader, a full copy only saves time, and is not worth the trash's space.
+	request := space.Request{Kind: space.Capture, Optional: options.optional || options.Upload != nil}
+	lease, err := m.update(ctx, shadows, targets, request, m.plan(options, b))
 	m.measure(shadows)
 	if err != nil {
 		// The next attempt continues with a partial copy, if there is space for it.

@@ -48,9 +48,13 @@ func (m *Manager) plan(options Options, b *barrier) plan {
 
 // take runs a plan. It completes the request for the targets' space, and returns the lease, which the caller ends.
 func (m *Manager) take(ctx context.Context, targets []*target, request space.Request, fill plan) (_ *space.Lease, err error) {
-	if request.Kind != space.Spare && !request.Optional { // Its failure says nothing about backups, which may use more space.
-		defer func() { m.noteResult(targets, err) }()
-	}
+	defer func() {
+		// These failures say nothing about backups, which may use more space.
+		isModest := request.Kind == space.Spare || (request.Optional && errors.Is(err, ErrNoSpace))
+		if !isModest {
+			m.noteResult(targets, err)
+		}
+	}()
 	roots := make([]fs.FileInfo, len(targets))
 	for i, t := range targets {
 		if roots[i], err = m.root(t); err != nil {

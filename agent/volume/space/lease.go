@@ -132,7 +132,10 @@ func (l *Lease) others(grants []Grant) []Grant {
 func (l *Lease) Ensure(need int64) (spare int64, err error) {
 	b, err := l.balance(need, false)
 	if err == nil && b.missing() > 0 {
-		_ = l.keeper.cache.Release() // The next balance shows the result.
+		// A hopeless request that is repeated would otherwise keep the cache empty.
+		if !l.request.Optional || b.missing() <= l.keeper.cache.Size() {
+			_ = l.keeper.cache.Release() // The next balance shows the result.
+		}
 		b, err = l.balance(need, true)
 	}
 	if err == nil && b.missing() > 0 && b.missing() <= l.trash().Size() {

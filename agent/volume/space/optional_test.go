@@ -77,6 +77,18 @@ func TestOptionalCopyLeavesMoreSpaceThanOthers(t *testing.T) {
 	}
 }
 
+func TestHopelessOptionalCaptureKeepsTheCache(t *testing.T) {
+	r := newLender(t)
+	r.write(".cache", 50)
+	capture := space.Request{Kind: space.Capture, Optional: true}
+	if r.fits(capture, 300) || r.Size() == 0 {
+		t.Errorf("the capture fits, or has left a cache of %d bytes", r.Size())
+	}
+	if !r.fits(capture, 200) {
+		t.Error("the cache does not give way to a capture that then fits")
+	}
+}
+
 func TestOptionalCopiesGiveWayToARestore(t *testing.T) {
 	r := newLender(t)
 	restore := space.Request{Kind: space.Volume, Handle: "new"}

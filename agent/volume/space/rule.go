@@ -42,7 +42,7 @@ type Request struct {
 	Kind Kind
 	// Handle names the volume that data of the kinds Volume and Copy belongs to.
 	Handle string
-	// Optional is true for the data of an optional standby, which gives way to everything but the cache.
+	// Optional is true for data that the node can do without, such as an optional standby. It gives way to everything but the cache.
 	Optional bool
 	// Bytes is the expected size, or 0. It only lets a hopeless request fail early.
 	Bytes int64
