@@ -115,7 +115,7 @@ func (s *serverRules) member(m *clusterv1.Member, up, voters int) {
 		p.health = failing
 		p.since = time.Time{}
 		p.title = "Server " + m.GetId() + " is out of disk space"
-		p.explanation = "The server has too little free disk space to store writes."
+		p.explanation = "The server has too little free disk space. Without a quorum that has space, the cluster accepts only stops, deletions and small changes."
 		p.next = "Free space on the filesystem of the server's data directory, by default /var/lib/muster. " +
 			"Do not restart the server first: writes resume automatically."
 	case clusterv1.MemberState_MEMBER_STATE_DISK_FAILED:

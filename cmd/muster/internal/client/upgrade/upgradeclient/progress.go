@@ -32,10 +32,13 @@ func (u *Client) Follow(ctx context.Context) error {
 		}
 		reported[who] = what
 	}
+	var silence upgradestatus.Silence
 	for {
 		v, err := u.Status(ctx)
 		if err != nil {
 			report("waiting", grpccall.Simplify(err.Error()))
+		} else {
+			_ = u.stopAtSilence(ctx, v, &silence) // The next status shows the result, and after a conflict the attempt is repeated.
 		}
 		// Print finished machines first, or it would look as if two were upgrading at the same time.
 		for _, state := range []upgradestatus.State{upgradestatus.Reached, upgradestatus.Waiting, upgradestatus.Trying} {

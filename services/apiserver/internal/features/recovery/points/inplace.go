@@ -132,7 +132,7 @@ func (j *job) describeFormer(ctx context.Context) {
 	if j.view.Level() < level.Moments || !canKeep(j.view, pv) {
 		j.response.ReplacedVolume = pv.Name
 	}
-	if localvolume.PlacementOf(pv).Standby != "" {
+	if p := localvolume.PlacementOf(pv); p.Standby != "" && !p.Optional {
 		j.warn("The standby of PVC " + j.present.Name + " gets the restored data with its next update. A failover before then loses the restore.")
 	}
 	days := j.Trash.Retention(ctx, pv)

@@ -229,7 +229,7 @@ func (s *subject) moment(of *set) *recoveryv1.Moment {
 		m.Points = append(m.Points, p.Point)
 		m.Unavailable = cmp.Or(m.GetUnavailable(), p.GetDenied(), p.GetUnavailable())
 		isStale := p.content != "" && of.points[0].GetTime().AsTime().Sub(p.GetTime().AsTime()) > backupWindow
-		m.Inconsistent = m.GetInconsistent() || (len(of.points) > 1 && (p.inconsistent || isStale))
+		m.Inconsistent = m.GetInconsistent() || p.unpaused || (len(of.points) > 1 && (p.inconsistent || isStale))
 	}
 	slices.SortFunc(m.GetPoints(), func(a, b *recoveryv1.Point) int { return strings.Compare(a.GetClaim(), b.GetClaim()) })
 	if len(of.points) > 0 {

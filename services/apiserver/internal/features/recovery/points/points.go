@@ -59,6 +59,8 @@ type point struct {
 	// content is the same for backups of the same data.
 	content      string
 	inconsistent bool
+	// unpaused is restore.SavedClaim.Unpaused.
+	unpaused bool
 }
 
 // listing collects the restore points that a caller may see.
@@ -204,7 +206,7 @@ func (l *listing) addBackups(ctx context.Context) {
 }
 
 func backupPoint(c restore.SavedClaim) point {
-	p := point{application: c.Application, inconsistent: c.Inconsistent, Point: &recoveryv1.Point{
+	p := point{application: c.Application, inconsistent: c.Inconsistent, unpaused: c.Unpaused, Point: &recoveryv1.Point{
 		Id: "backup/" + c.File, Source: fromBackup, Description: "Backup of the cluster",
 		Namespace: c.Namespace, Claim: c.Name, Time: timestamppb.New(c.Taken), Bytes: c.Size,
 	}}

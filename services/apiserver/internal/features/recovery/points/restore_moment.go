@@ -206,7 +206,7 @@ func (m *momentJob) describe() {
 		m.warn("The restore point lacks " + named("PVC", names) + ", whose present data stays.")
 	}
 	if m.moment.GetInconsistent() {
-		m.warn("The volumes were not captured at the same instant, so their data may not match.")
+		m.warn("The files were not all captured at the same instant, so their data may not match.")
 	}
 }
 

@@ -36,6 +36,8 @@ type SavedClaim struct {
 	Snapshot, Application string
 	// Inconsistent means that the data may show another instant than that of the application's other PVCs.
 	Inconsistent bool
+	// Unpaused means that even the PVC's own files may show different instants.
+	Unpaused bool
 	// Moment is set if the backup was taken before an update of the PVC's application.
 	Moment *trashv1.Moment
 }
@@ -120,7 +122,7 @@ func (s *Service) claimsIn(ctx context.Context, file backup.Source) ([]SavedClai
 		if d, ok := data[pv.Spec.CSI.VolumeHandle]; ok {
 			saved = append(saved, SavedClaim{
 				File: file.Name, Namespace: claim.Namespace, Name: claim.Name, Taken: d.Taken, Size: d.Size, Snapshot: d.Snapshot,
-				Application: appdata.NameFor(view, claim), Inconsistent: d.Inconsistent, Moment: moment,
+				Application: appdata.NameFor(view, claim), Inconsistent: d.Inconsistent, Unpaused: d.Unpaused, Moment: moment,
 			})
 		}
 	}
