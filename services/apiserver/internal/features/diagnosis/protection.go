@@ -24,6 +24,9 @@ const copyTime = time.DateTime + " MST"
 // standby explains no failure of a pod.
 func (s *volumeRules) standbys() {
 	for pv := range each[corev1.PersistentVolume](s.scan, volumes, "") {
+		if s.noteOptionalStandby(pv) {
+			continue
+		}
 		if pv.Status.Phase == corev1.VolumeReleased && s.namespace == "" {
 			s.releasedStandby(pv)
 		}
@@ -48,6 +51,18 @@ func (s *volumeRules) standbys() {
 			s.reportStandby(p, localvolume.PlacementOf(pv).Standby)
 		}
 	}
+}
+
+// noteOptionalStandby reports whether a volume with an optional standby is on a failed node, and adds that to the node's
+// problem. Nearly every volume has such a standby, so a separate problem would raise a second alert at every reboot.
+func (s *volumeRules) noteOptionalStandby(pv *corev1.PersistentVolume) bool {
+	node := s.nodes.hostProblem(volumebinding.LocalHost(pv))
+	if node == nil || !localvolume.PlacementOf(pv).Optional || localvolume.DataLost(pv) != "" {
+		return false
+	}
+	node.note("promotion", "The node has volumes with standbys. If the machine is off, `muster volume promote` continues a volume "+
+		"on another node, without its latest writes.")
+	return true
 }
 
 // reportStandby attributes a stale or missing standby to the failure of its node, if that node has failed.

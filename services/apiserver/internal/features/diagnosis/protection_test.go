@@ -13,6 +13,7 @@ import (
 func TestStandbyProblems(t *testing.T) {
 	const (
 		assigned = `muster.io/standby: "true", muster.io/placement: '{"standby":"n2"}'`
+		optional = `muster.io/placement: '{"standby":"n2","optional":true}'`
 		up       = `v1 Node /n1 meta: {labels: {kubernetes.io/hostname: n1}}, status: {conditions: [{type: Ready, status: "True"}]}`
 		down     = `v1 Node /n1 meta: {labels: {kubernetes.io/hostname: n1}}, status: {conditions: [{type: Ready, status: Unknown, lastTransitionTime: @1m}]}`
 		promote  = "FAILING VolumeAwaitsPromotion persistentvolumeclaims/data…11:58:00 UTC. | muster volume promote data -n shop"
@@ -33,6 +34,8 @@ func TestStandbyProblems(t *testing.T) {
 		"disk has failed": {assigned + ", muster.io/data-lost: gone", "2m", node("n1", nodeUp+`, {type: DiskFailed, status: "True", reason: DiskHung}`),
 			[]string{"FAILING DiskFailed nodes/n1 [PersistentVolumeClaim/data]"}},
 		"node is down":           {assigned, "2m", down, []string{"FAILING NodeNotReady", promote}},
+		"optional, node is down": {optional, "2m", down, []string{"FAILING NodeNotReady …`muster volume promote`"}},
+		"optional, node is gone": {optional, "2m", node("n2", `{type: Ready, status: "True"}`), []string{promote}},
 		"standby's node is down": {assigned, "6m", up + "\n" + node("n2", nodeDown), []string{"FAILING NodeNotReady nodes/n2 [PersistentVolumeClaim/data]"}},
 		"node is deleted":        {assigned, "2m", node("n2", `{type: Ready, status: "True"}`), []string{promote}},
 	} {
