@@ -35,7 +35,7 @@ var keyWriters = map[string]string{
 		muster-compose/services muster-compose/stopped muster-compose/mount muster-compose/source muster-compose/source-digest muster-compose/unfilled
 		muster-compose/files-of muster-compose/unused-since muster-compose/followed-tags muster-compose/volume-name muster-restore/copy-of`,
 	"node": `~no-standbys ~rotate-wireguard-key ~restored-at ~external-ip ~observed-ip ~tunnel ~overlay ~vxlan-port ~wireguard-key
-		~wireguard-key-proof ~wireguard-switching ~wireguard-demanded ~other-addresses ~path ~size-limit ~disarmed ~data-lost ~promised ~orphans upgrade.~order upgrade.~report`,
+		~wireguard-key-proof ~wireguard-switching ~wireguard-demanded ~other-addresses ~path ~size-limit ~standby-lengthened ~disarmed ~data-lost ~promised ~orphans upgrade.~order upgrade.~report`,
 	"editor node": `~sleep-after ~record-metrics ~restart-state ~replaces ~agent-versions ~host-names ~keep-completed ~container-options
 		~completed-earlier ~image-volume-handover ~expected-host-paths ~findings ~container-requests
 		muster-compose/copy muster-compose/one-off muster-compose/writes-database muster-compose/started-at`,
@@ -134,7 +134,7 @@ func (c tenants) sets(t *testing.T, who string, key metakey.Key, kind sdk.Kind, 
 var volumeValues = map[string]string{
 	"muster.io/backup": "false", "muster.io/standby": "false", "muster.io/standby-interval": "1h", "muster.io/failover": "manual",
 	"muster.io/move-on-drain": "true", "muster.io/placement": `{"standby":"node1"}`, "muster.io/promote": "0", "muster.io/disarmed": "0",
-	"muster.io/data-source": `{"backup":true}`, "muster.io/trash-days": "1",
+	"muster.io/data-source": `{"backup":true}`, "muster.io/trash-days": "1", "muster.io/standby-lengthened": "5m0s",
 }
 
 // defineKinds creates minimal CRDs for the kinds in the table that are not built in.

@@ -16,6 +16,10 @@ import (
 // reportTimeout bounds the updates of a group's PVCs.
 const reportTimeout = 10 * time.Second
 
+// idleReportInterval is how often the PVC of an optional standby gets a new time while nothing changes. Each report is a
+// synced write on every server. The interval leaves time for a missed report before the copy counts as stale.
+const idleReportInterval = 3 * time.Minute
+
 // hasCopy reports whether the disk still has the complete copy that a record describes. Another directory, as on a
 // disk that was mounted again, is of an unknown age, and may be incomplete.
 func hasCopy(disk Disk, handle string, r Record) (bool, error) {
@@ -138,17 +142,25 @@ func (p *copyReporter) reportNoCopy(ctx context.Context, v localVolume, reason s
 	}
 }
 
-// report publishes that the copies equalled the volumes at a time.
-func (p *copyReporter) report(ctx context.Context, group []localVolume, at time.Time) {
+// report publishes that the copies equalled the volumes at a time. isIdle is true if they have not changed since the last report.
+func (p *copyReporter) report(ctx context.Context, group []localVolume, at time.Time, isIdle bool) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	for _, v := range group {
+		var isRecent bool
 		p.states.update(v.uid(), func(state *volumeState) {
+			// All volumes report in the same minute, and so share a Raft log entry.
+			isRecent = state.noCopyReason == "" && state.published.Truncate(idleReportInterval).Equal(at.Truncate(idleReportInterval))
 			state.current = at
 			state.transferError = nil
 			state.noCopyReason = ""
 		})
-		p.publish(ctx, v, at)
+		if isIdle && isRecent && v.Optional {
+			continue
+		}
+		if p.publish(ctx, v, at) {
+			p.states.update(v.uid(), func(state *volumeState) { state.published = at })
+		}
 	}
 }
 

@@ -118,3 +118,26 @@ func TestRequestedCopyIsNeverOffered(t *testing.T) {
 		}
 	})
 }
+
+func TestIdleOptionalStandbyReportsRarelyButIsNeverStale(t *testing.T) {
+	withOptionalStandby(t, func(r *rig, _, _ *node) {
+		reported := map[time.Time]bool{}
+		for range 360 {
+			time.Sleep(10 * time.Second)
+			at := r.conditionOf("data").LastProbeTime.Time
+			reported[at] = true
+			if age := time.Since(at); age > localvolume.StaleAfter(nil)-time.Minute {
+				r.t.Fatalf("the report is %v old", age)
+			}
+		}
+		if len(reported) > 21 {
+			r.t.Errorf("%d reports in an hour", len(reported))
+		}
+		r.write("a", "2")
+		written := time.Now()
+		time.Sleep(61 * time.Second)
+		if at := r.conditionOf("data").LastProbeTime.Time; at.Before(written) {
+			r.t.Errorf("a minute after a write, the report is %v old", time.Since(at))
+		}
+	})
+}

@@ -102,7 +102,7 @@ func (n *Node) receive(ctx context.Context, stream volumev1.ReplicaService_Repli
 	if anyFirst {
 		n.reinspect.notify() // A node with a copy looks more often.
 	}
-	n.reporter.report(ctx, group, at)
+	n.reporter.report(ctx, group, at, false)
 	return stream.Send(&volumev1.ReplicateResponse{Generation: generation})
 }
 
@@ -222,6 +222,6 @@ func (n *Node) Confirm(ctx context.Context, request *volumev1.ConfirmRequest) (*
 			return &volumev1.ConfirmResponse{}, nil
 		}
 	}
-	n.reporter.report(ctx, group, at)
+	n.reporter.report(ctx, group, at, true)
 	return &volumev1.ConfirmResponse{Current: true}, nil
 }

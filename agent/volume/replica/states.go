@@ -11,6 +11,8 @@ import (
 type volumeState struct {
 	// granted is when the last lease was granted, and current when the primary last confirmed the copy.
 	granted, current time.Time
+	// published is the time of the copy that the PVC was last given.
+	published time.Time
 	// transferError and leaseError are for Status.
 	transferError error
 	leaseError    string

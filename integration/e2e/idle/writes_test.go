@@ -21,8 +21,8 @@ var (
 	servers  = flag.Int("servers", 1, "the number of machines in each cluster of BenchmarkWrites")
 )
 
-// backupsPerDay is the default schedule.
-const backupsPerDay = 2
+// backupsPerDay has the default schedules of this version and of the latest release.
+var backupsPerDay = [2]float64{24, 2}
 
 const fivePods = machines.Admin + `
 muster image load %s/build/images/whoami.tar
@@ -42,6 +42,7 @@ func BenchmarkWrites(b *testing.B) {
 		c.servers[0].Must(b, fmt.Sprintf(fivePods, harness.Root()))
 		c.servers[0].Wait(b, machines.Admin+"kubectl rollout status deployment/web --timeout=5s")
 		c.servers[0].Wait(b, "muster backup now")
+		c.servers[0].Must(b, "muster settings set backup-every=0") // The backups are measured separately.
 		clusters = append(clusters, c)
 	}
 	time.Sleep(*settle)
@@ -69,7 +70,7 @@ func BenchmarkWrites(b *testing.B) {
 	writeReport(b, "writes", []report.Row{
 		row("hour", "MB", hourly),
 		row("backup", "MB", func(i int) float64 { return backup[i].megabytes }),
-		row("day", "MB", func(i int) float64 { return 24*hourly(i) + backupsPerDay*backup[i].megabytes }),
+		row("day", "MB", func(i int) float64 { return 24*hourly(i) + backupsPerDay[i]*backup[i].megabytes }),
 		row("store", "writes/min", func(i int) float64 { return idle[i].revisions / duration.Minutes() }),
 	})
 }
