@@ -24,7 +24,7 @@ func TestInvalidParametersAreNamed(t *testing.T) {
 		`"standy": not supported`:          {"standy": "true"},
 		`must be true or false, not "yes"`: {"standby": "yes"},
 		"at least 10s":                     {"standby": "true", "standbyInterval": "1s"},
-		"the parameter standby":    {"failover": "automatic"},
+		"the parameter standby":            {"failover": "automatic"},
 	} {
 		if _, err := volumebinding.LocalAnnotations(parameters); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want %s", parameters, err, want)
