@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -22,6 +23,8 @@ const (
 	minRate     = 32 << 10
 	// patience is how long a failed request is repeated.
 	patience = 5 * time.Minute
+	// firstAttempts is how often a request is sent to an endpoint that accepts connections, but has not responded yet.
+	firstAttempts = 4
 )
 
 // A repeated request would get these responses too.
@@ -32,7 +35,8 @@ var (
 
 // requester repeats the requests of one client, including the transfer of their bodies. It is safe for concurrent use.
 //
-// It waits only for an endpoint that has responded before, so that a wrong address fails quickly. Once it has given up on a
+// It waits only for an endpoint that has responded before, so that a wrong address fails quickly. Each operation has a
+// new client, so its first request gets a few quick attempts if the connection breaks. Once it has given up on a
 // request, it repeats no other until one succeeds, so that an outage does not cost each request the whole patience.
 type requester struct {
 	host               string
@@ -48,7 +52,7 @@ func (r *requester) retry(ctx context.Context, send func() error) error {
 	}
 	backoff := wait.Backoff{Initial: 250 * time.Millisecond, Max: 20 * time.Second}
 	var firstFailure time.Time
-	for {
+	for attempt := 1; ; attempt++ {
 		err := send()
 		if err == nil || minio.ToErrorResponse(err).StatusCode != 0 {
 			r.responded.Store(true)
@@ -57,7 +61,8 @@ func (r *requester) retry(ctx context.Context, send func() error) error {
 			r.givenUp.Store(false)
 			return nil
 		}
-		if ctx.Err() != nil || !isTransient(err) || !r.responded.Load() || r.givenUp.Load() {
+		mayWork := r.responded.Load() || (attempt < firstAttempts && isDropped(err))
+		if ctx.Err() != nil || !isTransient(err) || !mayWork || r.givenUp.Load() {
 			return err
 		}
 		if firstFailure.IsZero() {
@@ -88,6 +93,17 @@ func (r *requester) request(ctx context.Context, send func(ctx context.Context, 
 		}
 		return err
 	})
+}
+
+// isDropped reports whether a request has failed after its connection was established, and without a long wait.
+func isDropped(err error) bool {
+	operation, ok := errors.AsType[*net.OpError](err)
+	if ok && operation.Op != "read" && operation.Op != "write" {
+		return false
+	}
+	failure, ok := errors.AsType[net.Error](err)
+	timedOut := ok && failure.Timeout()
+	return !timedOut && !errors.Is(err, ErrStalled)
 }
 
 // isTransient reports whether a repeated request may succeed. That is so for any fault of the connection.

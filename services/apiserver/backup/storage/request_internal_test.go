@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,7 +28,7 @@ func TestPatienceIsForAnEndpointThatHasWorked(t *testing.T) {
 			}
 		}
 		succeed := func() { _ = r.retry(t.Context(), func() error { return nil }) }
-		expect(t.Context(), 0, 0, false)
+		expect(t.Context(), time.Second/2, 4*time.Second, false)
 		succeed()
 		expect(t.Context(), patience, patience+time.Minute, true)
 		expect(t.Context(), 0, 0, false)
@@ -35,6 +37,30 @@ func TestPatienceIsForAnEndpointThatHasWorked(t *testing.T) {
 		defer cancel()
 		expect(short, 30*time.Second, 50*time.Second, false)
 	})
+}
+
+func TestFirstRequestOutlastsOnlyADroppedConnection(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault    error
+		recovers bool
+	}{
+		"closed":  {io.EOF, true},
+		"reset":   {&net.OpError{Op: "read", Err: syscall.ECONNRESET}, true},
+		"refused": {&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, false},
+		"silent":  {ErrStalled, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			faults := []error{test.fault, test.fault, nil}
+			sent := 0
+			err := new(requester).retry(t.Context(), func() error {
+				sent++
+				return faults[sent-1]
+			})
+			if (err == nil) != test.recovers {
+				t.Errorf("%s: got %v after %d attempts", name, err, sent)
+			}
+		})
+	}
 }
 
 type roundTripper func(*http.Request) (*http.Response, error)
