@@ -92,7 +92,7 @@ func checkIntact(e poddata.Expected, node string) error {
 	}
 	state := "is missing"
 	if exists {
-		state = "is a new, empty directory"
+		state = "is new and empty"
 	}
 	lost := finding.Finding{Code: finding.HostPathLost, Args: finding.Args{Key: e.Path}}
 	return lost.Errorf("the host path %[1]s %[2]s on node %[3]s, but its backups have data: mount its disk, or run `muster restore %[1]s`. "+

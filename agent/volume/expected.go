@@ -43,14 +43,17 @@ func CheckHostPaths(expected []poddata.Expected, node string) error {
 	return nil
 }
 
-// InspectHostPath reports whether a path exists, and whether it is anything but an empty directory.
+// InspectHostPath reports whether a path exists, and whether it is anything but an empty directory or an empty file.
 func InspectHostPath(path string) (exists, hasData bool, err error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, false, nil
 	}
-	if err != nil || !info.IsDir() {
-		return err == nil, err == nil, err
+	if err != nil {
+		return false, false, err
+	}
+	if !info.IsDir() {
+		return true, !info.Mode().IsRegular() || info.Size() > 0, nil
 	}
 	dir, err := os.Open(path)
 	if err != nil {

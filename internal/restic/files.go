@@ -41,7 +41,7 @@ func (r *Repository) ReadFiles(ctx context.Context, snapshot ID, use func(contex
 func (f *Files) Copy(ctx context.Context, to io.Writer, file string) error {
 	dir, name := path.Split(file)
 	nodes, err := f.list(ctx, strings.TrimSuffix(dir, "/"))
-	if err != nil && !errors.Is(err, ErrNoDirectory) {
+	if err != nil && !errors.Is(err, ErrNoPath) {
 		return err
 	}
 	n := nodes[name]
@@ -64,9 +64,12 @@ func (f *Files) list(ctx context.Context, dir string) (map[string]*node, error) 
 	if nodes, ok := f.listed[dir]; ok {
 		return nodes, nil
 	}
-	top, err := f.reader.directory(ctx, f.tree, dir)
+	top, err := f.reader.lookup(ctx, f.tree, dir)
 	if err != nil {
 		return nil, err
+	}
+	if top.Type != dirNode {
+		return nil, ErrNoPath
 	}
 	children, _, err := f.reader.nodes(ctx, top.Subtree)
 	if err != nil {

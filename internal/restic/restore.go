@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
+	"os"
 	"path"
 
 	"golang.org/x/sync/errgroup"
@@ -39,7 +41,8 @@ func (r *Repository) RestoreTree(ctx context.Context, tree ID, dir string, progr
 	return r.RestoreSubtree(ctx, tree, "", dir, progress)
 }
 
-// RestoreSubtree is like RestoreTree for the directory at a clean relative path.
+// RestoreSubtree is like RestoreTree for the directory at a clean relative path. If the path is a regular file, dir gets that
+// file as filetree.SingleFile.
 func (r *Repository) RestoreSubtree(ctx context.Context, tree ID, subdirectory, dir string, progress func(Progress)) error {
 	return r.restore(ctx, tree, subdirectory, dir, filetree.NewUpdater, progress)
 }
@@ -53,7 +56,7 @@ func (r *Repository) restore(
 	if err != nil {
 		return err
 	}
-	top, err := rd.directory(ctx, tree, subdirectory)
+	top, err := rd.lookup(ctx, tree, subdirectory)
 	if err != nil {
 		return err
 	}
@@ -72,7 +75,7 @@ func (r *Repository) restore(
 	p.earlier = earlier
 	group.Go(func() error {
 		defer close(p.batches)
-		if err := p.visit(ctx, filetree.Root, top); err != nil {
+		if err := p.visitTop(ctx, top); err != nil {
 			return err
 		}
 		return p.flush(ctx)
@@ -125,6 +128,20 @@ type planner struct {
 	earlier *earlierRestore
 	// order rejects invalid entries before the planner descends into them.
 	order filetree.Order
+}
+
+func (p *planner) visitTop(ctx context.Context, top *node) error {
+	if top.Type == dirNode {
+		return p.visit(ctx, filetree.Root, top)
+	}
+	root := filetree.Entry{Path: filetree.Root, Mode: fs.ModeDir | 0o700, UID: uint32(os.Geteuid()), GID: uint32(os.Getegid()), ModTime: top.ModTime}
+	if _, err := p.order.Next(root); err != nil {
+		return err
+	}
+	if err := p.add(ctx, step{entry: &root}); err != nil {
+		return err
+	}
+	return p.visit(ctx, filetree.SingleFile, top)
 }
 
 func (p *planner) visit(ctx context.Context, at string, n *node) error {

@@ -9,11 +9,11 @@ import (
 	"github.com/musterhq/muster/internal/process/budget"
 )
 
-// ErrNoDirectory means that a path is missing from a snapshot, or is not a directory.
-var ErrNoDirectory = errors.New("the snapshot has no such directory")
+// ErrNoPath means that a snapshot has neither a directory nor a regular file at a path.
+var ErrNoPath = errors.New("the snapshot has no such directory or file")
 
-// directory returns the directory at a clean relative path of a snapshot's tree. It follows no symlinks.
-func (r *reader) directory(ctx context.Context, tree ID, path string) (*node, error) {
+// lookup returns the directory or regular file at a clean relative path of a snapshot's tree. It follows no symlinks.
+func (r *reader) lookup(ctx context.Context, tree ID, path string) (*node, error) {
 	top, _, err := r.nodes(ctx, tree)
 	if err != nil {
 		return nil, err
@@ -21,26 +21,29 @@ func (r *reader) directory(ctx context.Context, tree ID, path string) (*node, er
 	if len(top) != 1 || top[0].Name != rootName || top[0].Type != dirNode {
 		return nil, damaged("the snapshot does not consist of the directory /%s", rootName)
 	}
-	dir := top[0]
+	found := top[0]
 	if path == "" {
-		return dir, nil
+		return found, nil
 	}
 	for name := range strings.SplitSeq(path, "/") {
-		children, weight, err := r.nodes(ctx, dir.Subtree)
+		if found.Type != dirNode {
+			return nil, ErrNoPath
+		}
+		children, weight, err := r.nodes(ctx, found.Subtree)
 		if err != nil {
 			return nil, err
 		}
 		r.memory.Release(weight)
-		at := slices.IndexFunc(children, func(n *node) bool { return string(n.Name) == name && n.Type == dirNode })
+		at := slices.IndexFunc(children, func(n *node) bool { return string(n.Name) == name && (n.Type == dirNode || n.Type == fileNode) })
 		if at < 0 {
-			return nil, ErrNoDirectory
+			return nil, ErrNoPath
 		}
-		dir = children[at]
+		found = children[at]
 	}
-	return dir, nil
+	return found, nil
 }
 
-// SubtreeSize returns the total size in bytes of the files below a directory of a snapshot.
+// SubtreeSize returns the total size in bytes of the files at or below a path of a snapshot.
 func (r *Repository) SubtreeSize(ctx context.Context, snapshot ID, path string) (size int64, err error) {
 	err = r.Reading(ctx, func(ctx context.Context) error {
 		s, err := r.Snapshot(ctx, snapshot)
@@ -53,11 +56,15 @@ func (r *Repository) SubtreeSize(ctx context.Context, snapshot ID, path string) 
 		if err != nil {
 			return err
 		}
-		dir, err := rd.directory(ctx, s.Tree, path)
+		top, err := rd.lookup(ctx, s.Tree, path)
 		if err != nil {
 			return err
 		}
-		size, err = rd.fileBytes(ctx, dir.Subtree)
+		if top.Type == fileNode {
+			size = top.Size
+			return nil
+		}
+		size, err = rd.fileBytes(ctx, top.Subtree)
 		return err
 	})
 	return size, err

@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/snapshot"
 	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/linux/filetree"
 	"github.com/musterhq/muster/internal/linux/safedir"
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/restic"
@@ -94,18 +95,23 @@ func (h Host) checkAllowed(resolved string) error {
 	return nil
 }
 
-// checkWhole returns an error if a backup of a directory would omit data that seems to be in it.
+// checkWhole returns an error if a backup of a host path would omit data that seems to be in it.
 func (h Host) checkWhole(path, resolved string) error {
-	if info, err := os.Stat(resolved); err != nil {
+	info, err := os.Stat(resolved)
+	if err != nil {
 		return err
-	} else if !info.IsDir() {
-		return fmt.Errorf("%s is not a directory: include the directory that contains it instead", path)
+	}
+	if !info.IsDir() && !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is neither a directory nor a regular file, and has no data to back up: exclude it", path)
 	}
 	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(resolved))
 	if err != nil {
 		return err
 	}
 	for _, m := range mounts {
+		if !info.IsDir() {
+			return fmt.Errorf("the file %s is a mount point: include the file that is mounted there instead", path)
+		}
 		if m.Mountpoint != resolved {
 			return fmt.Errorf("a backup of %s would omit the file system at %s: include the subdirectories separately", path, m.Mountpoint)
 		}
@@ -123,8 +129,8 @@ func (h Host) checkWhole(path, resolved string) error {
 	return nil
 }
 
-// restore fills a new directory, and then gives it the name of the host path. It adds a directory that it leaves for the
-// next attempt to partials.
+// restore fills a new directory, and then gives it or its single file the name of the host path. It adds a directory that
+// it leaves for the next attempt to partials.
 func (h Host) restore(ctx context.Context, session *remote.Session, request *volumev1.TransferRestore, partials map[string]bool) error {
 	v := request.GetVolume()
 	target, err := h.prepareTarget(v.GetHostPath())
@@ -193,7 +199,7 @@ func resolveMissing(path string) (string, error) {
 	return filepath.Join(parent, filepath.Base(path)), err
 }
 
-// checkVacant returns an error unless the target is missing, or is an empty directory that can be replaced.
+// checkVacant returns an error unless the target is missing, or is empty and can be replaced.
 func (h Host) checkVacant(path, target string) error {
 	exists, hasData, err := volume.InspectHostPath(target)
 	switch {
@@ -216,15 +222,31 @@ func (h Host) checkVacant(path, target string) error {
 	return nil
 }
 
-// commit replaces nothing but an empty directory, even if files have appeared since the check.
+// commit replaces nothing but an empty directory or file, even if files have appeared since the check.
 func (h Host) commit(partial, path, target string) error {
 	if err := h.checkVacant(path, target); err != nil {
 		return err
 	}
-	if err := unix.Rmdir(target); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(target); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("replace %s: %w", path, err)
 	}
-	return durable.Rename(partial, target)
+	if !hasSingleFile(partial) {
+		return durable.Rename(partial, target)
+	}
+	if err := durable.Rename(filepath.Join(partial, filetree.SingleFile), target); err != nil {
+		return err
+	}
+	return os.Remove(partial)
+}
+
+// hasSingleFile reports whether a restored tree stands for a host path that is a regular file.
+func hasSingleFile(dir string) bool {
+	info, err := os.Lstat(filepath.Join(dir, filetree.SingleFile))
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	entries, _ := os.ReadDir(dir)
+	return len(entries) == 1
 }
 
 func checkSpace(dir string, size int64) error {

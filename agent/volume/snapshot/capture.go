@@ -53,7 +53,7 @@ func (m *Manager) CaptureChanges(ctx context.Context, handles []string, optional
 	return m.CaptureWith(ctx, handles, Options{takesChanges: true, optional: optional})
 }
 
-// HostDir is a directory outside the volumes directory.
+// HostDir is a directory or a regular file outside the volumes directory.
 type HostDir struct {
 	// Path is what pods mount, and Resolved is the same path without symlinks.
 	Path, Resolved string

@@ -21,6 +21,9 @@ import (
 // Root is the path of a tree's top directory.
 const Root = "."
 
+// SingleFile is the only name in a tree whose source is a regular file instead of a directory.
+const SingleFile = ".muster-file"
+
 // These limits bound the memory and file descriptors that a tree can cost.
 const (
 	MaxDepth      = 2048     // components of a path

@@ -26,7 +26,7 @@ import (
 //
 // A file of the copy whose Stamp is the same after two passes has the same content.
 type Mirror struct {
-	// Source and Copy are existing directories.
+	// Source and Copy are existing directories. If Source is a regular file instead, Copy gets that file as SingleFile.
 	Source, Copy string
 	// Settle is how old a file's ctime must be before a pass relies on it to
 	// detect the next change. Zero means one second.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -53,14 +54,40 @@ type walker struct {
 }
 
 func (w *walker) run(ctx context.Context, dir string) error {
+	w.links, w.memory, w.started = map[inodeID]string{}, budget.Open(ctx), kernelTime()
+	defer w.memory.Close()
+	info, err := os.Lstat(dir)
+	if err == nil && info.Mode().IsRegular() {
+		return w.singleFile(ctx, dir)
+	}
 	root, err := openRoot(dir)
 	if err != nil {
 		return err
 	}
 	defer root.close()
-	w.links, w.memory, w.started = map[inodeID]string{}, budget.Open(ctx), kernelTime()
-	defer w.memory.Close()
 	return w.directory(ctx, root, Root, 0)
+}
+
+// singleFile visits a root that never changes, and then the file as SingleFile. The file's neighbors have no effect on the walk.
+func (w *walker) singleFile(ctx context.Context, file string) error {
+	parent, err := openRoot(filepath.Dir(file))
+	if err != nil {
+		return err
+	}
+	defer parent.close()
+	epoch := time.Unix(0, 0)
+	root := Entry{
+		Path: Root, Mode: fs.ModeDir | 0o700, UID: uint32(os.Geteuid()), GID: uint32(os.Getegid()),
+		ModTime: epoch, AccessTime: epoch, ChangeTime: epoch,
+	}
+	if err := w.visit(root, place{directory: parent}); err != nil {
+		return err
+	}
+	err = w.file(ctx, place{parent, filepath.Base(file)}, SingleFile, 1)
+	if errors.Is(err, errOmit) {
+		return wrap("read", file, ErrChanged) // An empty tree would displace the copies that have the file.
+	}
+	return err
 }
 
 func (w *walker) hold(bytes int) error {

@@ -38,7 +38,7 @@ type Size struct {
 // Add returns the sum of both.
 func (s Size) Add(o Size) Size { return Size{s.Bytes + o.Bytes, s.Inodes + o.Inodes} }
 
-// Usage returns the disk usage of a directory tree. Hard links count once, and concurrent changes are
+// Usage returns the disk usage of a directory tree or a regular file. Hard links count once, and concurrent changes are
 // tolerated. On error it also returns the partial count.
 //
 // It costs a system call for each file and a few for each directory.
@@ -48,6 +48,11 @@ func Usage(path string) (Size, error) { return UsageContext(context.Background()
 func UsageContext(ctx context.Context, path string) (Size, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, usageTimeout, errTimeout)
 	defer cancel()
+	var st unix.Stat_t
+	err := unix.Lstat(path, &st)
+	if err == nil && st.Mode&unix.S_IFMT == unix.S_IFREG {
+		return Size{st.Blocks * blockSize, 1}, nil
+	}
 	dir, err := openDir(unix.AT_FDCWD, path)
 	if err != nil {
 		return Size{}, err

@@ -24,10 +24,10 @@ func newBackupHostPath() *cobra.Command {
 		Use:        "host-path",
 		SuggestFor: []string{"hostpath", "host-paths"},
 		Short:      "Choose which of the nodes' directories are backed up",
-		Long: `A host path is a directory of a node that a pod mounts: a hostPath volume, or an
-absolute path in a Compose file. Backups include each directory that a workload can
-write to, until you exclude it. A path whose backup would fail, such as a single file,
-is omitted, and counts as unprotected until you include or exclude it.`,
+		Long: `A host path is a directory or file of a node that a pod mounts: a hostPath volume, or
+an absolute path in a Compose file. Backups include each path that a workload can write
+to, until you exclude it. A path whose backup would fail, such as one that contains a
+mount point, is omitted, and counts as unprotected until you include or exclude it.`,
 		Example: `  muster backup host-path list
   muster backup host-path include /srv/postgres
   muster backup host-path exclude /mnt/media
@@ -36,10 +36,9 @@ is omitted, and counts as unprotected until you include or exclude it.`,
 	c.AddCommand(newHostPathList(), newHostPathRestore(), newHostPathAccept())
 	c.AddCommand(newHostPathPolicy(backupv1.HostPathPolicy_HOST_PATH_POLICY_INCLUDE, "included", &cobra.Command{
 		Use:   "include PATH",
-		Short: "Include a node's directory in backups",
-		Long: `Include a directory and everything below it in all later backups. It is captured at
-the same instant as the local volumes of the pods that use it. For that, the node needs
-space for a copy of the directory in its data directory.
+		Short: "Include a node's directory or file in backups",
+		Long: `Include a file, or a directory and everything below it, in all later backups. The path
+is captured at the same instant as the local volumes of the pods that use it.
 
 To check the result, run ` + "`muster backup now`" + `.`,
 	}))

@@ -91,7 +91,7 @@ func (s *Service) sendHostPath(ctx context.Context, saved savedPath, node *corev
 		return progress(restored, data.Size)
 	case errors.Is(err, remote.ErrHasData):
 		return status.Errorf(codes.FailedPrecondition, "%s has files, and a restore overwrites nothing: "+
-			"stop its pods and rename the directory, or restore into another directory", title)
+			"stop its pods and rename it, or restore to another path", title)
 	case s.config.Failed != nil:
 		s.config.Failed(ctx, data, err)
 	}
@@ -111,7 +111,7 @@ func (s *Service) findHostPath(ctx context.Context, r *volumev1.RestoreHostPathR
 		return found, err
 	}
 	backup.SortByRevision(files)
-	advice := "`muster backup host-path list` shows the directories that backups include"
+	advice := "`muster backup host-path list` shows the paths that backups include"
 	for _, file := range files {
 		view, summary, err := backup.Load(file)
 		if errors.As(err, new(*backup.KeyError)) {
@@ -127,7 +127,7 @@ func (s *Service) findHostPath(ctx context.Context, r *volumev1.RestoreHostPathR
 		}
 		saved, err := s.partOf(ctx, file.Name, data, path)
 		switch {
-		case errors.Is(err, restic.ErrNoDirectory):
+		case errors.Is(err, restic.ErrNoPath):
 		case err != nil:
 			return found, status.Errorf(codes.FailedPrecondition, "%s: %s; choose another backup", file.Name, oneLine(err))
 		case saved.data.Size > 0:
@@ -146,7 +146,7 @@ func (s *Service) findHostPath(ctx context.Context, r *volumev1.RestoreHostPathR
 func (s *Service) partOf(ctx context.Context, file string, data backup.Volume, path string) (savedPath, error) {
 	saved := savedPath{file: file, data: data}
 	if data.Snapshot == "" {
-		return saved, restic.ErrNoDirectory
+		return saved, restic.ErrNoPath
 	}
 	if path == data.HostPath {
 		return saved, nil
