@@ -104,7 +104,7 @@ func (t *bucketTree) List(ctx context.Context, dir string, recursive bool) (file
 
 // Remove implements Tree.
 func (t *bucketTree) Remove(ctx context.Context, name string) error {
-	return ignoreMissing(t.access(name, func(key string) error { return t.client.remove(ctx, key) }))
+	return t.access(name, func(key string) error { return t.client.remove(ctx, key) })
 }
 
 // Tidy implements Tree. Save uses no multipart uploads, so it leaves nothing behind.

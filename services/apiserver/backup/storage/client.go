@@ -1,11 +1,11 @@
 package storage
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"iter"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -61,7 +61,7 @@ func (b *bucket) connect() (*client, error) {
 		Creds: keys, BucketLookup: addressing[b.config.Addressing], Secure: secure, Region: b.config.Region, Transport: transport, MaxRetries: maxAttempts,
 	}
 	if s3utils.IsAmazonEndpoint(*b.endpoint) {
-		options.Transport = regional{transport, keys, cmp.Or(b.config.Region, s3utils.GetRegionFromURL(*b.endpoint))}
+		options.Transport = regional{transport, keys}
 	}
 	core, err := minio.NewCore(b.endpoint.Host, options)
 	if err != nil {
@@ -98,10 +98,15 @@ func (c *client) list(ctx context.Context, options minio.ListObjectsOptions, mat
 	return files, nil
 }
 
+// remove accepts a missing object, which Google Cloud Storage reports if a request is repeated after its response was lost.
 func (c *client) remove(ctx context.Context, key string) error {
-	return c.request(ctx, func(ctx context.Context, _ func(int64)) error {
+	err := c.request(ctx, func(ctx context.Context, _ func(int64)) error {
 		return c.removeObject(ctx, c.bucket, key, minio.RemoveObjectOptions{})
 	})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return nil
+	}
+	return err
 }
 
 // fallbackHost is where the library sends the requests for an Amazon region that it does not know.
@@ -109,14 +114,20 @@ const fallbackHost = "s3.us-east-1.amazonaws.com"
 
 // regional sends those requests to the region's host instead.
 type regional struct {
-	next   http.RoundTripper
-	keys   *credentials.Credentials
-	region string
+	next http.RoundTripper
+	keys *credentials.Credentials
 }
+
+// signedRegion finds the region in a request's signature. The library may have learned it from the bucket.
+var signedRegion = regexp.MustCompile(`/([a-z0-9-]+)/s3/aws4_request`)
 
 // RoundTrip implements http.RoundTripper.
 func (t regional) RoundTrip(r *http.Request) (*http.Response, error) {
-	host := strings.TrimPrefix(AWSEndpoint(t.region), "https://")
+	var region string
+	if found := signedRegion.FindStringSubmatch(r.Header.Get("Authorization")); found != nil {
+		region = found[1]
+	}
+	host := strings.TrimPrefix(AWSEndpoint(region), "https://")
 	bucketLabel, isFallback := strings.CutSuffix(r.URL.Host, fallbackHost)
 	if !isFallback || host == "" || host == fallbackHost {
 		return t.next.RoundTrip(r)
@@ -128,5 +139,5 @@ func (t regional) RoundTrip(r *http.Request) (*http.Response, error) {
 	moved := r.Clone(r.Context())
 	moved.URL.Host = bucketLabel + host
 	moved.Host = moved.URL.Host
-	return t.next.RoundTrip(signer.SignV4(*moved, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, t.region))
+	return t.next.RoundTrip(signer.SignV4(*moved, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, region))
 }

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 )
 
-// download reads an object. When the connection breaks, it requests the rest of the same version.
+// download reads an object. When the connection breaks or falls silent, it requests the rest of the same version.
 type download struct {
 	client *client
 	ctx    context.Context
@@ -17,8 +18,19 @@ type download struct {
 
 	etag   string
 	offset int64
-	// body is nil between two connections.
-	body io.ReadCloser
+	// body is nil between two connections. cancel ends its request.
+	body   io.ReadCloser
+	cancel context.CancelFunc
+}
+
+// watch calls wait, and ends the request if that takes too long. The time between two reads is the caller's, and does not count.
+func (d *download) watch(wait func() error) error {
+	timer := time.AfterFunc(requestTime, d.cancel)
+	err := wait()
+	if !timer.Stop() && err != nil {
+		return fmt.Errorf("%w: %s has sent nothing for %v", ErrStalled, d.client.host, requestTime)
+	}
+	return err
 }
 
 func (d *download) connect() error {
@@ -27,17 +39,24 @@ func (d *download) connect() error {
 		options.Set("Range", fmt.Sprintf("bytes=%d-", d.offset))
 		options.Set("If-Match", `"`+d.etag+`"`)
 	}
-	body, info, header, err := d.client.getObject(d.ctx, d.client.bucket, d.key, options)
+	ctx, cancel := context.WithCancel(d.ctx)
+	d.cancel = cancel
+	err := d.watch(func() error {
+		body, info, header, err := d.client.getObject(ctx, d.client.bucket, d.key, options)
+		if err != nil {
+			return err
+		}
+		d.body = body
+		if d.offset > 0 && header.Get("Content-Range") == "" {
+			return errRangeIgnored
+		}
+		d.etag = info.ETag
+		return nil
+	})
 	if err != nil {
-		return err
+		d.disconnect()
 	}
-	if d.offset > 0 && header.Get("Content-Range") == "" {
-		_ = body.Close()
-		return errRangeIgnored
-	}
-	d.body = body
-	d.etag = info.ETag
-	return nil
+	return err
 }
 
 // Read implements io.Reader.
@@ -49,7 +68,10 @@ func (d *download) Read(p []byte) (n int, err error) {
 				return err
 			}
 		}
-		n, err = d.body.Read(p)
+		err = d.watch(func() (err error) {
+			n, err = d.body.Read(p)
+			return err
+		})
 		d.offset += int64(n)
 		isComplete = errors.Is(err, io.EOF)
 		if err == nil || isComplete {
@@ -68,6 +90,7 @@ func (d *download) Read(p []byte) (n int, err error) {
 }
 
 func (d *download) disconnect() {
+	d.cancel()
 	if d.body != nil {
 		_ = d.body.Close()
 		d.body = nil

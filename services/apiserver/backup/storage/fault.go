@@ -53,6 +53,15 @@ var s3Faults = map[string]Fault{
 	"AuthorizationHeaderMalformed": {Field: FieldRegion, Reason: "the bucket is in another region"},
 }
 
+// IsGone reports whether an error of List means that the destination's bucket or directory does not exist.
+func IsGone(s Storage, err error) bool {
+	if _, isDirectory := s.(*Directory); isDirectory {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	response, _ := errors.AsType[minio.ErrorResponse](err)
+	return response.Code == minio.NoSuchBucket
+}
+
 // FaultOf returns the field that causes an error of New or of a Storage. It returns nil if no field is known to do so.
 func FaultOf(err error) *Fault {
 	if fault, ok := errors.AsType[*Fault](err); ok {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -64,6 +65,39 @@ func TestDenialIsNotRepeated(t *testing.T) {
 	_, err := tree.Load(t.Context(), "a", 0, 0)
 	if !strings.Contains(fmt.Sprint(err), "S3 error AccessDenied") || requests.Load() != 1 {
 		t.Errorf("got %v after %d requests", err, requests.Load())
+	}
+}
+
+func TestLostResponsesAreNoFailure(t *testing.T) {
+	var seen sync.Map
+	s := openFaulty(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
+		isLast := r.Method == http.MethodDelete || (r.Method == http.MethodPost && r.URL.Query().Has("uploadId"))
+		_, isRepeated := seen.LoadOrStore(r.Method+r.URL.String(), true)
+		switch {
+		case isLast && !isRepeated:
+			s3.ServeHTTP(httptest.NewRecorder(), r)
+			w.WriteHeader(http.StatusBadGateway)
+		case r.Method == http.MethodDelete: // as Google Cloud Storage responds
+			http.Error(w, "<Error><Code>NoSuchKey</Code></Error>", http.StatusNotFound)
+		default:
+			s3.ServeHTTP(w, r)
+		}
+	})
+	if err := s.Put(t.Context(), "a", content(make([]byte, 9<<20), nil)); err != nil {
+		t.Error(err)
+	}
+	if err := s.Remove(t.Context(), "a"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestDeletedDestinationIsGone(t *testing.T) {
+	for location, s3 := range map[string]storage.S3Config{"s3://deleted": serveS3(t), t.TempDir() + "/deleted": {}} {
+		s := open(t, location, s3)
+		_, err := s.List(t.Context(), func(string) bool { return true })
+		if !storage.IsGone(s, err) {
+			t.Errorf("%s: %v", location, err)
+		}
 	}
 }
 

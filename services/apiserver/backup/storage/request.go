@@ -117,15 +117,23 @@ func isTransient(err error) bool {
 	switch {
 	case outOfSpace(response), response.StatusCode == http.StatusNotImplemented:
 		return false
-	case response.StatusCode >= http.StatusInternalServerError:
+	case response.StatusCode >= http.StatusInternalServerError, response.StatusCode == http.StatusRequestTimeout:
 		return true
+	case response.StatusCode == http.StatusOK && response.Code == minio.InternalError:
+		return true // S3 sends the status before it has joined the parts of an upload.
 	}
-	isBusy := response.StatusCode == http.StatusTooManyRequests || response.StatusCode == http.StatusRequestTimeout
-	return isBusy || slices.Contains([]string{"SlowDown", "RequestTimeout", "IncompleteBody", "BadDigest"}, response.Code)
+	return isThrottled(response) || slices.Contains([]string{"RequestTimeout", "IncompleteBody", "BadDigest", "OperationAborted"}, response.Code)
+}
+
+func isThrottled(r minio.ErrorResponse) bool {
+	return r.StatusCode == http.StatusTooManyRequests || r.Code == "SlowDown"
 }
 
 // outOfSpace recognizes the responses to a full disk or an exceeded quota, for which S3 has no standard code.
 func outOfSpace(r minio.ErrorResponse) bool {
+	if isThrottled(r) { // Providers call their limits of requests and bandwidth a quota too.
+		return false
+	}
 	text := strings.ToLower(r.Code + " " + r.Message)
 	says := func(word string) bool { return strings.Contains(text, word) }
 	words := []string{"quota", "storagefull", "cap exceeded", "no space"}

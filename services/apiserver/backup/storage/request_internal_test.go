@@ -12,7 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/signer"
 )
 
 func TestPatienceIsForAnEndpointThatHasWorked(t *testing.T) {
@@ -63,6 +65,45 @@ func TestFirstRequestOutlastsOnlyADroppedConnection(t *testing.T) {
 	}
 }
 
+func TestDownloadOutlastsASilentConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rest := []string{"ab", "cd"}
+		c := &client{close: func() {}}
+		c.getObject = func(ctx context.Context, _, _ string, _ minio.GetObjectOptions) (io.ReadCloser, minio.ObjectInfo, http.Header, error) {
+			body := io.Reader(strings.NewReader(rest[0]))
+			rest = rest[1:]
+			if len(rest) > 0 {
+				silent, peer := io.Pipe()
+				context.AfterFunc(ctx, func() { peer.CloseWithError(ctx.Err()) })
+				body = io.MultiReader(body, silent)
+			}
+			return io.NopCloser(body), minio.ObjectInfo{}, http.Header{"Content-Range": {"set"}}, nil
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		d := &download{client: c, ctx: ctx}
+		defer d.Close()
+		got, err := io.ReadAll(d)
+		if string(got) != "abcd" || err != nil {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
+func TestResponsesThatAreRepeated(t *testing.T) {
+	for response, want := range map[minio.ErrorResponse]bool{
+		{StatusCode: 429, Message: "This workload has exceeded its bandwidth quota."}: true,
+		{StatusCode: 503, Code: "SlowDown", Message: "Request quota exceeded"}:        true,
+		{StatusCode: 200, Code: "InternalError"}:                                      true,
+		{StatusCode: 409, Code: "OperationAborted"}:                                   true,
+		{StatusCode: 403, Code: "QuotaExceeded"}:                                      false,
+	} {
+		if isTransient(response) != want || outOfSpace(response) == want {
+			t.Errorf("%d %s: repeated: %t, full: %t", response.StatusCode, response.Code, isTransient(response), outOfSpace(response))
+		}
+	}
+}
+
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
@@ -78,7 +119,7 @@ func TestUnknownAmazonRegionGetsItsOwnRequests(t *testing.T) {
 			return &http.Response{Body: http.NoBody}, nil
 		})
 		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+host+"/a", nil)
-		response, err := regional{record, credentials.NewStaticV4("a", "b", ""), "ap-southeast-19"}.RoundTrip(request)
+		response, err := regional{record, credentials.NewStaticV4("a", "b", "")}.RoundTrip(signer.SignV4(*request, "a", "b", "", "ap-southeast-19"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -58,12 +58,9 @@ func (c *client) upload(ctx context.Context, key string, from io.Reader) (info m
 	if err != nil {
 		return info, err
 	}
-	parts, err := c.uploadParts(ctx, key, id, &first, from)
+	parts, size, err := c.uploadParts(ctx, key, id, &first, from)
 	if err == nil {
-		err = c.request(ctx, func(ctx context.Context, _ func(int64)) (err error) {
-			info, err = c.completeUpload(ctx, c.bucket, key, id, parts, putOptions())
-			return err
-		})
+		info, err = c.complete(ctx, key, id, parts, size)
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
@@ -73,8 +70,24 @@ func (c *client) upload(ctx context.Context, key string, from io.Reader) (info m
 	return info, err
 }
 
+// complete joins the parts of an object of size bytes. If the response is lost, the repeated request may find no upload.
+func (c *client) complete(ctx context.Context, key, id string, parts []minio.CompletePart, size int64) (info minio.UploadInfo, err error) {
+	err = c.request(ctx, func(ctx context.Context, _ func(int64)) (err error) {
+		info, err = c.completeUpload(ctx, c.bucket, key, id, parts, putOptions())
+		return err
+	})
+	if minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
+		return info, err
+	}
+	stored, _ := c.list(ctx, minio.ListObjectsOptions{Prefix: key}, func(suffix string) bool { return suffix == "" })
+	if len(stored) == 1 && stored[0].Size == size {
+		return info, nil
+	}
+	return info, err
+}
+
 // uploadParts sends the content of part, and then the rest.
-func (c *client) uploadParts(ctx context.Context, key, id string, part *bytes.Buffer, rest io.Reader) (parts []minio.CompletePart, _ error) {
+func (c *client) uploadParts(ctx context.Context, key, id string, part *bytes.Buffer, rest io.Reader) (parts []minio.CompletePart, size int64, _ error) {
 	for part.Len() > 0 {
 		number := len(parts) + 1
 		data := part.Bytes()
@@ -86,14 +99,15 @@ func (c *client) uploadParts(ctx context.Context, key, id string, part *bytes.Bu
 			return err
 		})
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
+		size += int64(len(data))
 		parts = append(parts, minio.CompletePart{PartNumber: number, ETag: stored.ETag})
 		part.Reset()
 		_, err = io.CopyN(part, rest, partSize)
 		if err != nil && !errors.Is(err, io.EOF) {
-			return nil, err
+			return nil, 0, err
 		}
 	}
-	return parts, nil
+	return parts, size, nil
 }
