@@ -73,6 +73,7 @@ type Definition[T Object] struct {
 	ValidateLevel3       func(obj T) field.ErrorList
 	ValidateLevel4       func(obj T) field.ErrorList
 	ValidateLevel5       func(obj T) field.ErrorList
+	ValidateLevel6       func(obj T) field.ErrorList
 	ValidateUpdate       func(obj, old T) field.ErrorList
 	ValidateStatusUpdate func(obj, old T) field.ErrorList
 	ValidateName         func(name string, prefix bool) []string
@@ -166,6 +167,7 @@ func define[P Object](gv schema.GroupVersion, list runtime.Object, d Definition[
 		ValidateLevel3:       adaptResult(d.ValidateLevel3),
 		ValidateLevel4:       adaptResult(d.ValidateLevel4),
 		ValidateLevel5:       adaptResult(d.ValidateLevel5),
+		ValidateLevel6:       adaptResult(d.ValidateLevel6),
 		ValidateUpdate:       adaptCheck(d.ValidateUpdate),
 		ValidateStatusUpdate: adaptCheck(d.ValidateStatusUpdate),
 		ValidateName:         d.ValidateName,

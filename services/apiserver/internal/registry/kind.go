@@ -152,6 +152,8 @@ type Kind struct {
 	ValidateLevel4 func(obj Object) field.ErrorList
 	// ValidateLevel5 is ValidateLevel1 for release v0.5.0, which supports feature level 5.
 	ValidateLevel5 func(obj Object) field.ErrorList
+	// ValidateLevel6 is ValidateLevel1 for release v0.6.0, which supports feature level 6.
+	ValidateLevel6 func(obj Object) field.ErrorList
 	// ValidateUpdate checks a change, immutable fields included. Validate is
 	// called as well.
 	ValidateUpdate func(obj, old Object) field.ErrorList

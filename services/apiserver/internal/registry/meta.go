@@ -127,12 +127,15 @@ func (k *Kind) ValidateLevel(obj Object, level uint32) field.ErrorList {
 			return errs
 		}
 	}
-	if level > 5 {
-		return nil
+	var errs field.ErrorList
+	if level <= 5 {
+		errs = validators.WithoutAnnotations(obj.GetAnnotations(), dockercompat.Level6Keys(), field.NewPath("metadata"))
 	}
-	errs := validators.WithoutAnnotations(obj.GetAnnotations(), dockercompat.Level6Keys(), field.NewPath("metadata"))
-	if k.ValidateLevel5 != nil {
+	if level <= 5 && k.ValidateLevel5 != nil {
 		errs = append(errs, k.ValidateLevel5(obj)...)
+	}
+	if level <= 6 && k.ValidateLevel6 != nil {
+		errs = append(errs, k.ValidateLevel6(obj)...)
 	}
 	return errs
 }

@@ -53,6 +53,7 @@ func PersistentVolume(o registry.Options) *registry.Kind {
 		},
 		ValidateLevel3: validateLocalLevel3,
 		ValidateLevel4: validateLocalLevel4,
+		ValidateLevel6: validateLocalLevel6,
 		ValidateUpdate: validatePersistentVolumeUpdate,
 		ValidateStatusUpdate: func(obj, old *corev1.PersistentVolume) field.ErrorList { // It can change annotations.
 			return append(validateLocal(obj), validateLocalUpdate(obj, old)...)

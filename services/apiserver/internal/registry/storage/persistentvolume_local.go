@@ -57,6 +57,17 @@ func validateLocalLevel4(obj *corev1.PersistentVolume) (errs field.ErrorList) {
 	return errs
 }
 
+// validateLocalLevel6 rejects optional standbys, which release v0.6.0 would take for requested standbys.
+func validateLocalLevel6(obj *corev1.PersistentVolume) (errs field.ErrorList) {
+	if localvolume.PlacementOf(obj).Optional {
+		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationPlacement).Child("optional"), ""))
+	}
+	if _, ok := obj.Annotations[localvolume.AnnotationLengthened]; ok {
+		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationLengthened), ""))
+	}
+	return errs
+}
+
 // dropProblemReason removes the fields of a placement that release v0.4.0 lacks. Any other annotation keeps its bytes.
 func dropProblemReason(obj *corev1.PersistentVolume) {
 	p := localvolume.PlacementOf(obj)

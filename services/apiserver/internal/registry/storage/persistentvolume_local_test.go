@@ -50,6 +50,12 @@ func TestLocalVolumeAnnotations(t *testing.T) {
 			t.Errorf("%s must need feature level 4", text)
 		}
 	}
+	for _, text := range []string{`standby-lengthened=5m`, `placement={"standby":"b","optional":true}`} {
+		pv := localVolume("a " + text)
+		if len(kind.ValidateLevel(pv, 5)) != 1 || len(kind.ValidateLevel(pv, 6)) != 1 || len(kind.ValidateLevel(pv, 7)) != 0 {
+			t.Errorf("%s must need feature level 7", text)
+		}
+	}
 }
 
 func TestProblemReasonNeedsFeatureLevel5(t *testing.T) {
