@@ -71,7 +71,9 @@ func (n *Node) inspectAll(ctx context.Context) (own map[string]bool, interval ti
 			n.reporter.inspectCopy(ctx, handle, r)
 		}
 	}
-	n.reporter.offerSurplus(ctx)
+	for _, handle := range n.reporter.offerSurplus(ctx) {
+		_ = n.sweep(ctx, handle) // The space is needed before runSweeps would delete the copy. That repeats and logs a failure.
+	}
 	return own, interval
 }
 

@@ -1,9 +1,12 @@
 package replica_test
 
 import (
+	"context"
+	"io"
 	"slices"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -139,5 +142,76 @@ func TestIdleOptionalStandbyReportsRarelyButIsNeverStale(t *testing.T) {
 		if at := r.conditionOf("data").LastProbeTime.Time; at.Before(written) {
 			r.t.Errorf("a minute after a write, the report is %v old", time.Since(at))
 		}
+	})
+}
+
+func TestOptionalStandbyLeavesASlowLinkIdleHalfOfTheTime(t *testing.T) {
+	withOptionalStandby(t, func(r *rig, _, b *node) {
+		r.locked(func() { b.journalTime = 90 * time.Second }) // for each of two volumes
+		if got := r.capturesInAnHour(); got < 9 || got > 11 {
+			r.t.Errorf("%d transfers of 3 minutes in an hour", got)
+		}
+	})
+}
+
+func TestCopyThatBecomesOptionalOnAFullDiskIsOffered(t *testing.T) {
+	withStandby(t, false, func(r *rig, _, b *node) {
+		time.Sleep(2 * time.Minute)
+		b.Fill(true)
+		r.place("a", localvolume.Placement{Standby: "b", Term: 1, Optional: true})
+		time.Sleep(2 * time.Minute)
+		if c := r.conditionOf("data"); c.Reason != localvolume.ReasonYielding {
+			r.t.Errorf("the copy reports %v", c)
+		}
+	})
+}
+
+func TestVolumeThatLeavesAFullNodeDoesNotStayThereAsItsStandby(t *testing.T) {
+	withOptionalStandby(t, func(r *rig, a, _ *node) {
+		a.Fill(true)
+		a.Release("old")
+		r.place("a", localvolume.Placement{Standby: "b", Term: 1, Optional: true, Move: &localvolume.Move{To: "b", Stopping: true}})
+		r.must(nil, a.seal("b"))
+		r.place("b", localvolume.Placement{Epoch: 1, Standby: "a", Term: 2, Optional: true, Former: []localvolume.Former{{Node: "a"}}})
+		r.must(nil, a.retire())
+		r.place("b", localvolume.Placement{Epoch: 1, Standby: "a", Term: 2, Optional: true})
+		time.Sleep(time.Minute)
+		if c := r.conditionOf("data"); c.Status != corev1.ConditionFalse || c.Reason != localvolume.ReasonYielding {
+			r.t.Errorf("the former primary reports %v", c)
+		}
+	})
+}
+
+func TestCopyOfADeletedVolumeGivesWayImmediately(t *testing.T) {
+	withOptionalStandby(t, func(r *rig, _, b *node) {
+		r.locked(func() { delete(r.volumes, "wal") })
+		b.NeedSpace("wal")
+		time.Sleep(11 * time.Second)
+		if _, exists := b.Read("wal", replica.Copy); exists || len(b.Aside()) > 0 {
+			r.t.Errorf("the copy remains, or was set aside: %q", b.Aside())
+		}
+		r.expect("b", replica.Copy, "1")
+	})
+}
+
+func (d hangingDisk) Receive(ctx context.Context, v replica.Volume, first bool, peer io.ReadWriter) error {
+	var fits bool
+	d.node.rig.locked(func() { fits = v.Handle != d.node.tooLarge })
+	if !fits {
+		return replica.ErrFull
+	}
+	return d.Disk.Receive(ctx, v, first, peer)
+}
+
+func TestGroupThatDoesNotFitLeavesNothingBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, "data", "wal")
+		r.locked(func() { r.nodes["b"].tooLarge = "wal" })
+		r.place("a", localvolume.Placement{Standby: "b", Term: 1, Optional: true})
+		time.Sleep(10 * time.Second)
+		if c := r.conditionOf("wal"); c.Reason != localvolume.ReasonDiskFull {
+			t.Errorf("the copy reports %v", c)
+		}
+		r.expect("b", replica.Copy, "")
 	})
 }

@@ -13,6 +13,8 @@ const (
 	pauseShare = 200
 	// captureShare limits the captures for an optional standby, which read each changed file, to a tenth of the time.
 	captureShare = 10
+	// transferShare limits the transfers for an optional standby to half of the time, so that they do not fill a slow link.
+	transferShare = 2
 	// maxBackoff is the longest delay after failed updates of an optional standby, unless one attempt takes very long.
 	maxBackoff = time.Hour
 )
@@ -20,12 +22,14 @@ const (
 // cost is what an update has cost the pods. It is zero if the volumes were not captured.
 type cost struct {
 	captured bool
-	// pause is how long the pods were paused, and capture how long the volumes were read.
-	pause, capture time.Duration
+	// pause is how long the pods were paused, capture how long the volumes were read, and transfer how long the changes were sent.
+	pause, capture, transfer time.Duration
 }
 
 // interval returns the shortest time between updates at this cost.
-func (c cost) interval() time.Duration { return max(pauseShare*c.pause, captureShare*c.capture) }
+func (c cost) interval() time.Duration {
+	return max(pauseShare*c.pause, captureShare*c.capture, transferShare*c.transfer)
+}
 
 // schedule decides when a job makes its next attempt.
 type schedule struct {

@@ -91,7 +91,11 @@ func (n *Node) receive(ctx context.Context, stream volumev1.ReplicaService_Repli
 		return err
 	}
 	for i, v := range group {
-		if err := n.receiveVolume(ctx, stream, v, first[i]); err != nil {
+		err := n.receiveVolume(ctx, stream, v, first[i])
+		if errors.Is(err, ErrFull) {
+			return errors.Join(err, n.discardIncomplete(group))
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -143,6 +147,18 @@ func (n *Node) receiveVolume(ctx context.Context, stream volumev1.ReplicaService
 		return fmt.Errorf("receive %s on node %s: %w", v.pv.Name, n.cfg.Host, err)
 	}
 	return p.finish()
+}
+
+// discardIncomplete deletes the locked first copies of an optional standby that does not fit. The volumes before the one
+// that has failed would otherwise stay on the disk, and only a complete copy gives way.
+func (n *Node) discardIncomplete(group []localVolume) (failed error) {
+	for _, v := range group {
+		if v.optionalOn(n.cfg.Host) && !n.records.get(v.Handle).complete() {
+			_, err := n.cfg.Disk.Move(v.Volume, Copy, Nowhere)
+			failed = errors.Join(failed, err)
+		}
+	}
+	return failed
 }
 
 // commit records a received generation for all volumes in one write, and then applies their journals.
@@ -199,7 +215,12 @@ func (n *Node) prepare(ctx context.Context, v localVolume, lineage string) error
 		}
 	}
 	defer n.resweep.notify()
-	if err := n.records.edit(v, func(r *Record) { r.Live.Installing = false }); err != nil {
+	err := n.records.edit(v, func(r *Record) {
+		r.Live.Installing = false
+		// A full disk commits no generation, so the copy of a former primary or of a requested standby could never give way.
+		r.Copy.Optional = r.complete() && v.optionalOn(n.cfg.Host)
+	})
+	if err != nil {
 		return err
 	}
 	return n.finishCommit(v)

@@ -55,7 +55,7 @@ type CopyRecord struct {
 	Time  int64 `json:"time"`
 	// Retain is true if the data must outlive the PersistentVolume.
 	Retain bool `json:"retain,omitempty"`
-	// Optional is true if the generation was received for an optional standby.
+	// Optional is true if the copy is for an optional standby, as of the last attempt to update it.
 	Optional bool `json:"optional,omitempty"`
 	// Filled is true if the generation has been applied, and is not empty.
 	Filled bool `json:"filled,omitempty"`

@@ -54,6 +54,8 @@ type node struct {
 	crashAt           int
 	stall             time.Duration // of the next capture
 	captureTime       time.Duration // of every capture
+	journalTime       time.Duration // of every received update of a volume
+	tooLarge          string        // the handle of a volume whose copy does not fit
 	object            corev1.Node
 	// hang, if not nil, blocks inspections until it is closed. diskErr is the result of the disk's tests.
 	hang     chan struct{}
@@ -234,6 +236,9 @@ func (n *node) restart() {
 		n.rig.locked(func() {
 			if name == "capture" {
 				stall, n.stall = n.stall+n.captureTime, 0
+			}
+			if name == "journal" {
+				stall = n.journalTime
 			}
 			if !crashed {
 				n.steps = append(n.steps, name)

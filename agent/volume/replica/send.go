@@ -220,7 +220,11 @@ func (n *Node) send(ctx context.Context, j job, final bool) (spent cost, err err
 	if !slices.Equal(captured, lineages) {
 		return spent, failedPrecondition("a volume's directory was replaced during the transfer")
 	}
+	start = time.Now()
 	generation, err := transfer(ctx, stream, capture, len(j.group))
+	if base.capture != nil {
+		spent.transfer = time.Since(start)
+	}
 	if err == nil && !final {
 		n.sent.Store(j.route(), sent{capture: capture, generation: generation})
 	} else if ctx.Err() == nil {

@@ -107,7 +107,7 @@ func (s *noticeRules) standbyShortfall(pv *corev1.PersistentVolume, claim *corev
 	case s.past(copied, localvolume.StaleAfter(pv.Annotations)):
 		return fmt.Sprintf("The standby on node %s has not been updated since %s", placement.Standby, copied.UTC().Format(copyTime))
 	case interval > 0:
-		return "The standby is updated only every " + duration.ShortHumanDuration(interval) + ", because more frequent updates would slow the pods down"
+		return "The standby is updated only every " + duration.ShortHumanDuration(interval) + ", because more frequent updates would slow down the pods or the network"
 	}
 	return ""
 }
