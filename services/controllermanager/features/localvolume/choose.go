@@ -139,14 +139,22 @@ func (d *decision) mismatch(node *corev1.Node) string {
 		}
 	}
 	for _, pod := range d.Pods {
-		matches, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node)
-		if err != nil || !matches {
-			return fmt.Sprintf("does not match the node selector or affinity of pod %s", pod.Name)
+		if why := podMismatch(pod, node); why != "" {
+			return why
 		}
-		taint, untolerated := helpers.FindMatchingUntoleratedTaint(klog.Logger{}, node.Spec.Taints, pod.Spec.Tolerations, excludesPods, false)
-		if untolerated {
-			return fmt.Sprintf("has the taint %s, which pod %s does not tolerate", taint.Key, pod.Name)
-		}
+	}
+	return ""
+}
+
+// podMismatch is mismatch for one pod.
+func podMismatch(pod *corev1.Pod, node *corev1.Node) string {
+	matches, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node)
+	if err != nil || !matches {
+		return fmt.Sprintf("does not match the node selector or affinity of pod %s", pod.Name)
+	}
+	taint, untolerated := helpers.FindMatchingUntoleratedTaint(klog.Logger{}, node.Spec.Taints, pod.Spec.Tolerations, excludesPods, false)
+	if untolerated {
+		return fmt.Sprintf("has the taint %s, which pod %s does not tolerate", taint.Key, pod.Name)
 	}
 	return ""
 }

@@ -18,6 +18,10 @@ const youngFor = 30 * time.Second
 
 func (v volume) optional() bool { return v.Optional }
 
+func (v volume) unbound() bool {
+	return v.Status.Phase == corev1.VolumeReleased || v.Status.Phase == corev1.VolumeAvailable
+}
+
 // assignOptional chooses, replaces or removes the standby of a group that requests none. The primary is Ready.
 func (d *decision) assignOptional() ([]Step, problem) {
 	current := d.standbyHost()
@@ -34,7 +38,7 @@ func (d *decision) assignOptional() ([]Step, problem) {
 	if current != "" {
 		return d.keepOptional(current)
 	}
-	host, why := d.choose(d.unfitOptional, true)
+	host, why := d.chooseOptional()
 	switch {
 	case why == "":
 		s := d.setStandby(host, normal("StandbyAssigned", "Node %s keeps the standby copy", host))
@@ -58,7 +62,7 @@ func (d *decision) wantsOptional() (wanted bool, p problem) {
 		return false, problemf(model.ProblemNoStandby, "The volume has no standby: PersistentVolume %s of the same pod has the annotation %s=false",
 			d.volumes[veto].Name, model.AnnotationStandby)
 	}
-	// A volume keeps its standby while its PVC is deleted, and while it is retained.
+	// A volume keeps its standby while its PVC is deleted. keepOptional removes the standby of a retained volume.
 	keeps := d.some(func(v volume) bool { return v.Optional && !v.policy.SkipBackup })
 	return veto < 0 && (d.ByDefault || keeps), problem{}
 }
@@ -77,12 +81,18 @@ func (d *decision) keepOptional(current string) ([]Step, problem) {
 		// The next decision chooses a node, which can be the same one once it has deleted its copy.
 		return []Step{d.setStandby("", normal("StandbyRemoved", "The standby's node %s %s", current, why))}, problem{}
 	}
+	if d.all(volume.unbound) { // A node offers its copy through the PVC, so this copy could never give way.
+		return d.removeLater("The volume has no PVC"), problem{}
+	}
 	why, delay := d.standbyFault(node)
 	if why == "" {
 		return nil, problem{}
 	}
 	p := problemf(model.ProblemStandbyUnfit, "The standby's node %s %s", current, why)
-	host, none := d.choose(d.unfitOptional, true)
+	host, none := d.chooseOptional()
+	if none != "" && d.excludesAllPods(node) {
+		return d.removeLater(p.text), p
+	}
 	// Two full nodes would otherwise take turns at a copy that fits on neither.
 	isFull := ready(node) && slices.Contains(d.MissingCopies, model.ReasonDiskFull)
 	if none != "" || (isFull && d.spare(host) <= d.spare(current)+d.size()) {
@@ -93,21 +103,38 @@ func (d *decision) keepOptional(current string) ([]Step, problem) {
 	return []Step{s}, p
 }
 
+// removeLater removes the standby unless the cause is brief, such as a taint during maintenance.
+func (d *decision) removeLater(cause string) []Step {
+	s := d.setStandby("", normal("StandbyRemoved", "%s", cause))
+	s.Delay = replaceAfter
+	return []Step{s}
+}
+
+// excludesAllPods reports whether the group has pods, and none may run on a node. One pod is not enough, because a
+// backup job is often pinned to the primary.
+func (d *decision) excludesAllPods(node *corev1.Node) bool {
+	return len(d.Pods) > 0 && !slices.ContainsFunc(d.Pods, func(pod *corev1.Pod) bool { return podMismatch(pod, node) == "" })
+}
+
+// chooseOptional is choose for an optional standby. Only a pod says which nodes may have its data, so the choice waits
+// while an application is stopped, or is between two pods.
+func (d *decision) chooseOptional() (host, why string) {
+	if len(d.Pods) == 0 {
+		return "", "a node is chosen when a pod uses the volume"
+	}
+	return d.choose(d.unfitOptional, true)
+}
+
 // unfitOptional is unfit for an optional standby. The size of a volume says little about its data, so the receiver
 // decides whether the copy fits.
 func (d *decision) unfitOptional(host string) string {
 	if why := d.unable(host); why != "" {
 		return why
 	}
-	node := d.cluster.Node(host)
-	isTainted := slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return excludesPods(&t) })
-	switch {
-	case isTainted && len(d.Pods) == 0:
-		return "has a taint, and no pod uses the volume"
-	case d.cluster.Available(host) <= 0:
+	if d.cluster.Available(host) <= 0 {
 		return "has no free capacity"
 	}
-	return d.rejectsOptional(node)
+	return d.rejectsOptional(d.cluster.Node(host))
 }
 
 // rejectsOptional returns why a node keeps no optional standby at all, or "".

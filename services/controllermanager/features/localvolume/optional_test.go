@@ -34,6 +34,22 @@ func TestOptionalStandby(t *testing.T) {
 		}
 	}
 	noDefault := func(_ *world, g *group) { g.ByDefault = false }
+	tainted := func(w *world, _ *group) {
+		down("a")(w)
+		w.nodes["a"].Spec.Taints = []corev1.Taint{{Key: corev1.TaintNodeOutOfService}}
+	}
+	pinned := func(w *world, _ *group) { w.pod.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "a"} }
+	withPinnedJob := func(w *world, g *group) {
+		g.Pods = append(g.Pods, w.pod.DeepCopy())
+		pinned(w, g)
+	}
+	stopped := func(_ *world, g *group) { g.Pods = nil }
+	retained := func(_ *world, g *group) {
+		g.ByDefault = false
+		g.Pods = nil
+		g.Volumes[0].Status.Phase = corev1.VolumeReleased
+		g.Volumes[0].Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
+	}
 	for name, test := range map[string]struct {
 		volumes string // separated by "|"
 		change  func(*world, *group)
@@ -65,6 +81,17 @@ func TestOptionalStandby(t *testing.T) {
 		"requested later":       {assigned + `standby=true`, nil, `a{standby:b}$`},
 		"no longer requested":   {`placement={"standby":"b","term":2,"armed":true}`, nil, `a{standby:b,optional:true,term:3}$`},
 		"a move needs capacity": {assigned + `move-to=b`, func(w *world, _ *group) { w.free["b"] = 4 }, `node b does not have 5 of free capacity`},
+
+		"the taint only advises":   {assigned, tainted, "with `muster volume promote pv/pvc-0`}$"},
+		"requested while down":     {assigned + `standby=true`, tainted, `a{standby:b,optional:true,problem:Node a is out of service`},
+		"declined while down":      {`placement={"standby":"b"} standby=false`, tainted, `a{standby:b,problem:Node a is out of service`},
+		"promoted despite a taint": {assigned + `promote=0`, tainted, `[{HasCopy b}] evict=0 delete=1 b{epoch:1`},
+		"a pinned pod":             {``, pinned, `a{problem:The volume has no standby: node b does not match the node selector`},
+		"pinned later":             {assigned, pinned, `10m0s [{Alive a}] evict=0 delete=0 a{term:1,former:[{node:b}]}`},
+		"no pod names its nodes":   {``, stopped, `a{problem:The volume has no standby: a node is chosen when a pod uses the volume}$`},
+		"stopped later":            {assigned, stopped, ``},
+		"a copy that cannot yield": {assigned, retained, `10m0s ` + removed},
+		"only a job is pinned":     {assigned, withPinnedJob, `a{standby:b,optional:true,problem:The standby's node b does not match`},
 	} {
 		w := newWorld()
 		for _, node := range w.nodes {
@@ -79,7 +106,9 @@ func TestOptionalStandby(t *testing.T) {
 			test.change(w, &g)
 		}
 		steps := localvolume.Decide(g, w, time.Time{})
-		if got := describe(steps); !strings.Contains(got, test.want) || (test.want == "" && len(steps) > 0) {
+		got := describe(steps)
+		isOnlyProblem := strings.Contains(test.want, "problem:")
+		if !strings.Contains(got, test.want) || (test.want == "" && len(steps) > 0) || (isOnlyProblem && len(steps) > 1) {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, test.want)
 		}
 	}

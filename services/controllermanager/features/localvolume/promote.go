@@ -37,7 +37,7 @@ func (d *decision) promotion() (steps []Step, busy bool) {
 		return nil, false
 	case requested:
 		steps = []Step{d.promote(standby, "an administrator requested the promotion", Call{HasCopy, standby})}
-	case podgc.OutOfService(d.node):
+	case podgc.OutOfService(d.node) && d.hasRequestedStandby():
 		steps = []Step{d.promote(standby, "node "+d.host+" is out of service", Call{HasCopy, standby})}
 	case automatic && d.all(volume.leased):
 		steps = []Step{d.promote(standby, "node "+d.host+" is not Ready and its lease has expired", Call{Fence, standby})}
@@ -144,6 +144,19 @@ func (d *decision) checkPromotable(standby string) error {
 		return heldError(d.Held[0])
 	}
 	return nil
+}
+
+// hasRequestedStandby reports whether the out-of-service taint may promote the standby. Fencing tools set the taint on a
+// node that only reboots, and Kubernetes then keeps a local volume's data, so a user must have opted in.
+func (d *decision) hasRequestedStandby() bool { return d.requestsStandby() && !d.some(volume.optional) }
+
+// promotionAdvice explains why the pods wait for a primary that is not Ready.
+func (d *decision) promotionAdvice() problem {
+	if podgc.OutOfService(d.node) {
+		return problemf(model.ProblemPrimaryNotReady, "Node %s is out of service, and the taint promotes only requested standbys. "+
+			"Wait for the node, or give up the latest writes with `muster volume promote pv/%s`", d.host, d.volumes[0].Name)
+	}
+	return problemf(model.ProblemPrimaryNotReady, "Node %s is not Ready. If the node is off, promote the standby with `muster volume promote`", d.host)
 }
 
 // automatic reports whether every volume has opted in to losing recent writes.

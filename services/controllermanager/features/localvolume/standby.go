@@ -51,8 +51,7 @@ func (d *decision) assign() (steps []Step, p problem) {
 		if node == nil {
 			return nil, problem{}
 		}
-		return nil, problemf(model.ProblemPrimaryNotReady,
-			"Node %s is not Ready. If the node is off, promote the standby with `muster volume promote`", d.host)
+		return nil, d.promotionAdvice()
 	case d.lost(): // The annotation explains that.
 		return nil, problem{}
 	case !d.requestsStandby():
