@@ -92,7 +92,7 @@ func (w *world) awaitPromotion(request func()) {
 func (w *world) await(done func() bool) {
 	for deadline := time.Now().Add(5 * time.Minute); !done(); time.Sleep(5 * time.Second) {
 		if time.Now().After(deadline) {
-			w.locked(func() { w.violated("no recovery from the loss of a disk") })
+			w.locked(func() { w.violated("no recovery: the scenario waits in vain") })
 			return
 		}
 	}

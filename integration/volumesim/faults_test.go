@@ -30,6 +30,22 @@ func move(to string) func(*world) {
 	}
 }
 
+// whileOff keeps a node powered off for as long as do runs.
+func (w *world) whileOff(name string, do func()) {
+	h := w.hosts[name]
+	w.locked(func() { h.held = true })
+	h.powerOff(0)
+	time.Sleep(3 * time.Second)
+	do()
+	w.locked(func() { h.held = false })
+}
+
+func (w *world) promoteByHand() {
+	w.annotate(localvolume.AnnotationPromote, "0")
+	time.Sleep(10 * time.Second)
+	w.annotate(localvolume.AnnotationPromote, nil) // The administrator no longer vouches that the node is off.
+}
+
 func scenarios() []scenario {
 	return append([]scenario{
 		{"move to the standby", "automatic", move("n2"), "n2"},
@@ -43,16 +59,7 @@ func scenarios() []scenario {
 			}
 			move("n2")(w)
 		}, "n2"},
-		{"manual promotion", "manual", func(w *world) {
-			h := w.hosts["n1"]
-			w.locked(func() { h.held = true })
-			h.powerOff(0)
-			time.Sleep(3 * time.Second)
-			w.annotate(localvolume.AnnotationPromote, "0")
-			time.Sleep(10 * time.Second)
-			w.annotate(localvolume.AnnotationPromote, nil) // The administrator no longer vouches that the node is off.
-			w.locked(func() { h.held = false })
-		}, "n2"},
+		{"manual promotion", "manual", func(w *world) { w.whileOff("n1", w.promoteByHand) }, "n2"},
 		{"power cut", "automatic", func(w *world) { w.hosts["n1"].powerOff(30 * time.Second); time.Sleep(30 * time.Second) }, "n2"},
 		{"partition", "automatic", func(w *world) { w.net.stall("n1", "", 30*time.Second); time.Sleep(30 * time.Second) }, "n2"},
 		{"stopped agent", "automatic", func(w *world) { w.hosts["n1"].crash(30 * time.Second); time.Sleep(30 * time.Second) }, "n2"},
@@ -68,7 +75,7 @@ func scenarios() []scenario {
 			w.locked(func() { w.commitDelay = 0 })
 			time.Sleep(26 * time.Second)
 		}, "n1"},
-	}, diskScenarios()...)
+	}, slices.Concat(diskScenarios(), optionalScenarios())...)
 }
 
 // fault strikes the host that has reached a step, or the victim if one is named.

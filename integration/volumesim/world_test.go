@@ -162,9 +162,14 @@ func (w *world) populate(failover string) {
 		claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Mi")}
 		create(claim)
 		pv := volumebinding.NewLocal(claim, &storagev1.StorageClass{}, "n1")
-		pv.Annotations[localvolume.AnnotationStandby], pv.Annotations[localvolume.AnnotationInterval] = "true", "10s"
-		pv.Annotations[localvolume.AnnotationFailover], pv.Annotations["muster.io/path"] = failover, "/"+name
+		pv.Annotations[localvolume.AnnotationInterval], pv.Annotations["muster.io/path"] = "10s", "/"+name
+		if failover != optional {
+			pv.Annotations[localvolume.AnnotationStandby], pv.Annotations[localvolume.AnnotationFailover] = "true", failover
+		}
 		w.names = append(w.names, create(pv).GetName())
+		pv.Status.Phase = corev1.VolumeBound
+		_, err := sdk.UpdateStatus(w.ctx, w.admin, pv)
+		w.must(err)
 		w.hosts["n1"].machine.Write(pv.Name, "0")
 	}
 }
@@ -174,7 +179,11 @@ func nodeStatus(ready bool) corev1.NodeStatus {
 	if ready {
 		condition.Status = corev1.ConditionTrue
 	}
-	return corev1.NodeStatus{DeclaredFeatures: []string{nodefeatures.VolumeData}, Conditions: []corev1.NodeCondition{condition}}
+	return corev1.NodeStatus{
+		DeclaredFeatures: nodefeatures.Declared(),
+		NodeInfo:         corev1.NodeSystemInfo{KubeletVersion: "v1.37.0+muster"},
+		Conditions:       []corev1.NodeCondition{condition},
+	}
 }
 
 // monitor returns a function that updates the nodes' Ready conditions.
