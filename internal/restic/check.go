@@ -21,6 +21,31 @@ func (r *Repository) Check(ctx context.Context, snapshots ...ID) error {
 	})
 }
 
+// Incomplete returns those of the snapshots that are missing, or lack a tree or a blob. It takes no lock.
+func (r *Repository) Incomplete(ctx context.Context, snapshots []ID) (incomplete []ID, err error) {
+	memory := budget.Open(ctx)
+	defer memory.Close()
+	rd, err := r.newReader(ctx, memory)
+	if err != nil {
+		return nil, err
+	}
+	used := map[blobKey]location{}
+	for _, id := range snapshots {
+		s, err := r.Snapshot(ctx, id)
+		if err == nil {
+			err = rd.collect(ctx, s.Tree, used)
+		}
+		if unreadable(err) {
+			incomplete = append(incomplete, id)
+			memory.Release(keyCost * int64(len(used)))
+			clear(used) // It has trees whose blobs were not all found.
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return incomplete, nil
+}
+
 // HasContent reports whether a snapshot has a file that is not empty. It takes no lock.
 func (r *Repository) HasContent(ctx context.Context, snapshot ID) (bool, error) {
 	memory := budget.Open(ctx)

@@ -1,9 +1,11 @@
 package restic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 
@@ -19,13 +21,18 @@ const (
 
 // Prune removes the given snapshots, and then the data that no snapshot needs. It takes an exclusive lock. If a
 // remaining snapshot is incomplete, Prune removes no data and returns ErrDamaged. It marks the damage that it finds.
-func (r *Repository) Prune(ctx context.Context, forget []ID) error {
+//
+// expected are snapshots that the caller knows of. A storage's listing may lag behind its writes, and Prune then removes no data either.
+func (r *Repository) Prune(ctx context.Context, forget []ID, expected ...ID) error {
 	err := r.locked(ctx, pruning, func(ctx context.Context) error {
 		if err := r.removeAll(ctx, snapshotsDir, forget); err != nil {
 			return err
 		}
 		snapshots, err := r.list(ctx, snapshotsDir)
 		if err != nil {
+			return err
+		}
+		if err := r.checkListed(ctx, snapshots, expected); err != nil {
 			return err
 		}
 		memory := budget.Open(ctx)
@@ -45,6 +52,25 @@ func (r *Repository) Prune(ctx context.Context, forget []ID) error {
 		return r.sweep(ctx, rd, used)
 	})
 	return r.marking(ctx, err)
+}
+
+// checkListed fails if an expected snapshot exists, but is not in a listing.
+func (r *Repository) checkListed(ctx context.Context, listed map[ID]int64, expected []ID) error {
+	for _, id := range expected {
+		if _, isListed := listed[id]; isListed {
+			continue
+		}
+		_, err := r.Snapshot(ctx, id)
+		if !errors.Is(err, fs.ErrNotExist) {
+			return cmp.Or(err, fmt.Errorf("the destination has the snapshot %.8s, but does not list it", id))
+		}
+	}
+	return nil
+}
+
+// RemoveSnapshots removes snapshots, and leaves their data to a later Prune.
+func (r *Repository) RemoveSnapshots(ctx context.Context, forget []ID) error {
+	return r.locked(ctx, pruning, func(ctx context.Context) error { return r.removeAll(ctx, snapshotsDir, forget) })
 }
 
 // planPrune returns the packs to keep, and the packs whose used blobs move to new packs.

@@ -32,22 +32,44 @@ func (s Set) SaveInventory(ctx context.Context, of backup.Name, volumes []backup
 		}
 		text = fmt.Appendf(text, "%s %s %s %s\n", claim, v.Handle, v.Snapshot, v.Taken.UTC().Format(time.RFC3339))
 	}
-	name := s.Path(strings.TrimSuffix(of.String(), ageSuffix) + inventorySuffix)
+	name := s.Path(inventoryOf(of.String()))
 	if err := s.Tree.Save(ctx, name, append(text, inventoryEnd...)); err != nil {
 		return fmt.Errorf("save catalog %s: %w", name, err)
 	}
 	return nil
 }
 
-// readInventory adds an inventory's volumes and snapshots to keep.
-func (s Set) readInventory(ctx context.Context, name string, keep Retention) error {
+// inventoryOf returns the name of the inventory that belongs to a backup's file.
+func inventoryOf(file string) string { return strings.TrimSuffix(file, ageSuffix) + inventorySuffix }
+
+// Inventoried returns the backups that have an inventory, by the names of their files.
+func (s Set) Inventoried(ctx context.Context) (map[string]bool, error) {
+	files, err := s.Tree.List(ctx, s.dir(), false)
+	found := map[string]bool{}
+	for _, f := range files {
+		if base, ok := strings.CutSuffix(f.Name, inventorySuffix); ok {
+			found[base+ageSuffix] = true
+		}
+	}
+	return found, err
+}
+
+// inventory has a snapshot for each handle.
+type inventory []inventoryEntry
+
+type inventoryEntry struct {
+	handle   string
+	snapshot restic.ID
+}
+
+func (s Set) readInventory(ctx context.Context, name string) (entries inventory, err error) {
 	data, err := s.Tree.Load(ctx, s.Path(name), 0, 0)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	damaged := fmt.Errorf("the catalog %s is damaged: repair or delete it", s.Path(name))
 	if !strings.HasSuffix(strings.TrimSpace(string(data)), strings.TrimSpace(inventoryEnd)) {
-		return damaged
+		return nil, damaged
 	}
 	for line := range strings.Lines(string(data)) {
 		fields := strings.Fields(line)
@@ -55,12 +77,13 @@ func (s Set) readInventory(ctx context.Context, name string, keep Retention) err
 			continue
 		}
 		if len(fields) < 3 {
-			return damaged
+			return nil, damaged
 		}
-		if _, err := restic.ParseID(fields[2]); err != nil {
-			return damaged
+		id, err := restic.ParseID(fields[2])
+		if err != nil {
+			return nil, damaged
 		}
-		keep.Handles[fields[1]], keep.Snapshots[fields[2]] = true, true
+		entries = append(entries, inventoryEntry{fields[1], id})
 	}
-	return nil
+	return entries, nil
 }

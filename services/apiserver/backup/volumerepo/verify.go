@@ -16,20 +16,28 @@ type Budget struct {
 	Time  time.Duration
 	// Monthly, if set, also limits the bytes to this many in 30 days, counted from the previous verification.
 	Monthly int64
+	// Least is how many of the Bytes are exempt from Monthly.
+	Least int64
 }
 
-// paced applies Monthly. Less than a pack is nothing, so that the time adds up.
+// paced applies Monthly. Less than a pack is nothing, so that the time adds up. The first verification
+// reads one pack to start that time, because the data has only just been written.
 func (b Budget) paced(previous time.Time) Budget {
 	const month, packSize = 30 * 24 * time.Hour, 4 << 20
-	elapsed := time.Since(previous).Abs()
-	if b.Monthly == 0 || elapsed >= month {
+	if b.Monthly == 0 {
 		return b
 	}
+	elapsed := min(time.Since(previous).Abs(), month)
 	due := int64(float64(b.Monthly) * float64(elapsed) / float64(month))
-	if due < packSize {
+	switch {
+	case previous.IsZero():
+		due = 1
+	case elapsed == month:
+		due = max(due, packSize)
+	case due < packSize:
 		due = 0
 	}
-	b.Bytes = min(b.Bytes, due)
+	b.Bytes = min(b.Bytes, max(due, b.Least))
 	return b
 }
 

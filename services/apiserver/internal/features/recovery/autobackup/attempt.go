@@ -151,7 +151,7 @@ func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 	}
 	p.Failures = 0
 	if volumes && p.PruneError == "" {
-		p.PruneError = oneLine(errors.Join(s.pruneUpdates(ctx), s.pruneVolumes(ctx, *p)))
+		p.PruneError = oneLine(errors.Join(s.pruneUpdates(ctx), s.pruneVolumes(ctx, p)))
 	}
 }
 
@@ -219,6 +219,9 @@ func (s *Service) backUpState(ctx context.Context, p *destination, task task) bo
 			return false
 		}
 		created.Interim = task == interim
+		if created.Interim || (p.VolumeError != "" && !p.Unverified) { // The attempt may not have reached every volume.
+			created.VolumesFailed = max(created.VolumesFailed, outdatedVolumes(s.config.Replica.Store().View(), s.target().own.Place, p.Began))
+		}
 		created.Manual = p.ByAge && p.requested
 		p.Files = slices.Insert(p.Files, 0, created)
 	}

@@ -18,6 +18,10 @@ import (
 const (
 	// verifyEvery is the least time between a server's scheduled verifications. It lets a backup every 12 hours be a little early.
 	verifyEvery = 11 * time.Hour
+	// verificationsPerMonth turns the budget of 12 hours into a limit for all servers together.
+	verificationsPerMonth = 60
+	// verifyOnRequest is how many bytes a requested backup verifies even if none are due. It is far below a provider's daily limit.
+	verifyOnRequest = 128 << 20
 	// verifyTime is how long the verification may delay a backup, for each GiB of its budget.
 	verifyTime = 2 * time.Minute
 	// inspectTimeout bounds the check of a volume's last snapshot after damage was found in another.
@@ -126,8 +130,9 @@ func (r *volumeRun) verify(ctx context.Context, isRequested bool) (damaged []str
 	gibibytes := (budget + 1023) / 1024
 	limit := min(verifyTime*time.Duration(gibibytes), r.volumesTimeout()/4)
 	allowed := volumerepo.Budget{Bytes: int64(budget) << 20, Time: limit}
-	if !isRequested {
-		allowed.Monthly = storedSize(r.config.Replica.Store().View(), r.target().own.Place)
+	allowed.Monthly = min(storedSize(r.config.Replica.Store().View(), r.target().own.Place), verificationsPerMonth*allowed.Bytes)
+	if isRequested {
+		allowed.Least = verifyOnRequest
 	}
 	failures, err := r.repositories.Verify(ctx, allowed)
 	for _, handle := range slices.Sorted(maps.Keys(failures)) {

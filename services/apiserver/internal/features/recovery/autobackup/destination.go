@@ -70,9 +70,10 @@ type file struct {
 	// Volumes is how many volume snapshots the backup names, and VolumesSize the size of their files.
 	Volumes     uint32 `json:"volumes,omitempty"`
 	VolumesSize int64  `json:"volumesSize,omitempty"`
-	// VolumesFailed is how many volumes lack their current data. Missing is set while the destination does not list the
-	// file. Both require level.DefaultProtection.
+	// VolumesFailed is how many volumes lack their current data, and VolumesLost how many snapshots can no longer be restored.
+	// Missing is set while the destination lacks the file or its inventory. All require level.DefaultProtection.
 	VolumesFailed uint32 `json:"volumesFailed,omitempty"`
+	VolumesLost   uint32 `json:"volumesLost,omitempty"`
 	Missing       bool   `json:"missing,omitempty"`
 	// Images has the digests of the images that the backup needs, if it has no current snapshot of the built-in registry.
 	// The registry keeps them while this record exists.
@@ -84,6 +85,13 @@ type file struct {
 	// InventoryError is why the destination has no list of these snapshots.
 	InventoryError string `json:"inventoryError,omitempty"`
 }
+
+// isStoredAs reports whether the destination's file of that size can be this backup. The status lists a file that has
+// failed its test restore as such.
+func (f file) isStoredAs(size int64) bool { return size == f.Size || f.TrialError != "" }
+
+// hasInventory reports whether the backup's volumes are expected to be in the destination.
+func (f file) hasInventory() bool { return f.Volumes > 0 && f.InventoryError == "" }
 
 // task is what an attempt does.
 type task int
@@ -180,7 +188,7 @@ func (p destination) ordered(found []file) []file {
 		i := slices.IndexFunc(p.Files, func(known file) bool { return known.Name == f.Name })
 		if i > 0 {
 			known := p.Files[i]
-			known.Missing = false
+			known.Missing = known.Missing && !known.isStoredAs(f.Size)
 			out = append(out, known)
 		} else if i < 0 {
 			out = append(out, f)

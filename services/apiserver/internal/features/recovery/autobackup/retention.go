@@ -14,6 +14,9 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
+// uploadTime is for how long after its last backup a failing volume keeps what its attempts have uploaded.
+const uploadTime = 7 * 24 * time.Hour
+
 // dropRecords deletes the records of deleted and excluded volumes, and of destinations that no server uses.
 // Their snapshots stay as long as the backups that name them. A volume keeps the record of a former destination until it
 // has a snapshot in a present one.
@@ -72,8 +75,9 @@ func (s *Service) saveInventory(ctx context.Context, view state.View, name backu
 	return repositories.SaveInventory(ctx, name, volumes)
 }
 
-// pruneVolumes removes the volume snapshots that no backup, record or pending restore names.
-func (s *Service) pruneVolumes(ctx context.Context, p destination) error {
+// pruneVolumes removes the volume snapshots that no backup, record or pending restore names. It also finds the backups
+// whose snapshots are lost.
+func (s *Service) pruneVolumes(ctx context.Context, p *destination) error {
 	if slices.ContainsFunc(p.Files, func(f file) bool { return f.InventoryError != "" }) {
 		return nil // The snapshots of that backup are unknown until it expires.
 	}
@@ -96,17 +100,24 @@ func (s *Service) pruneVolumes(ctx context.Context, p destination) error {
 		return err
 	}
 	keep := s.retention(view, exists)
+	for _, f := range p.Files {
+		if f.hasInventory() {
+			keep.Backups[f.Name] = int(f.Volumes)
+		}
+	}
 	repositories, err := s.openRepositories()
 	if err != nil {
 		return err
 	}
 	defer repositories.Tree.Close()
-	return repositories.Prune(ctx, keep, func(handle string, cause error) {
+	lost, err := repositories.Prune(ctx, keep, func(handle string, cause error) {
 		if isDamage(cause) {
 			key := backup.Volume{Place: s.target().own.Place, Handle: handle}.Key()
 			s.inspect(ctx, read[backup.Volume](view, key).value, cause)
 		}
 	})
+	s.markLost(ctx, p, lost, err == nil)
+	return err
 }
 
 // retention returns what pruning must keep. exists has the names of the destination's backups.
@@ -115,6 +126,8 @@ func (s *Service) retention(view state.View, exists map[string]bool) volumerepo.
 		Handles:   map[string]bool{},
 		Snapshots: map[string]bool{},
 		Empty:     map[string]bool{},
+		Uploading: map[string]bool{},
+		Backups:   map[string]int{},
 		Expired: func(name backup.Name) bool {
 			// Another server may still be writing its backup.
 			finished := s.wrote(name.String()) || time.Since(name.Time) > attemptTimeout
@@ -130,6 +143,9 @@ func (s *Service) retention(view state.View, exists map[string]bool) volumerepo.
 		keep.Snapshots[v.ConsistentSnapshot] = true
 		if v.Snapshot != "" && v.Size == 0 {
 			keep.Empty[v.Handle] = true
+		}
+		if v.Place == s.target().own.Place && v.Error != "" && time.Since(v.Taken).Abs() < uploadTime {
+			keep.Uploading[v.Handle] = true
 		}
 	}
 	return keep

@@ -52,7 +52,9 @@ func (s *Service) active(ctx context.Context) (state.View, error) {
 // GetStatus implements BackupService. It works without a leader.
 func (s *Service) GetStatus(ctx context.Context, r *backupv1.GetStatusRequest) (*backupv1.GetStatusResponse, error) {
 	if r.GetCheck() {
-		s.checkPresence(ctx)
+		checking, cancel := context.WithTimeout(ctx, presenceTimeout)
+		defer cancel()
+		s.checkPresence(checking)
 	}
 	view := s.config.Replica.Store().View()
 	out := &backupv1.GetStatusResponse{Inactive: s.inactive(view)}
@@ -133,7 +135,7 @@ func (s *Service) describe(view state.View, own server, now time.Time) *backupv1
 			TrialError:    f.TrialError,
 			Volumes:       f.Volumes,
 			VolumesSize:   f.VolumesSize,
-			VolumesFailed: f.VolumesFailed,
+			VolumesFailed: max(f.VolumesFailed, f.VolumesLost),
 		})
 	}
 	return out

@@ -64,7 +64,8 @@ func (r *volumeRun) discard(ctx context.Context, handle string, snapshot restic.
 		if snapshot != (restic.ID{}) {
 			forget = append(forget, snapshot)
 		}
-		err = volumerepo.Forget(ctx, repository, forget)
+		last, _ := restic.ParseID(r.recordOf(r.config.Replica.Store().View(), volume{handle: handle}).Snapshot) // A first backup has none.
+		err = volumerepo.Forget(ctx, repository, forget, last)
 	}
 	if err != nil && !errors.Is(err, restic.ErrNoRepository) {
 		return fmt.Errorf("remove the partial upload: %w", err)

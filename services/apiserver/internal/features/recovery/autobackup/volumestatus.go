@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/musterhq/muster/internal/model/level"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -135,6 +136,21 @@ func failedVolumes(view state.View, place string) (failures []string) {
 		}
 	}
 	return failures
+}
+
+// outdatedVolumes counts the volumes that a destination has not backed up since a time. It is 0 below level.DefaultProtection.
+func outdatedVolumes(view state.View, place string, since time.Time) (count uint32) {
+	if view.Level() < level.DefaultProtection {
+		return 0
+	}
+	for _, v := range volumesIn(view) {
+		last := read[backup.Volume](view, backup.Volume{Place: place, Handle: v.handle}.Key()).value
+		hasNoData := v.unused && last.Snapshot == ""
+		if v.reason == "" && !hasNoData && last.Taken.Before(since) {
+			count++
+		}
+	}
+	return count
 }
 
 // volumeFailures summarizes failedVolumes. It returns nil if there are none.
