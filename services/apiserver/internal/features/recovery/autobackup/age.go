@@ -43,14 +43,13 @@ func expiredByAge(files []file) (old []file) {
 	return append(old, untested[min(room, len(untested)):]...)
 }
 
-// firstOf returns the names of the ordered files that their periods keep: the first scheduled backup, or else the first
-// manual backup.
+// firstOf returns the names of the ordered files that their periods keep: the first of those with the best rank.
 func firstOf(files []file, periods map[string]string) map[string]bool {
 	chosen := map[string]file{}
 	for _, f := range files {
 		period, hasPeriod := periods[f.Name]
 		later, seen := chosen[period]
-		if hasPeriod && (!seen || later.Manual || !f.Manual) {
+		if hasPeriod && (!seen || f.rank() <= later.rank()) {
 			chosen[period] = f
 		}
 	}
@@ -59,6 +58,17 @@ func firstOf(files []file, periods map[string]string) map[string]bool {
 		names[f.Name] = true
 	}
 	return names
+}
+
+// rank is lower for a file that represents its period better: a complete backup, and then a scheduled one.
+func (f file) rank() (rank int) {
+	if f.Manual {
+		rank++
+	}
+	if f.VolumesFailed > 0 || f.VolumesLost > 0 || f.Missing || f.InventoryError != "" {
+		rank += 2
+	}
+	return rank
 }
 
 // hoursOf returns the hour of the newest scheduled files, by name. The hours are from the two newest days that have such a file.

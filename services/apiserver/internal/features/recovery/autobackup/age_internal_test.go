@@ -129,3 +129,12 @@ func TestDestinationsKeepByAgeWithoutANumber(t *testing.T) {
 		})
 	}
 }
+
+func TestDayKeepsItsFirstCompleteBackup(t *testing.T) {
+	h := &history{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
+	h.take(2, time.Hour, false)
+	h.files[1].VolumesFailed = 1
+	h.files[0].VolumesLost = 1
+	h.take(3*24, time.Hour, false)
+	expect(t, "oldest", h.files[len(h.files)-1].Name, "01-01T03:00")
+}
