@@ -51,11 +51,10 @@ func CheckAvailable() error {
 	if _, err := netlink.GenlFamilyGet("wireguard"); err == nil { // The request loads the module.
 		return nil
 	}
-	tun, err := os.OpenFile("/dev/net/tun", os.O_RDWR, 0)
-	if err != nil {
+	if err := ensureTUN(tunPath); err != nil {
 		return fmt.Errorf("the kernel provides neither WireGuard nor TUN (%w): %s", err, unavailableRemedy)
 	}
-	return tun.Close()
+	return nil
 }
 
 // Config configures a Device.
@@ -151,7 +150,11 @@ func (d *Device) create() (netlink.Link, error) {
 	if kernelErr != nil {
 		// The interface is persistent, so its addresses and routes survive the helper.
 		tun := &netlink.Tuntap{LinkAttrs: attrs, Mode: netlink.TUNTAP_MODE_TUN, Flags: netlink.TUNTAP_NO_PI | netlink.TUNTAP_VNET_HDR}
-		if err := netlink.LinkAdd(tun); err != nil {
+		err := ensureTUN(tunPath)
+		if err == nil {
+			err = netlink.LinkAdd(tun)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("the kernel provides neither WireGuard (%w) nor TUN (%w): %s", kernelErr, err, unavailableRemedy)
 		}
 		d.cfg.Logger.Info("using wireguard-go instead of the kernel's WireGuard", "reason", kernelErr)
