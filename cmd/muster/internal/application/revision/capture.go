@@ -164,5 +164,17 @@ func (s *Store) describeMoment(r *recoveryv1.CaptureResponse, client application
 	if client == application.Dashboard {
 		return printable.Escape(text + "; the tab Restore points can return to it")
 	}
-	return printable.Escape(fmt.Sprintf("%s; `muster restore %s --at %s` returns to it", text, s.ID.Name, at))
+	text = fmt.Sprintf("%s; `muster restore %s --at %s` returns to it", text, s.ID.Name, at)
+	return printable.Escape(text + s.describeEarlierData())
+}
+
+// describeEarlierData returns a sentence if the newest revision may have damaged the data, or "". After several attempts
+// at one update, the last capture is rarely the one that the user wants.
+func (s *Store) describeEarlierData() string {
+	record := s.Record()
+	newest := record.Newest()
+	if newest == nil || newest.Outcome == application.Succeeded || record.Previous() == nil {
+		return ""
+	}
+	return fmt.Sprintf(". Revision %d did not succeed, so `--at revision/%d` may have better data", newest.Number, record.Previous().Number)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/capture"
 	"github.com/musterhq/muster/internal/model/application"
+	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 )
 
 func contentWith(image string, mode capture.Mode) Content {
@@ -41,6 +42,20 @@ func TestWhichRequestsCapture(t *testing.T) {
 	} {
 		if _, _, got := c.store.planCapture(c.request, next, true); got != c.want {
 			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestNoteNamesTheDataFromBeforeAFailedUpdate(t *testing.T) {
+	const returns = "the data is captured; `muster restore shop --at revision/3 -n shop` returns to it"
+	const earlier = ". Revision 3 did not succeed, so `--at revision/1` may have better data"
+	for outcome, want := range map[application.Outcome]string{application.Succeeded: returns, application.Failed: returns + earlier, "": returns + earlier} {
+		s := &Store{ID: application.ID{Namespace: "shop", Name: "shop"}}
+		for _, o := range []application.Outcome{application.Succeeded, application.Failed, outcome} {
+			s.record.Append(application.Revision{Outcome: o})
+		}
+		if got := s.describeCapture(&recoveryv1.CaptureResponse{Revision: 3}, application.CLI).Note; got != want {
+			t.Errorf("after the outcome %q, the note is %q", outcome, got)
 		}
 	}
 }

@@ -91,7 +91,8 @@ func newMoment(view state.View, id application.ID, number int) (*trashv1.Moment,
 		moment.RevisionTime = timestamppb.New(record.Newest().Time)
 	}
 	if number > 0 && view.Level() >= level.DefaultProtection {
-		moment.Failed = record.Newest().Outcome == application.Failed
+		// A user interrupts a migration that hangs, and such a revision has no outcome.
+		moment.Failed = record.Newest().Outcome != application.Succeeded
 	}
 	return moment, nil
 }
