@@ -22,15 +22,15 @@ const (
 
 // Overrun is a volume that has outgrown its size, and is filling the disk.
 type Overrun struct {
-	Handle string
+	Handle, Dir string
 	// Size, Used and Available, the disk's free space, are in bytes.
 	Size, Used, Available int64
 }
 
-// String explains the overrun to the volume's users.
+// String explains the overrun to the volume's users. It names the directory, because no pod can start to delete the files.
 func (o Overrun) String() string {
 	return fmt.Sprintf("Volume %s uses %s of its %s and keeps growing, and the node's disk has only %s free. "+
-		"Free or add disk space, or delete files of the volume.", o.Handle, roundUp(o.Used), roundUp(o.Size), roundUp(o.Available))
+		"Free or add disk space, or delete files in %s on the node.", o.Handle, roundUp(o.Used), roundUp(o.Size), roundUp(o.Available), o.Dir)
 }
 
 // overrunWatch compares the volumes with their usage when the disk began to run short.
@@ -108,7 +108,7 @@ func (w *overrunWatch) culprit(ctx context.Context, disk runtime.Disk) (worst Ov
 	for _, g := range volumes {
 		isFilling := used[g.Handle]-w.before[g.Handle] > lost/4
 		if isFilling && used[g.Handle]-g.Size > worst.Used-worst.Size {
-			worst = Overrun{Handle: g.Handle, Size: g.Size, Used: used[g.Handle], Available: disk.Available}
+			worst = Overrun{Handle: g.Handle, Dir: g.Dir, Size: g.Size, Used: used[g.Handle], Available: disk.Available}
 			found = true
 		}
 	}

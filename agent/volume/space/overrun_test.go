@@ -2,6 +2,7 @@ package space_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +27,9 @@ func TestOnlyTheVolumeThatFillsTheDiskBeyondItsSizeIsStopped(t *testing.T) {
 			}
 			if got.Handle != want || (want != "" && got.Available < 80*unit) {
 				t.Errorf("while %s fills the disk, the node stops %+v", writer, got)
+			}
+			if want != "" && !strings.Contains(got.String(), "/"+want+" on the node") {
+				t.Errorf("the message does not say where the files are: %s", got)
 			}
 		})
 	}

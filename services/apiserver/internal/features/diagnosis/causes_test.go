@@ -95,6 +95,20 @@ func TestDiskPressureThatHasEnded(t *testing.T) {
 	}.run(t)
 }
 
+func TestDiskPressureNamesTheVolumeThatHasFilledTheDisk(t *testing.T) {
+	short := node("n1", nodeUp+`, {type: DiskPressure, status: "True", lastTransitionTime: @5m}`)
+	overrun := func(node, age string) string {
+		e := event("Node", node, "VolumeFillsDisk", "Pod shop/db is evicted.")
+		return strings.NewReplacer("Event shop/", "Event default/", "@5s", age).Replace(e)
+	}
+	const general = "DEGRADED NodePressure nodes/n1 … It may evict pods and reject new pods."
+	rules{
+		"this shortage":       {list{short, overrun("n1", "@4m")}, list{general + " Pod shop/db is evicted. |"}},
+		"an earlier shortage": {list{short, overrun("n1", "@30m")}, list{general + " |"}},
+		"another node":        {list{short, overrun("n1.example", "@4m")}, list{general + " |"}},
+	}.run(t)
+}
+
 func TestASingleDenialEnds(t *testing.T) {
 	const policy = "networking.k8s.io/v1 NetworkPolicy shop/deny spec: {policyTypes: [Egress]}"
 	denied := func(first string, count int) list {

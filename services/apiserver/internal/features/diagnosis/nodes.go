@@ -126,6 +126,9 @@ func (s *nodeRules) nodeProblem(node *corev1.Node) (found *problem) {
 			p.title = fmt.Sprintf("Node %s is low on %s", node.Name, scarce[c.Type])
 			p.explanation = fmt.Sprintf("The node reports %s. It may evict pods and reject new pods.", c.Type)
 			p.next, found = fmt.Sprintf("Free %s on the node, or move pods to other nodes.", scarce[c.Type]), p
+			if c.Type == corev1.NodeDiskPressure {
+				p.explanation += s.overrunSince(node, p.since)
+			}
 			p.next += " By default, the condition clears 5 minutes after the node has recovered."
 		}
 	}

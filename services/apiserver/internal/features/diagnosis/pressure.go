@@ -4,11 +4,14 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/message/pressuretext"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/model/warning"
 )
 
 // lingers reports whether a node has enough disk space again, and its condition only waits for the transition period.
@@ -27,6 +30,20 @@ func pastPressure(node *corev1.Node) *problem {
 		next:        "Wait. By default, the condition clears 5 minutes after the node has recovered.",
 		command:     nodes.of(node).describe(),
 	}
+}
+
+// overrunSince returns the node's sentences about the volume that has filled its disk, or "". That volume is no longer
+// mounted, so no measurement shows it. A fast writer is evicted shortly before the node reports the pressure.
+func (s *nodeRules) overrunSince(node *corev1.Node, pressure time.Time) (text string) {
+	newest := pressure.Add(-grace)
+	for _, e := range prefixed[corev1.Event](s.scan, "events", metav1.NamespaceDefault, node.Name+".") {
+		isOfNode := e.InvolvedObject.Kind == nodes.name && e.InvolvedObject.Name == node.Name
+		if isOfNode && e.Reason == "VolumeFillsDisk" && warning.Time(e).After(newest) {
+			newest = warning.Time(e)
+			text = " " + advice.Quote(e.Message)
+		}
+	}
+	return text
 }
 
 // evictedByPastPressure reports whether a controller's pods were evicted in one episode of disk pressure that has ended.
