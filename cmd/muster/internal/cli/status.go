@@ -142,7 +142,7 @@ func (f *statusFlags) noteHostPaths(c *cobra.Command, client *sdk.Client) {
 	if !f.output.IsTable() {
 		out = c.ErrOrStderr()
 	}
-	_, _ = io.WriteString(out, backupclient.DescribeUnprotected(paths)+backupclient.DescribeBackedUp(paths))
+	_, _ = io.WriteString(out, backupclient.DescribeRisks(paths))
 }
 
 // checkNamespace keeps a mistyped namespace from looking healthy.

@@ -21,7 +21,7 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// maxNoted limits the host paths that DescribeUnprotected names.
+// maxNoted limits the host paths that DescribeRisks names for each risk.
 const maxNoted = 5
 
 // ErrNoHostPaths means that a server lacks the methods for host paths.
@@ -48,16 +48,17 @@ func HostPaths(ctx context.Context, client *sdk.Client, request *backupv1.ListHo
 	return response.GetHostPaths(), nil
 }
 
-// DescribeUnprotected returns lines about the host paths whose data no backup has, or "".
-func DescribeUnprotected(paths []*backupv1.Volume) string {
-	const heading = "Unprotected: backups omit the data in these host paths. For the reasons, run `muster backup`."
-	return describeIn(backupv1.VolumeState_VOLUME_STATE_UNPROTECTED, heading, paths)
-}
-
-// DescribeBackedUp returns lines about the host paths that only backups protect, or "".
-func DescribeBackedUp(paths []*backupv1.Volume) string {
-	const heading = "No standby: if their node fails, these host paths lose the writes since the last backup. A volume would get a standby."
-	return describeIn(backupv1.VolumeState_VOLUME_STATE_PROTECTED, heading, paths)
+// DescribeRisks returns lines about the host paths, which have less protection than volumes, or "". It omits the paths that
+// the user has excluded, and failed backups, which are problems.
+func DescribeRisks(paths []*backupv1.Volume) string {
+	const (
+		unprotected = "Unprotected: backups omit the data in these host paths. For the reasons, run `muster backup`."
+		pending     = "Not backed up yet: no backup has the data in these host paths. To take one, run `muster backup now`."
+		protected   = "No standby: if their node fails, these host paths lose the writes since the last backup. A volume would get a standby."
+	)
+	return describeIn(backupv1.VolumeState_VOLUME_STATE_UNPROTECTED, unprotected, paths) +
+		describeIn(backupv1.VolumeState_VOLUME_STATE_PENDING, pending, paths) +
+		describeIn(backupv1.VolumeState_VOLUME_STATE_PROTECTED, protected, paths)
 }
 
 // describeIn lists the first few host paths that have a state.
