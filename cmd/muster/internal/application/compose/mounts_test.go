@@ -2,6 +2,7 @@ package compose_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data"
@@ -18,7 +21,9 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
+	"github.com/musterhq/muster/sdk/sdktest"
 )
 
 // site is a project with a large read-only directory, and the registry of its cluster.
@@ -187,6 +192,41 @@ services:
 		c.equal(renew(), "db web")
 		disablePruning[*corev1.PersistentVolumeClaim](list[*corev1.PersistentVolumeClaim](c.Context(), c)[0].Name)(c)
 		c.fails(c.up(file, options{RenewAnonymous: true}), "nothing was changed", "exempts it from pruning")
+	})
+}
+
+func TestWritableHostPathNeedsNoWarning(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		_, err := sdk.Create(c.Context(), c.api, &corev1.Node{Name: "n1"})
+		c.must(err)
+		c.must(c.up("services: {db: {image: runs, volumes: ['/srv/data:/data']}}", options{}))
+		c.says("/srv/data", false)
+	})
+}
+
+// An optional standby exists without a request, so it is no reason to reject the deployment of a user who cannot remove it.
+func TestEditorCannotDeclineAStandby(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		const file = withDirectory + "\nx-muster: {standby: false}"
+		const warning = "keeps its standby, because you may not patch PersistentVolumes"
+		c.fake.Fail(func(_ string, request any) error {
+			patch, _ := request.(*apiv1.PatchRequest)
+			if patch.GetKey().GetType() != sdk.TypeNameOf[*corev1.PersistentVolume]() {
+				return nil
+			}
+			return sdktest.Refuse(apierrors.NewForbidden(corev1.Resource("persistentvolumes"), "", errors.New("no permission")))
+		})
+		c.fails(c.up(strings.Replace(file, "false", "true", 1), options{}), "x-muster.standby needs permission")
+		c.must(c.up(file, options{}))
+		c.says(warning, false)
+
+		claim := list[*corev1.PersistentVolumeClaim](c.Context(), c)[0]
+		copied := corev1.PersistentVolumeClaimCondition{Type: localvolume.ConditionStandby, Status: corev1.ConditionTrue, LastProbeTime: metav1.Now()}
+		claim.Status.Conditions = append(claim.Status.Conditions, copied)
+		_, err := sdk.UpdateStatus(c.Context(), c.api, claim)
+		c.must(err)
+		c.must(c.up(file, options{}))
+		c.says(warning, true)
 	})
 }
 

@@ -134,7 +134,7 @@ func (p *Planner) CheckInPlace(ctx context.Context) error {
 	}
 	err := errors.Join(errs...)
 	if err == nil && p.mounts.entersPlace && len(written) > 0 {
-		p.Report.Warnf("the services now write to %s on node %s, which backups omit by default: see `muster backup host-path include`",
+		p.Report.Warnf("the services now write to %s on node %s, and these directories get no standby",
 			strings.Trim(fmt.Sprint(written), "[]"), p.place.Node)
 	}
 	return err

@@ -192,10 +192,6 @@ func (c *container) mountHostPath(m mount) {
 	if !onEveryNode().MatchString(m.Source) {
 		c.pin(m.at, m.Source)
 		c.noteWrites(m, nil)
-		if !m.ReadOnly && !strings.HasPrefix(m.Source, "/dev/") {
-			c.warn(m.at, "%s is a path on the node, and backups omit it by default; "+
-				"use a named volume, or `muster backup host-path include`", m.Source)
-		}
 	}
 	c.attachHostPath(m, &corev1.HostPathVolumeSource{Path: m.Source})
 }
