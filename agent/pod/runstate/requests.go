@@ -38,10 +38,10 @@ func (t *Tracker) SaveRequests(accepted map[string]Requested) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(t.Dir, 0o750); err != nil {
-		return err
+	err = os.MkdirAll(t.Dir, 0o750)
+	if err == nil {
+		err = durable.ReplaceFile(t.requestsPath(), text, 0o600)
 	}
-	err = durable.ReplaceFile(t.requestsPath(), text, 0o600)
 	isDiskFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 	if isDiskFull && onlyStops(accepted) {
 		err = nil // The container may be what fills the disk. The next agent finds the request on the pod, and repeats the stop.
