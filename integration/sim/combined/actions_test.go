@@ -54,6 +54,7 @@ func actions() []action {
 		{"undo", "workload workload config", nil, (*world).undo},
 		{"delete", "recreate undo", nil, (*world).deleteAndRestore},
 		{"delete-pod", "0 1 2", nil, (*world).deletePod},
+		{"standby", "true false optional optional", []string{"volume"}, (*world).standby},
 	}
 }
 

@@ -42,6 +42,7 @@ var scripts = []string{
 	"daemonset rolling keep-completed: apply late",
 	"deployment blue-green halt autoscaler sleep: apply late, wait 15, load 5",
 	"statefulset rolling single: apply late, wait 6, power-off 1, wait 45, repair, wait 5",
+	"statefulset volume: wait 35, standby true, power-off 2, wait 15, standby false, repair, wait 8, standby optional, apply good",
 	"deployment rolling healthcheck fallback keep-completed: apply late, wait 30, power-off 2, wait 5, repair, apply unready, wait 10",
 }
 

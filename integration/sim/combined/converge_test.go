@@ -42,6 +42,9 @@ func (w *world) converge() {
 		w.assist()
 		return w.lasts("converged", w.converged(), 10*time.Second)
 	})
+	if w.has("volume") {
+		w.await("standbys", patience, w.hasStandbys)
+	}
 	w.await("quiet", 2*time.Minute, func() bool {
 		changes := w.observer.changes.Load()
 		w.wait(15 * time.Second)
