@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/plan"
 )
@@ -77,8 +78,11 @@ func TestRestoreChoosesTheData(t *testing.T) {
 	undone := saved("new", 0, user)
 	undone.Namespace = object("Namespace/shop", "metadata: {uid: again}")
 	withObsolete := saved("old", 9, db, bound("v"), object("PersistentVolumeClaim/obsolete", "metadata: {uid: o}, spec: {volumeName: o}"))
+	future := saved("old", 9, db, bound("v"))
+	future.Volumes["v"] = plan.Saved{Snapshot: "old", Size: 9, Taken: time.Now().AddDate(1, 0, 0)}
 	const ambiguous = "error: " + claim0 + " was emptied or replaced between the backups, so choose its data: --from new…"
 	runRestores(t, map[string]restoreScenario{
+		"wrong clock":           {Restore: backups(saved("new", 9, db, bound("v")), future), want: lines(from("new"), start)},
 		"terminating PVC":       {Restore: backups(saved("new", 9, db, terminating(bound("v")))), want: lines(from("new"), start)},
 		"terminating namespace": {Restore: backups(ending, good), want: lines(from("new"), start)},
 		"after an undo": {Restore: backups(saved("new", 0, database(0, "")), good), live: objects{shop, database(0, "")},

@@ -19,7 +19,9 @@ const AnnotationRestoredFrom = "muster.io/restored-from"
 type Saved struct {
 	// Snapshot identifies the data. It is empty if the backup lacks the data.
 	Snapshot string
-	Taken    time.Time
+	// Place is the destination that has the snapshot.
+	Place string
+	Taken time.Time
 	// Size is the total size of the files, in bytes.
 	Size int64
 	// Restored means that the volume's first data came from a backup.
@@ -84,14 +86,27 @@ func choose(backups []Backup) (choices []choice) {
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		c := byName[name]
 		c.version, c.rival = pick(c.all)
-		for _, b := range backups { // A released volume is backed up without its PVC.
-			if newer := b.Volumes[VolumeID(c.claim)]; newer.Taken.After(c.data.Taken) && newer.Size > 0 {
-				c.data = newer
-			}
-		}
+		c.data = newestData(backups, VolumeID(c.claim), c.data)
 		choices = append(choices, c)
 	}
 	return choices
+}
+
+// newestData looks for later data of a volume, because a released volume is backed up without its PVC. Within one
+// destination the order of the backups decides, because a clock may have been wrong.
+func newestData(backups []Backup, id string, data Saved) Saved {
+	seen := map[string]bool{}
+	for _, b := range backups {
+		other := b.Volumes[id]
+		if other.Size == 0 || seen[other.Place] {
+			continue
+		}
+		seen[other.Place] = true
+		if other.Taken.After(data.Taken) {
+			data = other
+		}
+	}
+	return data
 }
 
 // pick returns the newest version with data. A StatefulSet replaces a lost PVC with an empty one, which its

@@ -68,7 +68,7 @@ func (s *step) stage() {
 
 func (s *step) isComplete(p *pair) bool {
 	if awaitsPod(s.view, p.copied) {
-		s.fail("PVC " + p.Copy.Name + " could not get a volume")
+		s.fail("PVC " + p.Copy.Name + " could not get a volume: check that a node has space for a second copy of the data")
 		return false
 	}
 	if p.staged == nil || awaitsData(p.copied, p.staged) {

@@ -40,6 +40,10 @@ type SavedClaim struct {
 	Unpaused bool
 	// Moment is set if the backup was taken before an update of the PVC's application.
 	Moment *trashv1.Moment
+
+	// series is the same for a cluster's backups of one volume to one destination, and revision orders them.
+	series   string
+	revision uint64
 }
 
 // SavedClaims lists the PVCs' data in all backups, newest backup first. It checks no
@@ -79,7 +83,9 @@ func (s *Service) SavedClaims(ctx context.Context) ([]SavedClaim, error) {
 			unread = cmp.Or(unread, failures[i])
 		}
 	}
-	return slices.Concat(found...), unread
+	saved := slices.Concat(found...)
+	correctTimes(saved, time.Now())
+	return saved, unread
 }
 
 // parallelLoads returns how many backups are read at a time. Each holds a copy of the state in memory.
@@ -123,6 +129,7 @@ func (s *Service) claimsIn(ctx context.Context, file backup.Source) ([]SavedClai
 			saved = append(saved, SavedClaim{
 				File: file.Name, Namespace: claim.Namespace, Name: claim.Name, Taken: d.Taken, Size: d.Size, Snapshot: d.Snapshot,
 				Application: appdata.NameFor(view, claim), Inconsistent: d.Inconsistent, Unpaused: d.Unpaused, Moment: moment,
+				series: summary.Cluster + " " + d.Place + " " + d.Handle, revision: summary.Revision,
 			})
 		}
 	}

@@ -106,6 +106,7 @@ func (n *namespace) extractVolumes(view state.View, server string) map[string]pl
 		}
 		saved[id] = plan.Saved{
 			Snapshot: r.Data.Snapshot,
+			Place:    r.Data.Place,
 			Taken:    r.Data.Taken,
 			Size:     r.Data.Size,
 			Restored: restored,
