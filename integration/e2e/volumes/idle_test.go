@@ -52,6 +52,8 @@ func BenchmarkIdleStandbys(b *testing.B) {
 	c, _ := harness.NewExampleCluster(b, 1, 2)
 	c.PipeToKubectl(b, fmt.Sprintf(idleSet, idleVolumes), "apply", "-f", "-")
 	c.MustKubectl(b, "rollout", "status", "statefulset/idle", "--timeout=5m")
+	c.MustKubectl(b, "annotate", "pv", "--all", localvolume.AnnotationStandby+"=false")
+	time.Sleep(localvolume.DefaultInterval) // Leave out the removal of the optional standbys.
 	baseline := idleLoad(b, c)
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(baseline, "baseline-%core")

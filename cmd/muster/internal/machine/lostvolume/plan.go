@@ -132,11 +132,9 @@ func findSources(ctx context.Context, client *sdk.Client, pv *corev1.PersistentV
 	if err != nil {
 		return v, err
 	}
-	for _, point := range listed.GetPoints() { // The newest is first.
-		if point.GetSource() == recoveryv1.Source_SOURCE_BACKUP && point.GetUnavailable() == "" {
-			v.backup = point
-			return v, nil
-		}
+	v.backup = volumeclient.NewestBackup(listed)
+	if v.backup != nil {
+		return v, nil
 	}
 	for _, gap := range listed.GetGaps() {
 		mayHideBackup := gap.GetSource() == recoveryv1.Source_SOURCE_BACKUP && gap.GetCause() != recoveryv1.Cause_CAUSE_NOT_INSTALLED
@@ -160,11 +158,11 @@ func claimOf(ctx context.Context, client *sdk.Client, pv *corev1.PersistentVolum
 	return claim, err
 }
 
-// keepOneSource prefers a standby unless it is stale and the backup is newer. The volumes of a group are promoted
-// together, so all need a standby.
+// keepOneSource prefers a standby unless the backup has later data. The volumes of a group are promoted together, so all
+// need a standby.
 func (p Plan) keepOneSource() {
 	for i, v := range p {
-		if v.backup != nil && v.backup.GetTime().AsTime().After(v.standby.Add(localvolume.StaleAfter(v.pv.Annotations))) {
+		if volumeclient.HasLaterData(v.backup, v.pv, v.standby) {
 			p[i].standby = time.Time{}
 		}
 	}

@@ -27,6 +27,17 @@ func lost(name, group string, standby, backup time.Duration) volume {
 	return v
 }
 
+func TestBackupIsPreferredToAnOlderStandbyOfABusyVolume(t *testing.T) {
+	plan := Plan{lost("idle", "", 3*time.Minute, time.Minute), lost("busy", "", 3*time.Minute, time.Minute)}
+	plan[1].pv.Annotations[localvolume.AnnotationLengthened] = "4m"
+	plan.keepOneSource()
+	for i, want := range []string{"from its standby", "newest backup"} {
+		if got := plan.Describe()[i]; !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestSources(t *testing.T) {
 	plan := Plan{
 		lost("current", "", time.Minute, time.Hour), lost("stale", "", 48*time.Hour, time.Hour),

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
+	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -166,15 +167,7 @@ func (o Operator) describeLoss(ctx context.Context, pv *corev1.PersistentVolume,
 	}
 	o.say("Node %s %s. The standby on node %s becomes the primary of:", from, state, localvolume.PlacementOf(pv).Standby)
 	for _, v := range group {
-		loss := "the time of its copy is unknown, so any write may be lost; without a complete copy, the promotion waits"
-		if ref := v.Spec.ClaimRef; ref != nil {
-			if claim, err := sdk.Get[*corev1.PersistentVolumeClaim](ctx, o.Client, ref.Namespace, ref.Name); err == nil && claim.Spec.VolumeName == v.Name {
-				if at := localvolume.StandbyTime(claim); !at.IsZero() {
-					loss = fmt.Sprintf("writes after %s (%s ago) are lost", at.UTC().Format(time.DateTime+" MST"), age(at))
-				}
-			}
-		}
-		o.say("  %s: %s", title(v), loss)
+		o.say("  %s: %s", title(v), o.lostWrites(ctx, v))
 	}
 	if ready {
 		o.say("The pods on node %s are stopped first. If the data returns, the node sets it aside and never mounts it.", from)
@@ -182,4 +175,35 @@ func (o Operator) describeLoss(ctx context.Context, pv *corev1.PersistentVolume,
 	}
 	o.say("The pods on node %s are force deleted. If the node returns, it sets its data aside and never mounts it.", from)
 	o.say("By continuing, you confirm that node %s is powered off. If it still runs, two pods may write at the same time.", from)
+}
+
+// lostWrites says which writes a volume's standby lacks, and whether a backup has some of them.
+func (o Operator) lostWrites(ctx context.Context, pv *corev1.PersistentVolume) string {
+	const (
+		unknown = "the time of its copy is unknown, so any write may be lost; without a complete copy, the promotion waits"
+		format  = time.DateTime + " MST"
+	)
+	ref := pv.Spec.ClaimRef
+	if ref == nil {
+		return unknown
+	}
+	claim, err := sdk.Get[*corev1.PersistentVolumeClaim](ctx, o.Client, ref.Namespace, ref.Name)
+	if err != nil || claim.Spec.VolumeName != pv.Name {
+		return unknown
+	}
+	copied := localvolume.StandbyTime(claim)
+	if copied.IsZero() {
+		return unknown
+	}
+	loss := fmt.Sprintf("writes after %s (%s ago) are lost", copied.UTC().Format(format), age(copied))
+	// An unreachable destination must not delay a promotion.
+	ctx, cancel := context.WithTimeout(ctx, backupLookupTimeout)
+	defer cancel()
+	listed, _ := ListPoints(ctx, o.Client, &recoveryv1.ListPointsRequest{Namespace: ref.Namespace, Claim: ref.Name})
+	backup := NewestBackup(listed)
+	if !HasLaterData(backup, pv, copied) {
+		return loss
+	}
+	return fmt.Sprintf("%s. The backup of %s is newer: after the promotion, run `muster restore pvc/%s -n %s --at %s`",
+		loss, backup.GetTime().AsTime().UTC().Format(format), ref.Name, ref.Namespace, backup.GetId())
 }
