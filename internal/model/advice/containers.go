@@ -184,6 +184,9 @@ func OfConfig(pod *corev1.Pod, container string, why finding.Args) Cause {
 		Summary:     Container(pod, container) + " cannot be created.",
 		Next:        "Correct the container's settings, or use another image.",
 	}
+	if strings.Contains(why.Detail, "no space left on device") {
+		c.Next = "Free disk space on node " + pod.Spec.NodeName + "."
+	}
 	if why.Fault == finding.RunsAsRoot {
 		c.Output = "" // The agent has worded this detail.
 		c.Next = "Set securityContext.runAsUser to a user ID other than 0, or use an image with a numeric non-root USER."

@@ -52,6 +52,9 @@ func rejection(pod *corev1.Pod, why finding.Args) (text, next string) {
 		}
 		return fmt.Sprintf("%s too little free %s for its request of %s", has, name, &request), "Lower the pod's requests, or add a node with enough capacity."
 	case finding.UntoleratedTaint:
+		if why.Key == corev1.TaintNodeDiskPressure { // The node would reject a pod that tolerates the taint.
+			return has + " the condition DiskPressure", "Free disk space on the node. By default, the condition clears 5 minutes later."
+		}
 		return has + " the taint " + strings.TrimSuffix(why.Key+"="+why.Value, "="), "Add a toleration to the pod, or remove the taint."
 	case finding.NodeAffinity:
 		mismatch := verb("does", "do") + " not match its "
