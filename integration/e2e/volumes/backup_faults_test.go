@@ -48,7 +48,11 @@ func TestBackupsSurviveDirectoryFaults(t *testing.T) {
 	}
 	onServer("mount -o remount,size=2G " + disk + "; umount " + dir)
 	c.backup(true, dir+" is not mounted", "now")
-	onServer(`[ -z "$(ls ` + dir + `)" ]; mount --bind ` + disk + " " + dir)
+	// The server wrote its access record there before the disk was mounted.
+	if got := onServer("find " + dir + " -mindepth 1 -newer " + key); strings.TrimSpace(got) != "" {
+		t.Errorf("the server wrote below the mount point:\n%s", got)
+	}
+	onServer("mount --bind " + disk + " " + dir)
 	withRestic("check --read-data")
 
 	// A truncated pack fails a restore, and the next backup stores its data again.
