@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"runtime"
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -26,6 +27,8 @@ type copier struct {
 	buffers         chan []byte
 	noReflink       atomic.Bool
 	written, cloned atomic.Int64
+	// compared counts the bytes that were read from the copy.
+	compared atomic.Int64
 }
 
 func newCopier(reserve func(int64) error) *copier {
@@ -106,43 +109,71 @@ func (c *copier) clone(to *File, from *os.File, x Extent) bool {
 	}
 	if !c.noReflink.Load() { // A failed call may have cloned a part.
 		to.change.abandon()
+		to.sums.forget(x)
 	}
 	return err == nil
 }
 
 // compare writes the pages that differ.
 func (c *copier) compare(ctx context.Context, to *File, from *os.File, x Extent, buf []byte) error {
+	// Without checksums every block is read, and large reads are faster.
+	step := chunkSize
+	if len(to.sums.sums) > 0 {
+		step = blockSize
+	}
 	for done := int64(0); done < x.Length; done += chunkSize {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		offset, n := x.Offset+done, min(x.Length-done, chunkSize)
-		want, have := buf[:n], buf[chunkSize:][:n]
-		err := ReadPadded(from, want, offset)
-		if to.blank {
-			clear(have)
-		} else if err == nil {
-			err = ReadPadded(to.file, have, offset)
-		}
-		if err != nil {
+		offset := x.Offset + done
+		content := buf[:min(x.Length-done, chunkSize)]
+		if err := ReadPadded(from, content, offset); err != nil {
 			return wrap("read", to.entry.Path, err)
 		}
-		err = runs(len(want), offset,
-			func(i, j int) bool { return !bytes.Equal(want[i:j], have[i:j]) },
-			func(i, j int) error {
-				if c.reserve != nil {
-					if err := c.reserve(int64(j - i)); err != nil {
-						return err
-					}
-				}
-				c.written.Add(int64(j - i))
-				to.change.add(offset+int64(i), int64(j-i))
-				_, err := to.file.WriteAt(want[i:j], offset+int64(i))
+		for want := range slices.Chunk(content, step) {
+			if err := c.update(to, offset, want, buf[chunkSize:][:len(want)]); err != nil {
 				return err
-			})
-		if err != nil {
-			return wrap("write", to.entry.Path, err)
+			}
+			offset += int64(len(want))
 		}
 	}
 	return nil
+}
+
+// update gives a range of the copy the content want. have is a buffer of the same length.
+func (c *copier) update(to *File, offset int64, want, have []byte) error {
+	sum := to.sums.of(offset, want)
+	if to.sums.has(offset, sum) {
+		return nil
+	}
+	to.sums.forget(Extent{Offset: offset, Length: int64(len(want))})
+	if to.blank {
+		clear(have)
+	} else {
+		c.compared.Add(int64(len(have)))
+		if err := ReadPadded(to.file, have, offset); err != nil {
+			return wrap("read", to.entry.Path, err)
+		}
+	}
+	err := runs(len(want), offset,
+		func(i, j int) bool { return !bytes.Equal(want[i:j], have[i:j]) },
+		func(i, j int) error { return c.write(to, offset+int64(i), want[i:j]) })
+	if err != nil {
+		return wrap("write", to.entry.Path, err)
+	}
+	to.sums.set(offset, sum)
+	return nil
+}
+
+func (c *copier) write(to *File, offset int64, pages []byte) error {
+	length := int64(len(pages))
+	if c.reserve != nil {
+		if err := c.reserve(length); err != nil {
+			return err
+		}
+	}
+	c.written.Add(length)
+	to.change.add(offset, length)
+	_, err := to.file.WriteAt(pages, offset)
+	return err
 }

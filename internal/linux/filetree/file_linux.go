@@ -54,6 +54,8 @@ type File struct {
 	blank bool
 	// change records the writes of a Mirror. It may be nil.
 	change *Change
+	// sums is what a Mirror knows of the content.
+	sums blockSums
 }
 
 var errRange = errors.New("range is outside the file")
@@ -107,6 +109,7 @@ func (f *File) Punch(offset, length int64) error {
 	if f.blank || length == 0 {
 		return nil
 	}
+	f.sums.forget(Extent{Offset: offset, Length: length})
 	start, err := f.file.Seek(offset, unix.SEEK_DATA)
 	if errors.Is(err, unix.ENXIO) || err == nil && start >= offset+length {
 		return nil

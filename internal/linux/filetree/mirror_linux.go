@@ -45,6 +45,7 @@ type Mirror struct {
 	ended time.Time
 	// changes is nil until the first call of TakeChanges.
 	changes Changes
+	summed  summedFiles
 }
 
 // Stats describes a pass, even one that failed.
@@ -55,6 +56,8 @@ type Stats struct {
 	Created int64
 	// Written, Cloned and Uploaded count bytes of content.
 	Written, Cloned, Uploaded int64
+	// Compared counts the bytes that were read from the copy.
+	Compared int64
 }
 
 // Sync updates the copy while the source may be changing. The result is not
@@ -167,6 +170,7 @@ func (m *Mirror) sync(ctx context.Context, frozen bool, receiver Receiver) (Stat
 	err = files.Wait()
 	stats.Written, stats.Cloned = p.copier.written.Load(), p.copier.cloned.Load()
 	stats.Uploaded = p.uploaded.Load()
+	stats.Compared = p.copier.compared.Load()
 	if err == nil && frozen && w.raced {
 		err = wrap("copy", m.Source, ErrChanged)
 	}
@@ -181,6 +185,7 @@ func (m *Mirror) sync(ctx context.Context, frozen bool, receiver Receiver) (Stat
 			delete(m.copied, id)
 		}
 	}
+	m.summed.keepOnly(p.claimed)
 	if !p.unsure && !w.raced {
 		m.digest = p.stamps.Sum(nil)
 	}
@@ -232,6 +237,10 @@ func (p *pass) visitFile(ctx context.Context, e Entry, source place, stats *Stat
 	}
 	var to *File
 	var change *Change
+	var sums blockSums
+	if reuse && p.Thin == nil {
+		sums = p.summed.resize(old.id(), e.Size)
+	}
 	if reuse {
 		change = p.changeOf(old, e.Size)
 		to, err = target.edit(e)
@@ -245,6 +254,7 @@ func (p *pass) visitFile(ctx context.Context, e Entry, source place, stats *Stat
 	p.forget(id)
 	if !reuse {
 		delete(p.changes, created.Inode)
+		p.summed.remove(id)
 	}
 	if err == nil && statErr != nil {
 		err = errors.Join(statErr, to.file.Close())
@@ -253,6 +263,7 @@ func (p *pass) visitFile(ctx context.Context, e Entry, source place, stats *Stat
 		return wrap("create", e.Path, errors.Join(err, from.Close()))
 	}
 	to.change = change
+	to.sums = sums
 	p.claimed[id] = true
 	stats.Files++
 	p.files.Go(func() error {
