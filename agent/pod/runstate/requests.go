@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/musterhq/muster/internal/linux/durable"
@@ -42,8 +41,7 @@ func (t *Tracker) SaveRequests(accepted map[string]Requested) error {
 	if err == nil {
 		err = durable.ReplaceFile(t.requestsPath(), text, 0o600)
 	}
-	isDiskFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	if isDiskFull && onlyStops(accepted) {
+	if durable.IsDiskFull(err) && onlyStops(accepted) {
 		err = nil // The container may be what fills the disk. The next agent finds the request on the pod, and repeats the stop.
 	}
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/containerd/containerd/api/services/tasks/v1"
@@ -18,6 +17,7 @@ import (
 	"github.com/containerd/errdefs/pkg/errgrpc"
 
 	"github.com/musterhq/muster/agent/runtime"
+	"github.com/musterhq/muster/internal/linux/durable"
 )
 
 // lostExitCode is what containerd's CRI plugin reports for an unknown exit code.
@@ -203,7 +203,7 @@ func (r *Runtime) probe(ctx context.Context, podUID string, ctr client.Container
 		}
 		rec.FinishedAt, rec.ExitCode, rec.Lost = time.Now(), lostExitCode, true
 		err := r.state.writeExit(podUID, ctr.ID(), rec)
-		if isDiskFull(err) {
+		if durable.IsDiskFull(err) {
 			return rec, nil // The next call finds the container lost again.
 		}
 		return rec, err
@@ -237,15 +237,11 @@ func (r *Runtime) reap(ctx context.Context, podUID string, ctr client.Container,
 	}
 	// Write the record first, because deleting the task discards the exit status.
 	err = r.state.writeExit(podUID, ctr.ID(), rec)
-	if isDiskFull(err) {
+	if durable.IsDiskFull(err) {
 		return rec, nil // The task keeps the exit status. An error would block the eviction that frees the disk.
 	}
 	if err != nil {
 		return rec, err
 	}
 	return rec, deleteTask(ctx, task)
-}
-
-func isDiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

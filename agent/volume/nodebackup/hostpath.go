@@ -147,7 +147,7 @@ func (h Host) restore(ctx context.Context, session *remote.Session, request *vol
 	}
 	tree := restic.ID(v.GetTree())
 	err = repo.RestoreSubtree(ctx, tree, request.GetSubdirectory(), partial, session.Report)
-	if err != nil && !errors.Is(err, unix.ENOSPC) && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !durable.IsDiskFull(err) && !errors.Is(err, fs.ErrNotExist) {
 		partials[partial] = true
 		return err
 	}

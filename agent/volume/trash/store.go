@@ -73,7 +73,7 @@ func (t *Trash) writeRecord(path string, e *trashv1.Entry) error {
 
 // cannotHold reports whether add failed because the disk is full, or because the volume is another file system.
 func cannotHold(err error) bool {
-	return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) || errors.Is(err, unix.EBUSY) || errors.Is(err, unix.EXDEV)
+	return durable.IsDiskFull(err) || errors.Is(err, unix.EBUSY) || errors.Is(err, unix.EXDEV)
 }
 
 func inodeOf(path string) (string, error) {

@@ -261,7 +261,7 @@ type Moment struct {
 	Claims []string `protobuf:"bytes,6,rep,name=claims,proto3" json:"claims,omitempty"`
 	// inconsistent means that this entry may show another instant than the entries of other nodes.
 	Inconsistent bool `protobuf:"varint,7,opt,name=inconsistent,proto3" json:"inconsistent,omitempty"`
-	// failed is true if the revision had failed, and so may have damaged the data. It requires feature level 7.
+	// failed is true if the revision had not succeeded, and so may have damaged the data. It requires feature level 7.
 	Failed bool `protobuf:"varint,8,opt,name=failed,proto3" json:"failed,omitempty"`
 	// change is the ID of the change in the history that has replaced the Secrets of this data, or 0.
 	Change        uint64 `protobuf:"varint,20,opt,name=change,proto3" json:"change,omitempty"`

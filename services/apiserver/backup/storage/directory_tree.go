@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/musterhq/muster/internal/linux/durable"
@@ -61,7 +60,7 @@ func on[T any](ctx context.Context, root, name string, do func(path string) (T, 
 // Save implements Tree.
 func (t *directoryTree) Save(ctx context.Context, name string, data []byte) error {
 	_, err := on(ctx, t.Dir, name, func(path string) (any, error) { return nil, t.save(ctx, path, data) })
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if durable.IsDiskFull(err) {
 		return fullError{err}
 	}
 	return err

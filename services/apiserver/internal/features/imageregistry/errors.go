@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"syscall"
 
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica"
 )
 
@@ -35,7 +35,7 @@ func toRegistryError(err error) *registryError {
 		return known
 	case errors.Is(err, errNotFound):
 		return newError(http.StatusNotFound, "BLOB_UNKNOWN", "%v", err)
-	case errors.Is(err, replica.ErrDiskFull), errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case errors.Is(err, replica.ErrDiskFull), durable.IsDiskFull(err):
 		return newError(http.StatusInsufficientStorage, "UNAVAILABLE", "%v", err)
 	case errors.Is(err, errUnavailable), errors.Is(err, errChanged):
 		return newError(http.StatusServiceUnavailable, "UNAVAILABLE", "%v", err)

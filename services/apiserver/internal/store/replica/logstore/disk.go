@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/process/failpoint"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 )
@@ -113,7 +114,7 @@ func (j *diskLog) appendError(err error) error {
 	switch {
 	case errors.Is(err, wal.ErrClosed):
 		return err
-	case isNoSpace(err) && !errors.Is(err, errUnknownDurability) && !j.truncated:
+	case durable.IsDiskFull(err) && !errors.Is(err, errUnknownDurability) && !j.truncated:
 		return fmt.Errorf("%w: append to log %s: %w; free space there, and writes resume automatically", datadir.ErrDiskFull, j.path, err)
 	}
 	err = fmt.Errorf("append to log %s: %w", j.path, err)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
-	"syscall"
 
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/segment"
@@ -32,7 +31,7 @@ func newSegments(r *reserve) *segment.Filer {
 func (s segmentFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	failpoint.Hit("replica/segment/noted")
 	file, err := s.FS.Create(dir, name, uint64(allocationFor(int64(size))))
-	if isNoSpace(err) {
+	if durable.IsDiskFull(err) {
 		file, err = s.createOnFullDisk(dir, name)
 	}
 	if err != nil {
@@ -164,9 +163,4 @@ func (w *segmentWriter) Sync() error {
 	}
 	failpoint.Hit("replica/log/synced")
 	return nil
-}
-
-// isNoSpace reports whether the file system or the quota is full.
-func isNoSpace(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

@@ -3,6 +3,8 @@ package logstore
 import (
 	"bytes"
 	"io"
+
+	"github.com/musterhq/muster/internal/linux/durable"
 )
 
 // wipeChunk is how many bytes wipe reads at a time.
@@ -45,7 +47,7 @@ func wipe(file wipeable, offset int64) error {
 // erase is wipe, unless overwriting needs free space that is missing, as with copy-on-write. Then it truncates the file.
 func erase(file segmentFile, offset int64) error {
 	err := wipe(file, offset)
-	if isNoSpace(err) {
+	if durable.IsDiskFull(err) {
 		return file.Truncate(offset)
 	}
 	return err

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
+	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 )
 
@@ -99,7 +99,7 @@ func (s *Store) restoreBallast() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.allocateBallast()
-	if err != nil && !errors.Is(err, syscall.ENOSPC) {
+	if err != nil && !durable.IsDiskFull(err) {
 		s.logger.Warn("reserving disk space for snapshots failed", "error", err)
 	}
 }
