@@ -118,7 +118,7 @@ func (c *copier) clone(to *File, from *os.File, x Extent) bool {
 func (c *copier) compare(ctx context.Context, to *File, from *os.File, x Extent, buf []byte) error {
 	// Without checksums every block is read, and large reads are faster.
 	step := chunkSize
-	if len(to.sums.sums) > 0 {
+	if len(to.sums) > 0 {
 		step = blockSize
 	}
 	for done := int64(0); done < x.Length; done += chunkSize {
