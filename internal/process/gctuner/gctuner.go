@@ -36,6 +36,8 @@ const (
 	// stay live. Collections then free little, so the heap may grow by loadingPercent.
 	minLoadRate, minSurvivalDivisor = 32 << 20, 4
 	loadingPercent                  = 100
+	// Loading begins when the live heap grows by 1/minGrowthDivisor. One large request adds less, and its memory is soon garbage.
+	minGrowthDivisor = 3
 	// On a small machine, garbage displaces the cached pages of running programs. The headroom is therefore at most
 	// 1/machineDivisor of the machine's memory, but not less than headroomPercent.
 	machineDivisor = 24
@@ -67,8 +69,11 @@ func percent(live uint64, allocRate, cost float64, processors int) int {
 }
 
 // loading reports whether the live heap grew fast, and by much of what was allocated, between two collections.
-func loading(before, now sample) bool {
+func loading(before, now sample, wasLoading bool) bool {
 	grown := now.live - min(before.live, now.live)
+	if !wasLoading && grown < before.live/minGrowthDivisor {
+		return false
+	}
 	return grown > (now.allocated-before.allocated)/minSurvivalDivisor && float64(grown) > minLoadRate*now.at.Sub(before.at).Seconds()
 }
 
@@ -155,7 +160,8 @@ type tuner struct {
 func (k *tuner) adjust(now sample) {
 	if n := now.collections - k.before.collections; n > 0 {
 		k.cost = (now.collecting - k.before.collecting) / float64(n)
-		k.loading, k.collected = loading(k.collected, now), now
+		k.loading = loading(k.collected, now, k.loading)
+		k.collected = now
 	}
 	if k.rate = now.allocRate(k.before); transfers.Load() > 0 {
 		k.rate = 0

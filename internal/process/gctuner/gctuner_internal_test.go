@@ -126,7 +126,9 @@ func TestLoadingRaisesTheHeadroom(t *testing.T) {
 	}{
 		{"most allocations survive", 200, 150, 1, 100},
 		{"the next collection is not due", 200, 0, 0, 100},
+		{"the load continues", 200, 150, 1, 100},
 		{"the process is idle", 1, 0, 0, 25},
+		{"a large request is in progress", 150, 100, 1, 25},
 		{"few allocations survive", 800, 120, 1, 25},
 	} {
 		now.at, now.collections = now.at.Add(time.Second), now.collections+second.collections
