@@ -18,7 +18,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -58,9 +57,7 @@ type observer struct {
 
 // New creates the controllers. Call it before the caches run.
 func New(cfg Config) []controller.Controller {
-	o := &observer{Config: cfg, frontends: configstore.NewFrontends(cfg.Caches), prober: &prober{
-		api: cfg.API, services: controller.Cache[*corev1.Service](cfg.Caches), slices: controller.Cache[*discoveryv1.EndpointSlice](cfg.Caches),
-	}}
+	o := &observer{Config: cfg, frontends: configstore.NewFrontends(cfg.Caches), prober: newProber(cfg.API, cfg.Caches)}
 	o.records = controller.SelectedCache[*corev1.Secret](cfg.Caches, stateSecrets())
 	o.records.AddIndex(byRequester, requestingNamespace)
 	ends := newExpiries()

@@ -1,6 +1,7 @@
 package acme
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,6 +23,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/process/wait"
+	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/sdk/informer"
 )
 
@@ -29,7 +32,9 @@ const (
 	probeTimeout  = 5 * time.Second
 	// serveTimeout is how long the proxies have to start serving a challenge.
 	serveTimeout = time.Minute
-	// serviceRulesDelay is how long the nodes need to forward a new port to the proxies.
+	// startTimeout is how long a challenge waits for the proxies that are not ready. Their nodes may be down.
+	startTimeout = 30 * time.Second
+	// serviceRulesDelay is how long the nodes need to forward a new port to the proxies, or a port to a new proxy.
 	serviceRulesDelay = time.Second
 )
 
@@ -40,17 +45,33 @@ type prober struct {
 	api      http.RoundTripper
 	services *informer.Informer[*corev1.Service]
 	slices   *informer.Informer[*discoveryv1.EndpointSlice]
+	sets     *informer.Informer[*appsv1.DaemonSet]
+}
+
+func newProber(api http.RoundTripper, caches *controller.Caches) *prober {
+	return &prober{
+		api:      api,
+		services: controller.Cache[*corev1.Service](caches),
+		slices:   controller.Cache[*discoveryv1.EndpointSlice](caches),
+		sets:     controller.Cache[*appsv1.DaemonSet](caches),
+	}
 }
 
 // await returns when a frontend has port 80 and all its proxies serve the challenge. Proxies load a shard
 // atomically, so one challenge stands for all. publish is called before each probe.
 func (p *prober) await(ctx context.Context, frontend string, c ingressconfig.Challenge, publish func() error) error {
-	wasOpen := p.open(frontend) != nil
+	began := time.Now()
+	isNew := p.open(frontend) == nil
 	serving := map[string]bool{}
 	var last error
 	err := utilwait.PollUntilContextTimeout(ctx, probeInterval, serveTimeout, true, func(context.Context) (bool, error) {
 		if last = publish(); last == nil {
 			last = p.round(ctx, frontend, c, serving)
+		}
+		// A node rejects connections until its own proxy is ready, and the host's DNS record may name that node.
+		if len(serving) < p.desiredProxies() && time.Since(began) < startTimeout {
+			isNew = true
+			last = cmp.Or(last, errors.New("a proxy is starting"))
 		}
 		return last == nil, nil
 	})
@@ -59,10 +80,17 @@ func (p *prober) await(ctx context.Context, frontend string, c ingressconfig.Cha
 		return fmt.Errorf("the challenge self-check failed, so validation was not requested: %s. Check the proxies with `kubectl get pods,services -n %s`",
 			last.Error(), ingressconfig.Namespace)
 	}
-	if !wasOpen {
+	if isNew {
 		wait.Sleep(ctx, serviceRulesDelay)
 	}
 	return ctx.Err()
+}
+
+func (p *prober) desiredProxies() (count int) {
+	for _, set := range p.sets.Lister(ingressconfig.Namespace).List(labels.Everything()) {
+		count += int(set.Status.DesiredNumberScheduled)
+	}
+	return count
 }
 
 // open returns port 80 of a frontend's Service, or nil until the load balancer has assigned it.
