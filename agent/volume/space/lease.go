@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/linux/filetree"
 	"github.com/musterhq/muster/internal/model/diskpolicy"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -200,7 +199,7 @@ func (l *Lease) Do(write func(context.Context) error) error {
 	switch {
 	case l.Err() != nil:
 		return l.Err()
-	case durable.IsDiskFull(err):
+	case errors.Is(err, unix.ENOSPC):
 		return &Shortage{fmt.Sprintf("%v. %s", err, advice)}
 	case errors.Is(err, unix.EDQUOT):
 		return &Shortage{fmt.Sprintf("%v. The data is larger than the volume: increase the PVC's request", err)}
