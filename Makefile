@@ -255,6 +255,10 @@ released-latest: setup-go
 released: setup-go
 	@for commit in $$(awk '/^v/ {print $$2}' scripts/releases.txt); do scripts/released $$commit >/dev/null; done
 
+record-cluster: setup images ## Store a stopped cluster of a release in the tests' data: RELEASE=v1.2.3; needs root
+	@scripts/released $(or $(RELEASE),$(error set RELEASE to a version in scripts/releases.txt)) >/dev/null
+	go test -tags e2e,long -count 1 -v -run '^TestRecordCluster$$' ./integration/e2e/released -record $(RELEASE)
+
 cni-plugins:
 	@GOWORK=off GOBIN='$(CURDIR)/build/cni' go install github.com/containernetworking/plugins/plugins/{main/bridge,ipam/host-local,meta/portmap}@v1.10.0
 
