@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/restart"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -29,12 +30,12 @@ func (f Failures) after(succeeded, failed []*corev1.Pod) Failures {
 	var success time.Time
 	for _, pod := range succeeded {
 		f = Failures{}
-		success = later(success, endOf(pod))
+		success = instant.Latest(success, endOf(pod))
 	}
 	for _, pod := range failed {
 		if end := endOf(pod); end.After(success) {
 			f.Count++
-			f.Last = later(f.Last, end)
+			f.Last = instant.Latest(f.Last, end)
 		}
 	}
 	return f
@@ -47,13 +48,6 @@ func (f Failures) wait(now time.Time) time.Duration {
 	}
 	delay := wait.Exponential(minBackoff, maxBackoff, f.Count-1)
 	return max(0, f.Last.Add(delay).Sub(now))
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // endOf estimates when a pod finished. It uses the first available of these times: the last container exit,
@@ -89,7 +83,7 @@ func lastContainer(pod *corev1.Pod) time.Time {
 		if s.State.Terminated == nil || s.State.Terminated.FinishedAt.IsZero() {
 			return time.Time{}
 		}
-		end = later(end, s.State.Terminated.FinishedAt.Time)
+		end = instant.Latest(end, s.State.Terminated.FinishedAt.Time)
 	}
 	return end
 }

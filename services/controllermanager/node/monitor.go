@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/internal/model/message/conditiontext"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/nodestate"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/process/jitter"
 	"github.com/musterhq/muster/internal/transport/tunnel"
 	"github.com/musterhq/muster/sdk"
@@ -164,7 +165,7 @@ func (m *Monitor) check(ctx context.Context, node *corev1.Node, t *target) time.
 	t.ready.Store(report.Ready)
 	t.health = t.health.After(report, time.Now())
 	if !t.health.downSince.IsZero() { // The agent may have responded during a stall.
-		t.health.downSince = later(t.health.downSince, m.stalls.last(time.Now()))
+		t.health.downSince = instant.Latest(t.health.downSince, m.stalls.last(time.Now()))
 	}
 	return min(m.updateCondition(ctx, node.Name, t.health, report), m.outages.maxProbeInterval(node.Name))
 }

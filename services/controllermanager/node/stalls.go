@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/process/pace"
 	"github.com/musterhq/muster/internal/process/tick"
 )
@@ -61,7 +62,7 @@ func (s *Stalls) last(now time.Time) time.Time {
 		}
 		s.latest, s.busy = now, now
 	}
-	s.ran = later(s.ran, now)
+	s.ran = instant.Latest(s.ran, now)
 	return s.ended
 }
 

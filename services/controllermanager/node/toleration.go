@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/services/controllermanager/internal/toleration"
 )
 
@@ -25,18 +26,11 @@ func (c *Controller) Lead() { c.led.Store(new(time.Now())) }
 // toleratedSince returns when the tolerationSeconds timers of a taint started. The time during
 // which evictions were suspended does not count.
 func (c *Controller) toleratedSince(node *corev1.Node, t *corev1.Taint, now time.Time) time.Time {
-	since := later(c.taints.since(node.Name, t, now), ptr.Deref(c.led.Load(), time.Time{}))
+	since := instant.Latest(c.taints.since(node.Name, t, now), ptr.Deref(c.led.Load(), time.Time{}))
 	if isLoss(*t) {
-		since = later(since, c.zoneHealth.resumedAt(node))
+		since = instant.Latest(since, c.zoneHealth.resumedAt(node))
 	}
 	return since
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // withCurrentDefault returns the pod as if it had been created with the current default

@@ -7,6 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/component-helpers/node/topology"
+
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 const (
@@ -111,14 +113,14 @@ func (l *zoneHealth) hold(node *corev1.Node, now time.Time) time.Duration {
 	if l.all() || z.disrupted() {
 		return holdInterval
 	}
-	return max(l.stalls.grace(now), later(l.resumed, z.resumed).Add(returnGrace).Sub(now))
+	return max(l.stalls.grace(now), instant.Latest(l.resumed, z.resumed).Add(returnGrace).Sub(now))
 }
 
 // resumedAt returns when evictions from the node's zone last resumed.
 func (l *zoneHealth) resumedAt(node *corev1.Node) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return later(l.resumed, l.zone(node).resumed)
+	return instant.Latest(l.resumed, l.zone(node).resumed)
 }
 
 // withoutLoss removes the not-ready and unreachable taints.

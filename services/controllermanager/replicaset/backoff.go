@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 // If nodes reject a pod, for example for a forbidden sysctl, each replacement fails immediately too. So
@@ -31,11 +32,9 @@ func backoff(pods []*corev1.Pod, missing int, now time.Time) time.Duration {
 	if rejections == 0 {
 		return 0
 	}
-	delay := minBackoff
-	for rounds := rejections / missing; rounds > 1 && delay < maxBackoff; rounds-- {
-		delay *= 2
-	}
-	return max(0, latest.Add(min(delay, maxBackoff)).Sub(now))
+	rounds := rejections / missing
+	delay := wait.Exponential(minBackoff, maxBackoff, rounds-1)
+	return max(0, latest.Add(delay).Sub(now))
 }
 
 // rejected reports whether a pod terminated without having run.

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 const (
@@ -35,20 +37,13 @@ func (b *budget) charge(namespace string, began, now time.Time) {
 	if !known {
 		maps.DeleteFunc(b.byNamespace, func(_ string, repaid time.Time) bool { return repaid.Before(now) })
 	}
-	b.all = later(b.all, now).Add(cost)
-	b.byNamespace[namespace] = later(own, now).Add(2 * cost)
+	b.all = instant.Latest(b.all, now).Add(cost)
+	b.byNamespace[namespace] = instant.Latest(own, now).Add(2 * cost)
 }
 
 // debt returns the time until both the proxy's debt and the namespace's debt are repaid.
 func (b *budget) debt(namespace string, now time.Time) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return later(later(b.all, b.byNamespace[namespace]), now).Sub(now)
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
+	return instant.Latest(instant.Latest(b.all, b.byNamespace[namespace]), now).Sub(now)
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/musterhq/muster/internal/userfile"
 )
 
-// canonicalArguments gives the values of long flags the same meaning as in the configuration file. It also
-// accepts a typographic dash in place of --, as word processors write it.
+// canonicalArguments gives the values of long flags the same meaning as in the configuration file.
 func canonicalArguments(root *cobra.Command, args []string, stderr io.Writer) []string {
 	c, _, err := root.Find(args)
 	if err != nil {
@@ -24,15 +23,13 @@ func canonicalArguments(root *cobra.Command, args []string, stderr io.Writer) []
 	out := slices.Clone(args)
 	for i := 0; i < len(out) && out[i] != "--"; i++ {
 		typed, value, inline := strings.Cut(out[i], "=")
-		plain := userfile.ASCII(typed)
-		f := c.Flag(strings.TrimLeft(plain, "-"))
-		isLong := strings.HasPrefix(plain, "--") || strings.HasPrefix(plain, "-") && typed[0] != '-'
+		name, isLong := strings.CutPrefix(typed, "--")
+		f := c.Flag(name)
 		if f == nil || !isLong {
 			continue
 		}
-		out[i] = "--" + f.Name
 		if inline {
-			out[i] += "=" + canonicalValue(c, f, withHome(value), stderr)
+			out[i] = typed + "=" + canonicalValue(c, f, withHome(value), stderr)
 		} else if f.NoOptDefVal == "" && i+1 < len(out) {
 			i++
 			out[i] = canonicalValue(c, f, out[i], stderr)

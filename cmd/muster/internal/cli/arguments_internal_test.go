@@ -16,7 +16,7 @@ func TestCanonicalArguments(t *testing.T) {
 	c.Flags().Bool("volumes", false, "")
 	c.Flags().Duration("every", 0, "")
 	c.Flags().StringSlice("disable", nil, "")
-	got := canonicalArguments(c, []string{"--config", "~/c", "—volumes=no", "--name", "--every=1d", "--every=1d", "--disable", "a, b", "--", "--every=1d"}, io.Discard)
+	got := canonicalArguments(c, []string{"--config", "~/c", "--volumes=no", "--name", "--every=1d", "--every=1d", "--disable", "a, b", "--", "--every=1d"}, io.Discard)
 	want := []string{"--config", "/home/ann/c", "--volumes=false", "--name", "--every=1d", "--every=24h0m0s", "--disable", "a,b", "--", "--every=1d"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/text/bytesize"
 	"github.com/musterhq/muster/internal/text/columns"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -23,7 +24,7 @@ import (
 func newBackup() *cobra.Command {
 	c := withDefault(newBackupStatus, &cobra.Command{
 		Use:        "backup",
-		SuggestFor: []string{"restore", "etcd-snapshot"},
+		SuggestFor: []string{"restore", "snapshot", "etcd-snapshot"},
 		Short:      "Set up, take, list and restore backups",
 		Long: `By default, the servers back up the cluster every hour and keep backups for a month. Each
 server writes to its own disk until you choose a destination with muster backup setup.
@@ -146,7 +147,7 @@ func backupTime(t *timestamppb.Timestamp) string {
 	if t == nil {
 		return "-"
 	}
-	return t.AsTime().Local().Format("2006-01-02 15:04 MST")
+	return instant.Format(t.AsTime().Local())
 }
 
 func warnIfKeyNotFetched(c *cobra.Command, s *backupv1.GetStatusResponse) {

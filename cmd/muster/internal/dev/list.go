@@ -9,7 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"text/tabwriter"
+
+	"github.com/musterhq/muster/internal/text/columns"
 )
 
 // linkDir has a symlink to the directory of each cluster that was started since the last boot.
@@ -102,7 +103,7 @@ func (c *Cluster) state() string {
 
 // Print prints a table.
 func (s Summaries) Print(out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "NAME\tSTATE\tSERVERS\tNODES\tDATA-DIR")
 	for _, c := range s {
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\n", c.Name, c.State, c.Servers, c.Nodes, c.DataDir)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const pollInterval = 20 * time.Millisecond
@@ -154,8 +155,6 @@ func (a *api) readyNodes(ctx context.Context) (map[string]string, error) {
 
 // poll calls check until it succeeds, a process of the cluster exits, or ctx ends.
 func (c *Cluster) poll(ctx context.Context, what string, check func() error) error {
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
 	for {
 		err := check()
 		if err == nil {
@@ -164,10 +163,8 @@ func (c *Cluster) poll(ctx context.Context, what string, check func() error) err
 		if dead := c.firstDead(); dead != nil {
 			return dead
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollInterval) {
 			return fmt.Errorf("%s: %w", what, errors.Join(err, ctx.Err()))
-		case <-ticker.C:
 		}
 	}
 }

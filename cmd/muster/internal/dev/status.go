@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"text/tabwriter"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
+	"github.com/musterhq/muster/internal/text/columns"
 )
 
 // Report is the state of a cluster's processes and the readiness of its members.
@@ -89,7 +89,7 @@ func reports(processes []Process) []ProcessReport {
 
 // Print prints a row for each process. Reasons for not being ready can be long, so they follow the table.
 func (r *Report) Print(out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+	w := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(w, "MEMBER\tADDRESS\tPROCESS\tPID\tSTATE\tCABLE\tREADY")
 	for _, m := range r.Members {
 		for _, p := range m.Processes {

@@ -9,10 +9,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
+	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/internal/version"
 )
 
@@ -134,7 +134,7 @@ func (r *run) decide(ctx context.Context) error {
 	if err := each(r.machines, func(m *machine) error { return r.CheckSettings(m.Target) }); err != nil {
 		return err
 	}
-	table := tabwriter.NewWriter(r.Out, 0, 0, 3, ' ', 0)
+	table := columns.NewWriter(r.Out)
 	_, _ = fmt.Fprintln(table, "MACHINE\tNAME\tROLE\tADDRESS\tARCH\tSTATE\tSETTINGS")
 	for _, m := range r.machines {
 		_, _ = fmt.Fprintln(table, m.row())

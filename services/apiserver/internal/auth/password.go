@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/security/access"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -74,7 +75,7 @@ func (t *Tokens) Invite(ctx context.Context, name string, prepare func(state.Vie
 		Code: true, Parent: own.tokenID, CA: t.pair.Issuer(), Inviter: &inviter{Name: caller.Name, Groups: caller.Groups},
 	}}
 	if !own.Expires.IsZero() {
-		g.Expires = earlier(g.Expires, own.Expires)
+		g.Expires = instant.Earliest(g.Expires, own.Expires)
 	}
 	code, put, err := g.put()
 	if err != nil || len(put.GetValue()) > maxSessionBytes {
@@ -194,7 +195,7 @@ func (t *Tokens) LogIn(ctx context.Context, name, secret string) (string, time.T
 	if !ok {
 		return "", time.Time{}, errPassword
 	}
-	until := earlier(parent.Expires, time.Now().Add(sessionLife))
+	until := instant.Earliest(parent.Expires, time.Now().Add(sessionLife))
 	token, err := t.start(ctx, view, grant{
 		User: name, Groups: parent.Groups, Expires: until, Session: &session{Until: until, Parent: TokenID(secret), CA: t.pair.Issuer()},
 	})

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -91,9 +92,9 @@ func (a *Authenticator) CreateLoginCode(ctx context.Context) (string, time.Time,
 		return "", time.Time{}, err
 	}
 	now := time.Now()
-	s.Code, s.Until = true, earlier(s.Until, now.Add(sessionLife))
+	s.Code, s.Until = true, instant.Earliest(s.Until, now.Add(sessionLife))
 	code, err := t.start(ctx, view, grant{
-		User: user.Name, Groups: user.Groups, UID: user.UID, Extra: user.Extra, Expires: earlier(s.Until, now.Add(codeLife)), Session: s,
+		User: user.Name, Groups: user.Groups, UID: user.UID, Extra: user.Extra, Expires: instant.Earliest(s.Until, now.Add(codeLife)), Session: s,
 	})
 	return code, s.Until, err
 }
@@ -228,11 +229,4 @@ func consumption(entry *state.Entry) *storev1.Operation {
 	use := deletion(entry)
 	use.Precondition = storev1.Precondition_PRECONDITION_PRESENT
 	return use
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
 }

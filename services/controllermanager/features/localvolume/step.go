@@ -35,7 +35,7 @@ func (c *Controller) run(ctx context.Context, s Step) {
 	}
 	reported := ""
 	delay := s.Delay
-	backoff := firstRetry
+	backoff := wait.Backoff{Initial: firstRetry, Max: limit}
 	for {
 		if !wait.Sleep(ctx, delay) {
 			return
@@ -44,14 +44,13 @@ func (c *Controller) run(ctx context.Context, s Step) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if backoff == limit && err.Error() != reported && !apierrors.IsConflict(err) {
+		delay = backoff.Next()
+		if delay == limit && err.Error() != reported && !apierrors.IsConflict(err) {
 			recorded := c.report(ctx, s, err)
 			if recorded {
 				reported = err.Error()
 			}
 		}
-		delay = backoff
-		backoff = min(2*backoff, limit)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // statusDelay is how long agents need to report on their pods after an outage of the servers.
@@ -38,7 +39,7 @@ func (c Clock) Current() time.Time { return c.current }
 
 // Deadline returns the end of a period that begins at start, or with the attempt if that is later.
 func (c Clock) Deadline(start time.Time, period time.Duration) time.Time {
-	return latest(latest(start, c.started).Add(period), c.current)
+	return instant.Latest(instant.Latest(start, c.started).Add(period), c.current)
 }
 
 // ReportedSince returns the end of the last reboot of the pod's node, or the zero time if the status shows no reboot.
@@ -61,7 +62,7 @@ func ReportedSince(pod *corev1.Pod) (since time.Time, reported bool) {
 			continue // The container's start is that of a wake.
 		}
 		if c.State.Running != nil {
-			since = latest(since, c.State.Running.StartedAt.Time)
+			since = instant.Latest(since, c.State.Running.StartedAt.Time)
 		} else if !ready {
 			return resumedAt(pod, podstate.LastExit(&c).FinishedAt.Time)
 		}
@@ -78,7 +79,7 @@ func resumedAt(pod *corev1.Pod, stopped time.Time) (since time.Time, reported bo
 		}
 	}
 	if f := podstate.FailureOf(pod); f.Persistent() && !podstate.BackingOff(f.Container) {
-		return latest(stopped, podstate.Changed(pod, corev1.PodReadyToStartContainers)), true
+		return instant.Latest(stopped, podstate.Changed(pod, corev1.PodReadyToStartContainers)), true
 	}
 	return time.Time{}, false
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 )
 
@@ -61,7 +62,7 @@ func Recovered(newPods []*corev1.Pod, duration time.Duration, clock Clock) (at t
 	for _, pod := range relevant(newPods) {
 		for _, c := range podstate.Containers(pod) {
 			if c.RestartCount > 0 && c.State.Running != nil && podstate.LastExit(&c) != nil && !podstate.Rebooted(&c) {
-				at = latest(at, h.restarted(pod, &c).Add(min(duration, crashWindow)))
+				at = instant.Latest(at, h.restarted(pod, &c).Add(min(duration, crashWindow)))
 			}
 		}
 	}
@@ -140,7 +141,7 @@ func (h *health) timedOut(pod *corev1.Pod) bool {
 	if !reported {
 		return false
 	}
-	start := latest(
+	start := instant.Latest(
 		reportedSince,
 		pod.CreationTimestamp.Time,
 		podstate.Changed(pod, corev1.PodScheduled),
@@ -195,7 +196,7 @@ func (h *health) crashed(c *corev1.ContainerStatus) time.Time {
 // restarted returns when the container started after its last failure. Waking from sleep is not a restart.
 func (h *health) restarted(pod *corev1.Pod, c *corev1.ContainerStatus) time.Time {
 	if c.State.Running != nil && !podstate.SleptSince(pod, h.crashed(c)) {
-		return latest(h.crashed(c), c.State.Running.StartedAt.Time)
+		return instant.Latest(h.crashed(c), c.State.Running.StartedAt.Time)
 	}
 	return h.crashed(c)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/process/fair"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -209,7 +210,7 @@ func (w *watch) measurement() Measurement {
 			current++
 			continue
 		}
-		if time.Since(latest(s.first, s.read)) < proxyGrace {
+		if time.Since(instant.Latest(s.first, s.read)) < proxyGrace {
 			awaited++
 		}
 		if s.err != nil && out.CountError == "" {

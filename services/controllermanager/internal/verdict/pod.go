@@ -2,15 +2,11 @@ package verdict
 
 import (
 	"fmt"
-	"slices"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/podstate"
 )
-
-func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
 func readyText(pods []*corev1.Pod) string {
 	return fmt.Sprintf("%d of %d pods ready", podstate.Count(pods, podstate.Ready), len(pods))

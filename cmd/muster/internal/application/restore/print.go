@@ -6,12 +6,12 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/musterhq/muster/internal/text/bytesize"
+	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/internal/text/printable"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 )
@@ -25,7 +25,7 @@ func PrintMoments(out io.Writer, t *recoveryv1.Timeline, now time.Time) error {
 		_, err := fmt.Fprintf(out, "No restore points found for %s.\n", printable.Escape(title(t.GetTarget())))
 		return err
 	}
-	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+	table := columns.NewWriter(out)
 	row(table, "ID", "TIME", "AGE", "REVISION", "PVCS", "SIZE", "DESCRIPTION")
 	for _, m := range t.GetMoments() {
 		var revision, taken, age string
@@ -43,7 +43,7 @@ func PrintMoments(out io.Writer, t *recoveryv1.Timeline, now time.Time) error {
 
 // PrintApplications writes one row for each application that has a restore point.
 func PrintApplications(out io.Writer, timelines []*recoveryv1.Timeline, now time.Time) error {
-	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+	table := columns.NewWriter(out)
 	row(table, "NAMESPACE", "APPLICATION", "STATUS", "RESTORE POINTS", "NEWEST")
 	for _, t := range timelines {
 		state, newest := "Deployed", ""

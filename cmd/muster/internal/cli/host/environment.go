@@ -1,11 +1,14 @@
 package host
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"syscall"
+	"regexp"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/musterhq/muster/internal/userfile"
 )
@@ -13,10 +16,20 @@ import (
 // serviceEnvironment is the EnvironmentFile of the packaged systemd services.
 const serviceEnvironment = "/etc/muster/environment"
 
-// completeEnvironment sets the variables that systemd dropped or misread. If there are any, the process executes
-// itself again, because the Go runtime and some libraries read their variables before main.
+var (
+	// statement matches a comment, an assignment with its continuation lines, or any other line.
+	// Its groups are export, the name, the value, and the other line.
+	statement = regexp.MustCompile(`(?m)^[ \t]*(?:[#;].*|(export +)?(\w+)[ \t]*=[ \t]*((?:'[^']*'|"(?:[^"\\]|\\(?s:.))*")?(?:[^\\\n]|\\(?s:.))*)|(\S.*))`)
+	// plainValue matches a value that has the same meaning for systemd and for a shell.
+	plainValue = regexp.MustCompile(`^(?:'([^']*)'|"([^"\\$\x60]*)"|([^\s"'\\$\x60;]*))\s*$`)
+	// readBeforeMain matches the variables of the Go runtime and gRPC, which a running process cannot set.
+	readBeforeMain = regexp.MustCompile(`^(GO[A-Z]+|GRPC_\w+)$`)
+)
+
+// completeEnvironment sets the variables that systemd skips: those after export, and those of a file that has a byte order
+// mark. Only systemd evaluates escapes, so a skipped line without a plain value is a mistake.
 func (r *review) completeEnvironment(path string) {
-	file, err := userfile.ReadEnvironment(path)
+	raw, err := os.ReadFile(path)
 	if err != nil {
 		// systemd can read the file for a service that runs as another user.
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
@@ -24,23 +37,44 @@ func (r *review) completeEnvironment(path string) {
 		}
 		return
 	}
-	r.mistakes = append(r.mistakes, file.Mistakes...)
-	r.warnings = append(r.warnings, file.Warnings...)
-	if missing := file.Missing(os.LookupEnv); len(missing) > 0 {
-		r.warnings = append(r.warnings, fmt.Errorf("apply %s: %w", path, restartWith(missing)))
-	}
-}
-
-// restartWith returns only if it fails.
-func restartWith(variables map[string]string) error {
-	for name, value := range variables {
-		if err := os.Setenv(name, value); err != nil {
-			return fmt.Errorf("set %s: %w", name, err)
+	isForeign := !utf8.Valid(raw) || bytes.Contains(raw, []byte("\ufeff"))
+	text := string(userfile.Text(raw))
+	skipped := map[string]string{}
+	seen := map[string]bool{}
+	for _, at := range statement.FindAllStringIndex(text, -1) {
+		parts := statement.FindStringSubmatch(text[at[0]:at[1]])
+		export, name, value, other := parts[1], parts[2], parts[3], parts[4]
+		_, isSet := os.LookupEnv(name)
+		isSetElsewhere := isSet && !seen[name] // by a drop-in, or by a later line
+		isSkipped := (export != "" && !isSetElsewhere) || (name != "" && isForeign && !isSet)
+		plain := plainValue.FindStringSubmatch(value)
+		switch {
+		case other != "", isSkipped && (plain == nil || readBeforeMain.MatchString(name)):
+			r.mistakes = append(r.mistakes, fmt.Errorf("%s:%d: the line has no effect: write NAME=VALUE without export, in UTF-8 without a byte order mark",
+				path, 1+strings.Count(text[:at[0]], "\n")))
+		case isSkipped:
+			skipped[name] = strings.Join(plain[1:], "")
+		case export == "":
+			seen[name] = true
+			delete(skipped, name)
 		}
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return err
+	for name, value := range skipped {
+		err := os.Setenv(name, value)
+		if err != nil {
+			r.mistakes = append(r.mistakes, fmt.Errorf("%s: set %s: %w", path, name, err))
+		}
 	}
-	return syscall.Exec(self, os.Args, os.Environ())
+	r.checkProxySettings(path)
+}
+
+// checkProxySettings reports shell syntax, which systemd passes on as a part of the value.
+func (r *review) checkProxySettings(path string) {
+	for _, name := range []string{"HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY", "https_proxy", "http_proxy", "no_proxy"} {
+		value := os.Getenv(name)
+		hosts := value[strings.LastIndex(value, "@")+1:] // A password may contain any character.
+		if strings.ContainsAny(hosts, `#$;"'`) || userfile.Lookalike(hosts) != "" {
+			r.mistakes = append(r.mistakes, fmt.Errorf("%s: %s contains a comment, a variable, a quote or a typographic character: write only its value", path, name))
+		}
+	}
 }

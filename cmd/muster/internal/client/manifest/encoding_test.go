@@ -50,7 +50,6 @@ func TestReadAsSaved(t *testing.T) {
 		"a mark in each document":    mark + strings.ReplaceAll(three, "---\n", "---\n"+mark),
 		"UTF-16LE":                   utf16Text(binary.LittleEndian, mark+three),
 		"UTF-16BE":                   utf16Text(binary.BigEndian, mark+three),
-		"UTF-16LE without a mark":    utf16Text(binary.LittleEndian, three),
 		"UTF-16BE with CRLF":         utf16Text(binary.BigEndian, mark+strings.ReplaceAll(three, "\n", "\r\n")),
 		"a version before and space": "%YAML 1.1\n---\n" + strings.ReplaceAll(three, "---\n", "--- \t\n"),
 	} {

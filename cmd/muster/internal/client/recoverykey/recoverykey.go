@@ -15,7 +15,6 @@ import (
 	"sync"
 
 	"github.com/musterhq/muster/internal/text/shell"
-	"github.com/musterhq/muster/internal/userfile"
 )
 
 // FileName is the default name of a key file. The placeholder is the cluster's short ID.
@@ -30,7 +29,7 @@ var ageKey = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`A
 // one of the DefaultFiles.
 func In(content []byte) bool {
 	if len(content) <= maxSize && bytes.IndexByte(content, 0) >= 0 {
-		content = userfile.Text(content)
+		content = bytes.ReplaceAll(content, []byte{0}, nil) // A key is ASCII, so this finds it in any wide encoding.
 	}
 	const maxKeys = 64
 	for _, key := range ageKey().FindAll(content, maxKeys) {

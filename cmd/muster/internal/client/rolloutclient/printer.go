@@ -6,10 +6,10 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/internal/text/printable"
 )
 
@@ -134,7 +134,7 @@ func numbersOf(s Status) (lines []string) {
 
 func resultLines(results []rollout.Result) []string {
 	var table strings.Builder
-	w := tabwriter.NewWriter(&table, 0, 0, 3, ' ', 0)
+	w := columns.NewWriter(&table)
 	fmt.Fprint(w, "CHECK\tOUTCOME\tNEW\tSTABLE")
 	for _, r := range results {
 		fmt.Fprintf(w, "\n%s\t%s\t%s\t%s", cell(r.Check), cell(string(r.Outcome)), cell(r.New), cell(r.Stable))

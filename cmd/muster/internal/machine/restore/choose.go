@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 )
@@ -141,7 +142,7 @@ func (r *Restore) checkLocked(chosen backup.Name, locked []backup.Name) error {
 	for _, newer := range locked {
 		if newer.Cluster == chosen.Cluster {
 			return fmt.Errorf("the cluster's newest backup, of %s, needs a newer recovery key: use the file from `muster rotate recovery-key`. "+
-				"To accept the backup of %s instead, use --restore %s", formatTime(newer.Time), formatTime(chosen.Time), r.url(r.name))
+				"To accept the backup of %s instead, use --restore %s", instant.Format(newer.Time.Local()), instant.Format(chosen.Time.Local()), r.url(r.name))
 		}
 	}
 	if len(locked) > 0 {

@@ -8,13 +8,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/text/bytesize"
 	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/internal/text/printable"
 	"github.com/musterhq/muster/services/apiserver/backup"
 )
-
-func formatTime(t time.Time) string { return t.Local().Format("2006-01-02 15:04 MST") }
 
 // print shows what the restore brings back.
 func (r *Restore) print() error {
@@ -26,7 +25,7 @@ func (r *Restore) print() error {
 	w := columns.NewWriter(r.Out)
 	for _, line := range [][2]string{
 		{"Backup", r.url(r.name)},
-		{"Taken", fmt.Sprintf("%s (%s ago)", formatTime(c.Time), duration.HumanDuration(time.Since(c.Time)))},
+		{"Taken", fmt.Sprintf("%s (%s ago)", instant.Format(c.Time.Local()), duration.HumanDuration(time.Since(c.Time)))},
 		{"Cluster", fmt.Sprintf("%s (%s), with %d objects", r.originalName(), backup.ShortID(c.Cluster), c.Objects())},
 		{"Version", fmt.Sprintf("%s, at feature level %d", cmp.Or(c.Version, "unknown"), c.Level)},
 		{"Nodes", cmp.Or(list(nodes), "none")},
@@ -50,7 +49,7 @@ func (r *Restore) describeVolume(v backup.Volume) string {
 	case slices.Contains(r.missing, v):
 		return "-\tnot found in " + r.data.Location
 	}
-	text := bytesize.Format(v.Size) + "\t" + formatTime(v.Taken)
+	text := bytesize.Format(v.Size) + "\t" + instant.Format(v.Taken.Local())
 	if v.Error != "" {
 		text += "; a later attempt failed"
 	}
@@ -62,7 +61,7 @@ func (r *Restore) describeVolume(v backup.Volume) string {
 
 // printResult says what is back. idle names the volumes that wait for a pod.
 func (r *Restore) printResult(idle []string) {
-	_, _ = fmt.Fprintf(r.Out, "The cluster is restored from the backup of %s.\n", formatTime(r.contents.Time))
+	_, _ = fmt.Fprintf(r.Out, "The cluster is restored from the backup of %s.\n", instant.Format(r.contents.Time.Local()))
 	if len(idle) > 0 {
 		_, _ = fmt.Fprintf(r.Out, "These volumes get their data when a pod uses them, so keep the old backups: %s.\n", list(idle))
 	}

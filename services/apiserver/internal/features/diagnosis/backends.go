@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/routecheck"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // backendPods is the state of the pods behind a route's Service.
@@ -81,7 +82,7 @@ func (s *routeRules) backendOf(key routeBackend, route metav1.Object) (b backend
 		if b.working != nil && excused.After(b.ready) { // A server that replays its log sees an old start as a new one.
 			excused = b.ready
 		}
-		b.redeployed = latest(replaced, excused)
+		b.redeployed = instant.Latest(replaced, excused)
 		if f.fault == FaultBackend && slices.ContainsFunc(b.pods, wasRebooted) { // A reboot neither causes nor repairs such errors.
 			b.redeployed = replaced
 		}
@@ -99,7 +100,7 @@ func wasRebooted(pod *corev1.Pod) bool {
 // itself has failed.
 func (s *routeRules) lastRepair(key routeBackend, route metav1.Object, b backendPods, f *failures) (at time.Time) {
 	for _, policy := range s.policies.policiesIn(key.route.namespace) {
-		at = latest(at, modified(policy))
+		at = instant.Latest(at, modified(policy))
 	}
 	pod, endpoint := b.culprit(f)
 	forwardsToEndpoint := func(backend networkingv1.IngressServiceBackend) bool {
@@ -108,11 +109,11 @@ func (s *routeRules) lastRepair(key routeBackend, route metav1.Object, b backend
 	}
 	switch {
 	case pod == nil || !slices.ContainsFunc(backendsOf(route), forwardsToEndpoint):
-		return latest(at, modified(route), modified(b.service))
+		return instant.Latest(at, modified(route), modified(b.service))
 	case f.fault == FaultBackend || f.fault == FaultHung:
-		return latest(at, route.GetCreationTimestamp().Time)
+		return instant.Latest(at, route.GetCreationTimestamp().Time)
 	}
-	return latest(at, modified(route))
+	return instant.Latest(at, modified(route))
 }
 
 // culprit returns the working pod with the most failures, and its endpoint. It returns nil if the proxies name none.

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/bounded"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // modified returns when an object last changed in a way that can affect its behaviour. A field manager has one time for all
@@ -52,7 +53,7 @@ func redeployed(workload metav1.Object, oldestPod time.Time) time.Time {
 	at := modified(workload)
 	for _, m := range workload.GetManagedFields() {
 		if m.Subresource == "scale" && m.Time != nil {
-			at = latest(at, m.Time.Time)
+			at = instant.Latest(at, m.Time.Time)
 		}
 	}
 	return earliest(at, oldestPod)

@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
 )
 
@@ -32,7 +33,7 @@ func (s *podRules) containerSymptom(pod *corev1.Pod, scheduled time.Time) (past 
 	for _, statuses := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
 		for i := range statuses {
 			c := &statuses[i]
-			since := latest(scheduled, condition(pod, corev1.PodReady).LastTransitionTime.Time)
+			since := instant.Latest(scheduled, condition(pod, corev1.PodReady).LastTransitionTime.Time)
 			switch podstate.ContainerFailure(c).Cause {
 			case podstate.ImagePull:
 				return s.after(shortGrace, symptom{name: "Image", since: since, container: c, explain: (*podRules).imagePull})

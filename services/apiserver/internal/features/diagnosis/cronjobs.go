@@ -18,6 +18,7 @@ import (
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/warning"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 const (
@@ -57,7 +58,7 @@ func (s *workloadRules) cronJobs() {
 func (s *workloadRules) runsOf(c *batchv1.CronJob) *cronRuns {
 	runs := &cronRuns{workloadRules: s, cron: c, subject: cronJobs.of(c)}
 	runs.succeeded = runs.lastSuccess()
-	runs.since = latest(runs.succeeded, modified(c))
+	runs.since = instant.Latest(runs.succeeded, modified(c))
 	return runs
 }
 
@@ -80,7 +81,7 @@ func (r *cronRuns) lastSuccess() time.Time {
 	for _, e := range prefixedIf[corev1.Event](r.scan, "events", r.cron.Namespace, prefix, isScheduledRun) {
 		isRun := e.InvolvedObject.Kind == jobs.name && strings.TrimRight(e.InvolvedObject.Name, "0123456789") == prefix
 		if isRun && e.Reason == "Completed" {
-			last = latest(last, warning.Time(e))
+			last = instant.Latest(last, warning.Time(e))
 		}
 	}
 	return last
@@ -102,7 +103,7 @@ func (r *cronRuns) eventsSince(t time.Time, reason string) []*corev1.Event {
 // cannotStart reports the errors of the CronJob controller.
 func (r *cronRuns) cannotStart() {
 	// An event from before the last run or the last change is history.
-	changed := latest(modified(r.cron), r.scheduled())
+	changed := instant.Latest(modified(r.cron), r.scheduled())
 	for _, e := range r.warnings(cronJobs, r.cron, "FailedCreate", "InvalidSchedule", "UnparseableSchedule", "UnknownTimeZone") {
 		if warning.Time(e).Before(changed) {
 			continue
@@ -193,7 +194,7 @@ func (r *cronRuns) lastSuccessText() string {
 	if r.succeeded.IsZero() {
 		return "No run has succeeded yet."
 	}
-	return "The last successful run ended at " + r.succeeded.UTC().Format("2006-01-02 15:04 MST") + "."
+	return "The last successful run ended at " + instant.Format(r.succeeded.UTC()) + "."
 }
 
 // period returns the time between the first two scheduled times after t.
@@ -267,16 +268,16 @@ func (r *cronRuns) longestSuccess() (longest time.Duration, known bool) {
 // currentAttempt returns when a Job last created a pod or started a container. A reboot therefore restarts
 // the time. The log is that of a running container, or nil.
 func (r *cronRuns) currentAttempt(job *batchv1.Job) (began time.Time, log *Log) {
-	began = latest(job.CreationTimestamp.Time, ptr.Deref(job.Status.StartTime, metav1.Time{}).Time)
+	began = instant.Latest(job.CreationTimestamp.Time, ptr.Deref(job.Status.StartTime, metav1.Time{}).Time)
 	for m := range r.space(job.Namespace).pods.matching(map[string]string{batchv1.JobNameLabel: job.Name}) {
 		pod := as[corev1.Pod](m.Object())
 		if pod == nil {
 			continue
 		}
-		began = latest(began, pod.CreationTimestamp.Time)
+		began = instant.Latest(began, pod.CreationTimestamp.Time)
 		for _, c := range slices.Concat(pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses) {
 			if c.State.Running != nil && log == nil {
-				began = latest(began, c.State.Running.StartedAt.Time)
+				began = instant.Latest(began, c.State.Running.StartedAt.Time)
 				log = logOfRun(pod, c.Name)
 			}
 		}
@@ -332,9 +333,9 @@ func (r *cronRuns) missedRuns() *problem {
 		return nil
 	}
 	// A run that was due while the previous run was active has not been missed.
-	idle := latest(r.since, r.scheduled())
+	idle := instant.Latest(r.since, r.scheduled())
 	if e := r.lastEvent(cronJobs, r.cron, "SawCompletedJob", "MissingJob"); e != nil {
-		idle = latest(idle, warning.Time(e))
+		idle = instant.Latest(idle, warning.Time(e))
 	}
 	due, period := r.schedule.Next(idle), r.period(idle)
 	late := func(t time.Time) bool { return r.now.Unix()-t.Add(grace).Unix() > *seconds }
@@ -347,7 +348,7 @@ func (r *cronRuns) missedRuns() *problem {
 		since: due,
 		title: r.cron.Name + " does not run on schedule",
 		explanation: fmt.Sprintf("The run of %s did not start within the starting deadline of %s.",
-			due.UTC().Format("2006-01-02 15:04 MST"), advice.Count(int(*seconds), "second")),
+			instant.Format(due.UTC()), advice.Count(int(*seconds), "second")),
 		next:      "Raise startingDeadlineSeconds, so that a run can start after a downtime of the servers.",
 		command:   r.subject.edit(),
 		tentative: !confirmed,

@@ -11,13 +11,14 @@ import (
 	"github.com/musterhq/muster/internal/model/expiredjob"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/warning"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // archivedLog returns the log of a workload's pods that were created since a time, which the nodes keep after the pods'
 // deletion. It excludes the pods of an earlier namespace with the same name, whatever an object claims as the time.
 func (s *scan) archivedLog(workload ref, since time.Time) *Log {
 	if namespace := s.source.Get(namespaces.resource, "", workload.namespace); namespace != nil {
-		since = latest(since, namespace.GetCreationTimestamp().Time)
+		since = instant.Latest(since, namespace.GetCreationTimestamp().Time)
 	}
 	return &Log{Namespace: workload.namespace, Workload: LogWorkload{Kind: workload.kind.name, Name: workload.name, Since: since.Unix()}}
 }

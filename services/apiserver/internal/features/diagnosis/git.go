@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // gitRules reports what the runners of Git sources have written to their statuses. A source has at most one problem of
@@ -82,9 +83,9 @@ func (g gitSource) problem(cause finding.Code, predicate string) *problem {
 
 // staleRunner also accepts the server's time of the last write, in case the clock of the runner's node is behind.
 func (s *gitRules) staleRunner(g gitSource, status *corev1.ConfigMap) {
-	last := latest(g.Heartbeat, g.runner.CreationTimestamp.Time)
+	last := instant.Latest(g.Heartbeat, g.runner.CreationTimestamp.Time)
 	if status != nil {
-		last = latest(last, modified(status))
+		last = instant.Latest(last, modified(status))
 	}
 	stopped := ptr.Deref(g.runner.Spec.Replicas, 1) == 0
 	if !s.past(last, gitstatus.StaleAfter) || (stopped && g.Suspended) {

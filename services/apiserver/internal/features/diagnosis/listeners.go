@@ -12,6 +12,7 @@ import (
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/routecheck"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 const (
@@ -158,7 +159,7 @@ func lastStart(pod *corev1.Pod) time.Time {
 	at := pod.CreationTimestamp.Time
 	for _, c := range podstate.Containers(pod) {
 		if c.State.Running != nil {
-			at = latest(at, c.State.Running.StartedAt.Time)
+			at = instant.Latest(at, c.State.Running.StartedAt.Time)
 		}
 	}
 	return at
@@ -168,7 +169,7 @@ func (s *serviceRules) reportRefusal(service *corev1.Service, port corev1.Servic
 	r, refused := services.of(service), found.refusal
 	w, container := s.workloadOf(refused.pod), servingContainer(refused.pod, refused.port)
 	c := refused.Refused(r.name, port.Port, refused.port, refused.pod.Name, w.name)
-	p := problemOf(c, r, latest(modified(service), lastStart(refused.pod)), r.edit())
+	p := problemOf(c, r, instant.Latest(modified(service), lastStart(refused.pod)), r.edit())
 	switch {
 	case c.Code == finding.NotListening:
 		p.subject = w

@@ -10,6 +10,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/manifeststatus"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/text/clip"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
@@ -40,8 +41,8 @@ func (s *serverRules) manifests(members []*clusterv1.Member) {
 			case file.Digest == "":
 			case !seen:
 				first[name] = version{file, server}
-			case other.Digest != file.Digest && s.past(latest(other.Since, file.Since), grace):
-				s.report(&problem{id: identify(finding.ManifestsDiffer, name), cause: finding.ManifestsDiffer, subject: r, since: latest(other.Since, file.Since),
+			case other.Digest != file.Digest && s.past(instant.Latest(other.Since, file.Since), grace):
+				s.report(&problem{id: identify(finding.ManifestsDiffer, name), cause: finding.ManifestsDiffer, subject: r, since: instant.Latest(other.Since, file.Since),
 					title:       fmt.Sprintf("Manifest %s differs between servers %s and %s", name, other.server, server),
 					explanation: "Each server applies its copy when it starts, so a restart can revert the objects.",
 					next:        "Copy the current file to the other servers, or keep it on only one server."})

@@ -17,6 +17,7 @@ import (
 	"github.com/musterhq/muster/internal/model/networkpolicy"
 	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/internal/model/warning"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 const (
@@ -177,7 +178,7 @@ func (s *policyRules) blocksProxies(route ref, service *corev1.Service, port cor
 			if policy.Name == p.subject.name && !s.past(policy.CreationTimestamp.Time, shortGrace) {
 				return nil // A policy that allows the proxies may follow.
 			}
-			p.since = latest(p.since, modified(policy))
+			p.since = instant.Latest(p.since, modified(policy))
 		}
 		p = s.report(p)
 		s.blame(p, s.workloadOf(pod))

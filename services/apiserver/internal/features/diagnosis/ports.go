@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/musterhq/muster/internal/model/routecheck"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // maxSamples limits the pods, containers and ports that a rule compares with each other.
@@ -54,7 +55,7 @@ func (s *serviceRules) suspectPort(service *corev1.Service, port corev1.ServiceP
 		return nil
 	}
 	r := services.of(service)
-	p := problemOf(c, r, latest(modified(service), sample[0].CreationTimestamp.Time), r.edit())
+	p := problemOf(c, r, instant.Latest(modified(service), sample[0].CreationTimestamp.Time), r.edit())
 	p.suspected = true
 	return s.report(p)
 }

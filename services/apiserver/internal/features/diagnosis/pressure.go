@@ -12,6 +12,7 @@ import (
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/warning"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // lingers reports whether a node has enough disk space again, and its condition only waits for the transition period.
@@ -59,7 +60,7 @@ func (s *podRules) evictedByPastPressure(p *podGroup) bool {
 		if ran && condition(pod, corev1.DisruptionTarget).Status != corev1.ConditionTrue {
 			return false // The pod has exceeded its own limit.
 		}
-		evicted := latest(pod.CreationTimestamp.Time, condition(pod, corev1.DisruptionTarget).LastTransitionTime.Time)
+		evicted := instant.Latest(pod.CreationTimestamp.Time, condition(pod, corev1.DisruptionTarget).LastTransitionTime.Time)
 		if !s.pressureEndedSince(pod.Spec.NodeName, evicted) {
 			return false
 		}
@@ -67,7 +68,7 @@ func (s *podRules) evictedByPastPressure(p *podGroup) bool {
 			times = append(times, evicted)
 		}
 	}
-	return len(times) == 0 || latest(times...).Sub(earliest(times...)) < 2*grace
+	return len(times) == 0 || instant.Latest(times...).Sub(earliest(times...)) < 2*grace
 }
 
 func (s *podRules) pressureEndedSince(name string, t time.Time) bool {

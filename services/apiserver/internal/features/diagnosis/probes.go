@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/routecheck"
 	"github.com/musterhq/muster/internal/model/warning"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/health"
 )
 
@@ -59,7 +60,7 @@ func (s *podRules) failsProbeAgain(pod *corev1.Pod, c *corev1.ContainerStatus, e
 		return false
 	}
 	probe := s.killingProbe(pod, c.Name, exit)
-	return probe != "" && s.probeFailure(pod, probe, latest(c.State.Running.StartedAt.Add(shortGrace), s.now.Add(-grace))) != ""
+	return probe != "" && s.probeFailure(pod, probe, instant.Latest(c.State.Running.StartedAt.Add(shortGrace), s.now.Add(-grace))) != ""
 }
 
 // probeFailure returns the newest failure of a kind of probe since a time, or "".
@@ -104,7 +105,7 @@ func (s *podRules) readiness(pod *corev1.Pod) symptom {
 	if held := s.heldOpen(pod); held.explain != nil {
 		return held
 	}
-	found := symptom{name: "NotReady", since: latest(pod.CreationTimestamp.Time, ready.LastTransitionTime.Time), explain: (*podRules).notReady}
+	found := symptom{name: "NotReady", since: instant.Latest(pod.CreationTimestamp.Time, ready.LastTransitionTime.Time), explain: (*podRules).notReady}
 	for _, c := range slices.Concat(pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses) {
 		if c.Ready || c.State.Terminated != nil || podstate.StoppedOnRequest(&c) {
 			continue

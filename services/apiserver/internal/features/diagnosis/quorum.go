@@ -6,6 +6,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/process/instant"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 )
@@ -37,7 +38,7 @@ func (s *serverRules) quorumLost(self string, members []*clusterv1.Member) *prob
 			reachable = append(reachable, m.GetId())
 		}
 		if m.GetState() == clusterv1.MemberState_MEMBER_STATE_LEADERLESS {
-			p.since = latest(p.since, s.lastContact(m))
+			p.since = instant.Latest(p.since, s.lastContact(m))
 		}
 	}
 	voters := len(reachable) + len(silent)

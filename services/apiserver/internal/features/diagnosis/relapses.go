@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis/uptime"
 )
 
@@ -42,7 +43,7 @@ func (s *scan) pastOf(v Victim) (failed, changed time.Time) {
 		pod := m.Summary()
 		oldest = earliest(oldest, time.Unix(pod.Created, 0))
 		if pod.Restarted > 0 && (selector != nil || pod.Name == w.name) {
-			failed = latest(failed, time.Unix(pod.Restarted, 0))
+			failed = instant.Latest(failed, time.Unix(pod.Restarted, 0))
 		}
 	}
 	if selector == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/security/access"
 )
 
@@ -102,7 +103,7 @@ func (s *volumeRules) restoreProblem(claim *corev1.PersistentVolumeClaim) *probl
 		return nil
 	}
 	// The first wait is for the volume itself, and ends when a pod is scheduled.
-	since := latest(s.began(claims, claim, last), modified(claim))
+	since := instant.Latest(s.began(claims, claim, last), modified(claim))
 	if !s.past(since, grace) {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/routecheck"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // routeRules finds the problems of Ingresses, Gateways and their routes.
@@ -87,7 +88,7 @@ func (s *routeRules) backend(k kind, obj metav1.Object, name string, named netwo
 	}
 	port, wrong := route.Port(service, named)
 	if wrong != nil {
-		p := problemOf(wrong, r, latest(modified(obj), modified(service)), r.edit())
+		p := problemOf(wrong, r, instant.Latest(modified(obj), modified(service)), r.edit())
 		p.id = identify(p.cause, r.namespace, name, routecheck.PortText(named))
 		p.title += forHosts(obj, name)
 		s.causes[key] = s.report(p)

@@ -200,5 +200,3 @@ func earliest(times ...time.Time) (first time.Time) {
 	}
 	return first
 }
-
-func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

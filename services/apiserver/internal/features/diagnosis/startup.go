@@ -13,6 +13,7 @@ import (
 	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/warning"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // starting explains why a scheduled pod's containers have not started.
@@ -29,7 +30,7 @@ func (s *podRules) starting(p *podGroup) *problem {
 	if slices.ContainsFunc(p.pod.Status.InitContainerStatuses, initRuns) {
 		return s.hangingInit(p)
 	}
-	if !s.past(latest(p.since, condition(p.pod, corev1.PodInitialized).LastTransitionTime.Time), recently) {
+	if !s.past(instant.Latest(p.since, condition(p.pod, corev1.PodInitialized).LastTransitionTime.Time), recently) {
 		return nil
 	}
 	out.explanation = fmt.Sprintf("Node %s has not started the containers of pod %s within 10 minutes. It may be pulling a large image.", p.pod.Spec.NodeName, p.pod.Name)

@@ -15,6 +15,7 @@ import (
 	"github.com/musterhq/muster/internal/model/numbering"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/rollout"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // stoppedByUser reports whether a Service selects only Compose services that a user has stopped.
@@ -138,7 +139,7 @@ func (s *scan) stopped(pod *corev1.Pod, completed []corev1.ContainerStatus) *pro
 	c := &completed[0]
 	w := s.workloadOf(pod)
 	owner := lookUp(s, w)
-	since := latest(pod.CreationTimestamp.Time, c.State.Terminated.FinishedAt.Time)
+	since := instant.Latest(pod.CreationTimestamp.Time, c.State.Terminated.FinishedAt.Time)
 	if !s.past(since, shortGrace) || (owner != nil && (composemeta.Stopped(owner) || isUpdating(w, owner))) {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/podstate"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // externalCause returns the problem of a node or a PVC that explains a pod's state.
@@ -42,7 +43,7 @@ func (s *podRules) externalCause(pod *corev1.Pod) *problem {
 
 func (s *podRules) symptomOf(pod *corev1.Pod) symptom {
 	scheduled := condition(pod, corev1.PodScheduled)
-	since := latest(pod.CreationTimestamp.Time, scheduled.LastTransitionTime.Time)
+	since := instant.Latest(pod.CreationTimestamp.Time, scheduled.LastTransitionTime.Time)
 	switch ready := condition(pod, corev1.PodReady); {
 	case ready.Reason == string(finding.NodeNotReady) && pod.Status.Phase != corev1.PodFailed:
 		return s.after(restartGrace, symptom{name: ready.Reason + pod.Spec.NodeName, since: ready.LastTransitionTime.Time, explain: (*podRules).lostNode})
@@ -64,7 +65,7 @@ func (s *podRules) symptomOf(pod *corev1.Pod) symptom {
 		return s.after(shortGrace, symptom{name: "Starting", since: since, explain: (*podRules).starting})
 	}
 	if s.awaitsMountAgain(pod) {
-		since = latest(since, condition(pod, corev1.PodReady).LastTransitionTime.Time)
+		since = instant.Latest(since, condition(pod, corev1.PodReady).LastTransitionTime.Time)
 		return s.after(shortGrace, symptom{name: "Starting", since: since, explain: (*podRules).starting})
 	}
 	return s.readiness(pod)
@@ -101,7 +102,7 @@ func (s *podRules) failedPod(pod *corev1.Pod) symptom {
 	if found := s.rejectedPod(pod); found.explain != nil {
 		return found
 	}
-	since := latest(pod.CreationTimestamp.Time, condition(pod, corev1.PodReady).LastTransitionTime.Time, condition(pod, corev1.DisruptionTarget).LastTransitionTime.Time)
+	since := instant.Latest(pod.CreationTimestamp.Time, condition(pod, corev1.PodReady).LastTransitionTime.Time, condition(pod, corev1.DisruptionTarget).LastTransitionTime.Time)
 	if metav1.GetControllerOfNoCopy(pod) != nil && (pod.Status.Reason != "Evicted" || s.past(since, recently)) {
 		return symptom{}
 	}

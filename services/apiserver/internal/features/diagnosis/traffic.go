@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // FaultBackend is the fault of a request to which the application has responded with an error.
@@ -89,14 +90,14 @@ func (s *routeRules) requestErrors() {
 
 // currentFailures returns the failures of a backend that nothing has repaired, or nil.
 func (s *routeRules) currentFailures(key routeBackend, b backendPods) *failures {
-	f := failuresIn(unrepaired(s.traffic[key], latest(b.changed, b.redeployed)), s.now)
+	f := failuresIn(unrepaired(s.traffic[key], instant.Latest(b.changed, b.redeployed)), s.now)
 	switch {
 	case f == nil || f.recurring || b.flapping || b.starting:
 		return f
 	case f.fault == faultNoEndpoint: // A ready pod ends a single outage.
-		return failuresIn(startingAt(s.traffic[key], latest(f.first, b.ready)), s.now)
+		return failuresIn(startingAt(s.traffic[key], instant.Latest(f.first, b.ready)), s.now)
 	case f.fault == faultUnreachable: // Without a probe, a pod is ready before it listens.
-		return failuresIn(startingAt(s.traffic[key], latest(f.first, b.ready.Add(startGrace))), s.now)
+		return failuresIn(startingAt(s.traffic[key], instant.Latest(f.first, b.ready.Add(startGrace))), s.now)
 	case b.redeployed.After(f.first) && f.last.Before(b.ready.Add(shortGrace)): // Only the replaced pods have failed.
 		return nil
 	}
@@ -106,7 +107,7 @@ func (s *routeRules) currentFailures(key routeBackend, b backendPods) *failures 
 // mayStillFail reports whether the last requests to a backend's present pods have failed. That may be too little for a
 // problem, but is no recovery.
 func (s *routeRules) mayStillFail(key routeBackend, b backendPods) bool {
-	intervals := startingAt(s.traffic[key], latest(b.changed, b.ready))
+	intervals := startingAt(s.traffic[key], instant.Latest(b.changed, b.ready))
 	return len(intervals) > 0 && intervals[len(intervals)-1].fails()
 }
 

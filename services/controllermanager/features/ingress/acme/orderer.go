@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/issuer"
@@ -210,7 +211,7 @@ func (o *orderer) order(ctx context.Context, c *certificate, solvers map[string]
 		}
 		return o.persist(ctx, c, c.record.Failed(c.issuer.Explain(err), a.session.Limited()))
 	}
-	o.event(c, "CertificateIssued", "%s issued a certificate for %s, valid until %s", c.issuer.Name, hosts, formatTime(leaf.NotAfter))
+	o.event(c, "CertificateIssued", "%s issued a certificate for %s, valid until %s", c.issuer.Name, hosts, instant.Format(leaf.NotAfter.UTC()))
 	return nil
 }
 
@@ -219,5 +220,3 @@ func (o *orderer) event(c *certificate, reason, format string, args ...any) {
 		o.Recorder.EventAbout(object, corev1.EventTypeNormal, reason, "Secret %s: %s", c.key.Name, fmt.Sprintf(format, args...))
 	}
 }
-
-func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }

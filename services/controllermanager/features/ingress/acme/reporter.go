@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/publicname"
 	"github.com/musterhq/muster/internal/model/warning"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/sdk/controller"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/issuer"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/acme/request"
@@ -174,14 +175,14 @@ func failure(c *certificate, now time.Time) notice {
 		return notice{reason: reasonFailed}
 	}
 	if c.plan.Step == schedule.BackOff {
-		text += " The next attempt is at " + formatTime(c.plan.Until)
+		text += " The next attempt is at " + instant.Format(c.plan.Until.UTC())
 		if !limited {
 			text += ", or when the annotation " + request.RetryKey + " changes"
 		}
 		text += "."
 	}
 	if c.current.Leaf != nil {
-		text += fmt.Sprintf(" The current certificate expires at %s.", formatTime(c.current.Leaf.NotAfter))
+		text += fmt.Sprintf(" The current certificate expires at %s.", instant.Format(c.current.Leaf.NotAfter.UTC()))
 	}
 	return notice{reasonFailed, text}
 }

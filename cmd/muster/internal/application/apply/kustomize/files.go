@@ -38,7 +38,7 @@ func (g *guardedFiles) ReadFile(path string) ([]byte, error) {
 		return nil, g.reject(&recoverykey.Error{Path: path})
 	}
 	isWide := bytes.IndexByte(content, 0) >= 0
-	if err != nil || !isWide || !manifest.HasExtension(path) || !bytes.Contains(userfile.Text(content), []byte("apiVersion")) {
+	if err != nil || !isWide || !manifest.HasExtension(path) || !bytes.Contains(bytes.ReplaceAll(content, []byte{0}, nil), []byte("apiVersion")) {
 		return content, err
 	}
 	content, err = userfile.Decode(content, path)

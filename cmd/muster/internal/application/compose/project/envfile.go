@@ -54,7 +54,7 @@ func envText(r io.Reader, name string) ([]byte, error) {
 	case len(raw) > userfile.MaxSize:
 		return nil, locatedError{fmt.Errorf("%s is larger than %d MiB", name, userfile.MaxSize>>20)}
 	case bytes.ContainsRune(raw, 0):
-		logrus.Warnf("%s is encoded in UTF-16 or UTF-32, which Docker Compose cannot read; save it as UTF-8", name)
+		logrus.Warnf("%s is encoded in UTF-16, which Docker Compose cannot read; save it as UTF-8", name)
 	case bytes.ContainsRune(raw, '\r') && !bytes.ContainsRune(raw, '\n'):
 		logrus.Warnf("%s ends its lines with CR, which Docker Compose reads as one line; save it with LF or CRLF", name)
 	default:

@@ -75,7 +75,7 @@ func decoded(content []byte) []byte {
 }
 
 func hasByteOrderMark(content []byte) bool {
-	marks := []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff", "\x00\x00\xfe\xff"}
+	marks := []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"}
 	return slices.ContainsFunc(marks, func(mark string) bool { return bytes.HasPrefix(content, []byte(mark)) })
 }
 

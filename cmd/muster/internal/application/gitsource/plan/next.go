@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 const (
@@ -120,7 +121,7 @@ func (s *Source) startJobs(work *Work, now time.Time) {
 		t := s.targets[path]
 		switch {
 		case t.due.After(now):
-			work.Wake = earlier(work.Wake, t.due)
+			work.Wake = instant.Earliest(work.Wake, t.due)
 		case isSuspect(t) && suspects > 0: // One suspect at a time reveals which one crashes the runner.
 		case free == 0 && t.yielded:
 		case free == 0:
@@ -143,7 +144,7 @@ func (s *Source) preempt(work *Work, waiting int, now time.Time) {
 		t := s.targets[path]
 		end := t.started.Add(turn)
 		if end.After(now) {
-			work.Wake = earlier(work.Wake, end)
+			work.Wake = instant.Earliest(work.Wake, end)
 			break
 		}
 		t.stop(now)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/model/gitstatus"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -119,7 +120,7 @@ func (s *Source) Read(revision *Revision, failure *gitstatus.Failure, now time.T
 	switch {
 	case failure != nil && failure.Cause.IsFetch():
 		r.readAt = now.Add(wait.Exponential(min(s.input.Interval, firstRetry), maxPollBackoff, r.readFailures))
-		r.pollAt = earlier(r.pollAt, r.readAt)
+		r.pollAt = instant.Earliest(r.pollAt, r.readAt)
 		r.readFailures++
 	case failure != nil || revision.exhaustedLimit():
 		r.readAt = now.Add(costlyBackoff(r.readFailures))
@@ -149,11 +150,4 @@ func (r *Revision) exhaustedLimit() bool {
 		}
 	}
 	return false
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/internal/model/poddata"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/text/bytesize"
 	"github.com/musterhq/muster/internal/text/printable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -99,7 +100,7 @@ func DescribeLoss(paths []*backupv1.Volume) string {
 	for _, v := range paths {
 		saved := "no backup"
 		if v.GetTaken() != nil {
-			saved = "last backup " + v.GetTaken().AsTime().Local().Format("2006-01-02 15:04 MST")
+			saved = "last backup " + instant.Format(v.GetTaken().AsTime().Local())
 		} else if len(v.GetWorkloads()) == 0 {
 			continue
 		}

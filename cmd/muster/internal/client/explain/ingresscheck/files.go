@@ -1,6 +1,7 @@
 package ingresscheck
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"os"
@@ -45,6 +46,8 @@ var ingressKind = regexp.MustCompile(`(?m)^kind: *["']?Ingress\b|"kind": *"Ingre
 
 // hasIngress reports whether an unparsable file may be a template of an Ingress.
 func hasIngress(file string) bool {
-	text, err := os.ReadFile(file)
-	return err != nil || ingressKind.Match(userfile.Text(text))
+	raw, err := os.ReadFile(file)
+	text := userfile.Text(raw)
+	isUnknownEncoding := bytes.ContainsRune(text, 0)
+	return err != nil || isUnknownEncoding || ingressKind.Match(text)
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/text/bytesize"
 	"github.com/musterhq/muster/internal/text/printable"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
@@ -105,7 +106,7 @@ func Print(out, steps io.Writer, request *volumev1.RestoreNamespaceRequest, dryR
 			return grpccall.Wrap("restore", err)
 		}
 		to, text := out, State(r)
-		taken := r.GetTaken().AsTime().Format("2006-01-02 15:04 MST")
+		taken := instant.Format(r.GetTaken().AsTime())
 		delete(waiting, r.GetSubject())
 		switch r.GetState() {
 		case volumev1.RestoreNamespaceResponse_STATE_SELECTED:

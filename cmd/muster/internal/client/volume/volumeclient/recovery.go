@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -15,6 +14,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/text/bytesize"
+	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/internal/text/printable"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/sdk"
@@ -50,7 +50,7 @@ func PrintPoints(out io.Writer, points []*recoveryv1.Point) error {
 		_, err := fmt.Fprintln(out, "No restore points found.")
 		return err
 	}
-	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+	table := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(table, "PVC\tTIME\tUSED\tID\tDESCRIPTION")
 	for _, p := range points {
 		taken, used := "-", "-"

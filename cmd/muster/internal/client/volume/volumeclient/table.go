@@ -5,19 +5,19 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/musterhq/muster/internal/text/bytesize"
+	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/internal/text/printable"
 )
 
 // Print writes a table, followed by the reasons and problems, each of them once.
 func (l *Listing) Print(out io.Writer) error {
 	var text strings.Builder
-	table := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
+	table := columns.NewWriter(&text)
 	_, _ = fmt.Fprintln(table, "NAMESPACE\tPVC\tSTATUS\tNODE\tSIZE\tUSED\tSTANDBY\tLAST BACKUP")
 	var remarks []string
 	subjects := map[string][]string{}

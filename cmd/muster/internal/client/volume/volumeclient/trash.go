@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/internal/text/bytesize"
+	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/internal/text/printable"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	"github.com/musterhq/muster/sdk"
@@ -180,7 +180,7 @@ func (s TrashSelection) matches(e *trashv1.Entry) bool {
 
 // PrintTrash writes a table of entries.
 func PrintTrash(out io.Writer, entries []*trashv1.Entry, now time.Time) error {
-	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+	table := columns.NewWriter(out)
 	_, _ = fmt.Fprintln(table, "ID\tNAMESPACE\tPVC\tREASON\tAGE\tEXPIRES\tUSED\tNODE\tVOLUME")
 	for _, e := range entries {
 		namespace, age, expires, used := e.GetClaim().GetNamespace(), "", "never", ""

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 const (
@@ -254,7 +256,7 @@ func (s Set) recurrences(id string, victims []Workload, now time.Time) (n int, r
 	count := func(a Alert) {
 		if !a.Ended.IsZero() && !Passed(a.Ended, flapWindow, now) {
 			n = max(n, a.Incident.Recurrences+1)
-			recovered = latest(recovered, a.Cleared)
+			recovered = instant.Latest(recovered, a.Cleared)
 		}
 	}
 	count(s[endedKey(id)])

@@ -3,6 +3,8 @@ package alert
 import (
 	"slices"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // start returns the start of an incident after a finding with an onset. The start is fixed once the alert has fired.
@@ -37,7 +39,7 @@ func (x *assignment) inherit(a Alert, r Result) Alert {
 				}
 				a.Onset = earliest(a.Began(), former.StartOf(v))
 				if explains(f, former, r) && len(x.findings[id]) == 0 {
-					a.Since = earliest(a.Since, latest(former.Since, r.At.Add(-r.For)))
+					a.Since = earliest(a.Since, instant.Latest(former.Since, r.At.Add(-r.For)))
 				}
 			}
 		}
@@ -53,13 +55,6 @@ func (x *assignment) affects(id string, w Workload) bool {
 // earliest ignores a second time that is zero.
 func earliest(a, b time.Time) time.Time {
 	if !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
-
-func latest(a, b time.Time) time.Time {
-	if b.After(a) {
 		return b
 	}
 	return a

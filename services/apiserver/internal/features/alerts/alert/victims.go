@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 const (
@@ -74,7 +76,7 @@ func (v Victim) observed(r Result) Victim {
 		v.Calm = 0
 	}
 	v.Calm = max(v.Calm, calm)
-	v.Failed = latest(v.Failed, failed)
+	v.Failed = instant.Latest(v.Failed, failed)
 	return v
 }
 

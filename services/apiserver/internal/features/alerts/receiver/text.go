@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 )
 
@@ -154,7 +155,7 @@ func (m Message) entry(a alert.Alert, s style, width int) (entry string) {
 		if len(a.Command) <= width { // A part of a command may do something else.
 			line("Run: ", a.Command)
 		}
-		line("Since: ", a.Began().UTC().Format("2006-01-02 15:04 MST"))
+		line("Since: ", instant.Format(a.Began().UTC()))
 	} else {
 		line("Lasted: ", duration.HumanDuration(max(a.Cleared.Sub(a.Began()), 0)))
 	}

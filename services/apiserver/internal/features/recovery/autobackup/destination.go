@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/compat/backuperror"
+	"github.com/musterhq/muster/internal/process/wait"
 )
 
 const (
@@ -136,8 +137,7 @@ func (p destination) next(every time.Duration, request uint64, server string, no
 	case p.Failures == 0:
 		return backUp, p.due(every)
 	}
-	backoff := retryAfter << min(p.Failures-1, 16)
-	retry := p.Began.Add(min(every, backoff))
+	retry := p.Began.Add(wait.Exponential(retryAfter, every, p.Failures-1))
 	if p.By == server {
 		retry = retry.Add(yieldFor)
 	}

@@ -104,8 +104,6 @@ func (c Cluster) prepare(ctx context.Context, store *state.Store, server, dataDi
 
 func (c Cluster) report(format string, args ...any) { _, _ = fmt.Fprintf(c.Out, format+"\n", args...) }
 
-func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
-
 // markNodes lets each agent tell a volume that the backup lacks from a deleted volume, whose standby copy it removes.
 func (w writer) markNodes(ctx context.Context) error {
 	view := w.replica.Store().View()

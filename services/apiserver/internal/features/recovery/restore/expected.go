@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/poddata"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
@@ -114,7 +115,7 @@ func (c Cluster) reportHostPaths(uses []hostpaths.Use, policies hostpaths.Polici
 		if saved, ok := data[hostpaths.Handle(policy.Node, policy.Path)]; ok {
 			c.report("%s: backed up at %s. The pods of %s wait until you run "+
 				"`muster restore %[5]s:%[4]s --as NODE:%[4]s`",
-				title, formatTime(saved.Taken), use.Workload(), policy.Path, policy.Node)
+				title, instant.Format(saved.Taken.UTC()), use.Workload(), policy.Path, policy.Node)
 			continue
 		}
 		c.report("warning: %s: not in the backup. The pods of %s wait until you put the files in place, "+

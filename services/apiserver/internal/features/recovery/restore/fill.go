@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/plan"
@@ -39,7 +40,7 @@ func (s *Service) fill(ctx context.Context, view state.View, r request, j *job, 
 			return err
 		}
 	}
-	s.event(ctx, to, corev1.EventTypeNormal, "Restored", "Restored the data from the backup of "+formatTime(r.Data.Taken))
+	s.event(ctx, to, corev1.EventTypeNormal, "Restored", "Restored the data from the backup of "+instant.Format(r.Data.Taken.UTC()))
 	s.recordOutcome(r, restored, "")
 	annotations := map[string]string{plan.AnnotationRestoredFrom: r.Data.Snapshot}
 	maps.Copy(annotations, r.Policy)
@@ -64,7 +65,7 @@ func (s *Service) transfer(ctx context.Context, r request, j *job, to step) erro
 	err := withSnapshot(ctx, destinations, r.Data, func(repository *restic.Repository, id restic.ID) error {
 		const mebibyte = 1 << 20
 		size := volumebinding.Bytes((r.Data.Size + mebibyte - 1) / mebibyte * mebibyte)
-		message := fmt.Sprintf("Restoring %s from the backup of %s on node %s", size, formatTime(r.Data.Taken), to.node.Name)
+		message := fmt.Sprintf("Restoring %s from the backup of %s on node %s", size, instant.Format(r.Data.Taken.UTC()), to.node.Name)
 		s.event(ctx, to, corev1.EventTypeNormal, "Restoring", message)
 		volume := remote.Volume{Handle: to.volume.Spec.CSI.VolumeHandle, Repository: repository, Snapshot: id}
 		return s.config.Nodes.Restore(ctx, to.node, volume, volumebinding.Size(to.volume.Spec.Capacity), func(p restic.Progress) {
@@ -101,7 +102,7 @@ func (s *Service) keep(ctx context.Context, view state.View, r request, at step)
 	}
 	message := "Node " + at.node.Name + " already has data of the volume, and keeps that data"
 	if r.hasBackup() {
-		message += " instead of the backup of " + formatTime(r.Data.Taken)
+		message += " instead of the backup of " + instant.Format(r.Data.Taken.UTC())
 	}
 	s.event(ctx, at, corev1.EventTypeNormal, "RestoreSkipped", message)
 	s.recordOutcome(r, exists, "the backup's data was not restored, because node "+at.node.Name+" already has data of the volume")

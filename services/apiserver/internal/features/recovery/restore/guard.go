@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/instant"
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -47,7 +48,7 @@ func (Guard) Check(_ context.Context, a *admission.Request) error {
 	}
 	if r, ok := pendingRequest(a.View, string(claim.UID)); ok && r.hasBackup() {
 		a.Warn(fmt.Sprintf("%s has not received its data from the backup of %s: deleting the PVC cancels the restore",
-			r.title(), formatTime(r.Data.Taken)))
+			r.title(), instant.Format(r.Data.Taken.UTC())))
 	}
 	return nil
 }
@@ -77,7 +78,7 @@ func admitClaim(a *admission.Request, claim, old *corev1.PersistentVolumeClaim) 
 	binds := name != "" && old.Spec.VolumeName == ""
 	if binds && !volumebinding.CanBind(old, name) {
 		return a.Forbidden(fmt.Errorf("the PVC waits for its data from the backup of %s, so it cannot be bound to PersistentVolume %s: "+
-			"to cancel the restore, delete the PVC", formatTime(r.Data.Taken), name))
+			"to cancel the restore, delete the PVC", instant.Format(r.Data.Taken.UTC()), name))
 	}
 	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, localvolume.AnnotationRestore, old.Annotations[localvolume.AnnotationRestore])
 	return nil
@@ -123,7 +124,7 @@ func admitSuccessor(a *admission.Request, claim *corev1.PersistentVolumeClaim) {
 	if r, ok := inheritedRequest(a.View, a.Namespace, claim.Name); ok {
 		metav1.SetMetaDataAnnotation(&claim.ObjectMeta, localvolume.AnnotationRestore, r.Data.Snapshot)
 		a.Warn(fmt.Sprintf("the new PVC continues the restore from the backup of %s; for an empty volume, delete the PVC and wait %v",
-			formatTime(r.Data.Taken), 2*recreateWithin))
+			instant.Format(r.Data.Taken.UTC()), 2*recreateWithin))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -126,7 +127,7 @@ func (s *Service) discard(ctx context.Context, view state.View, r request, at st
 		about.claim = &corev1.PersistentVolumeClaim{ObjectMeta: meta}
 	}
 	message := fmt.Sprintf("The data from the backup of %s was not restored, because %s. To get the data, use `muster restore`",
-		formatTime(r.Data.Taken), at.reason)
+		instant.Format(r.Data.Taken.UTC()), at.reason)
 	s.event(ctx, about, corev1.EventTypeWarning, "RestoreCancelled", message)
 	if at.claim == nil || at.claim.UID != r.Claim.UID {
 		return s.apply(ctx, r.remove()...)

@@ -9,6 +9,7 @@ import (
 	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
+	"github.com/musterhq/muster/internal/process/instant"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
@@ -77,7 +78,7 @@ func (c Cluster) requestVolumes(ctx context.Context, w writer, server string, da
 		switch {
 		case resumed:
 		case r.hasBackup():
-			c.report("%s: backed up at %s", r.title(), formatTime(r.Data.Taken))
+			c.report("%s: backed up at %s", r.title(), instant.Format(r.Data.Taken.UTC()))
 		case pv.Annotations[localvolume.AnnotationPath] == "":
 			c.report("%s: had no data at the time of the backup", r.title())
 		default:
@@ -109,7 +110,7 @@ func (c Cluster) resume(ctx context.Context, w writer, server string) (map[strin
 		s, _ := locate(view, r)
 		operations := r.remove()
 		if r.hasBackup() && (s.volume != nil || s.claim != nil) {
-			c.report("%s: continues an earlier restore from the backup of %s", r.title(), formatTime(r.Data.Taken))
+			c.report("%s: continues an earlier restore from the backup of %s", r.title(), instant.Format(r.Data.Taken.UTC()))
 		}
 		switch {
 		case !r.hasBackup():

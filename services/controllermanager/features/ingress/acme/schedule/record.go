@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -143,9 +144,9 @@ func (r Record) Advised(now time.Time, leaf *x509.Certificate, start, end, again
 // Needed returns until when the record of an unrequested certificate must be kept, so that deleting and
 // recreating an object does not reset the backoff.
 func (r Record) Needed() time.Time {
-	until := latest(r.Limited, r.Attempt.Next)
+	until := instant.Latest(r.Limited, r.Attempt.Next)
 	for _, t := range r.Issued {
-		until = latest(until, t.Add(day))
+		until = instant.Latest(until, t.Add(day))
 	}
 	return until
 }

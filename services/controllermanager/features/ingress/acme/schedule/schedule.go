@@ -8,6 +8,8 @@ import (
 	"encoding/binary"
 	"slices"
 	"time"
+
+	"github.com/musterhq/muster/internal/process/instant"
 )
 
 // maxResumes is how many consecutive interrupted attempts are resumed without backoff.
@@ -75,13 +77,13 @@ func Decide(now time.Time, w Want, h Current, r Record) Plan {
 		case r.Advice.Serial != serial(h.Leaf) || !now.Before(r.Advice.Again):
 			return Plan{Step: QueryRenewal}
 		default:
-			return Plan{Step: Wait, Until: earliest(renew, r.Advice.Again)}
+			return Plan{Step: Wait, Until: instant.Earliest(renew, r.Advice.Again)}
 		}
 	}
 	a, until := r.Attempt, r.Limited
 	// The issuer may be validating the challenges of an order that another leader started.
 	if interrupted := a.Order != "" && a.Problem == "" && a.Number <= maxResumes; !interrupted {
-		until = latest(until, a.Next)
+		until = instant.Latest(until, a.Next)
 	}
 	if now.Before(until) {
 		return Plan{Step: BackOff, Until: until, Why: why}
@@ -109,7 +111,7 @@ func mismatch(w Want, h Current) string {
 // the lifetime left. The default is after two thirds of the lifetime, minus jitter of up to a thirtieth.
 func Renewal(leaf *x509.Certificate, r Record) time.Time {
 	if r.Advice.Serial == serial(leaf) && !r.Advice.Renew.IsZero() {
-		return earliest(r.Advice.Renew, leaf.NotAfter.Add(-life(leaf)/10))
+		return instant.Earliest(r.Advice.Renew, leaf.NotAfter.Add(-life(leaf)/10))
 	}
 	return leaf.NotAfter.Add(-life(leaf)/3 - jitter(life(leaf)/30, serial(leaf)))
 }
@@ -123,7 +125,3 @@ func jitter(d time.Duration, seed string) time.Duration {
 	sum := sha256.Sum256([]byte(seed))
 	return d / (1 << 16) * time.Duration(binary.BigEndian.Uint16(sum[:]))
 }
-
-func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
-
-func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
