@@ -14,9 +14,6 @@ containers-up: containers-setup images ## Start a cluster in Docker containers: 
 containers-down: ## Remove the cluster in containers and its data
 	@deploy/compose/down
 
-# The names that earlier releases documented.
-compose-up compose-down compose-check: compose-%: containers-%
-
 containers-check: containers-engine images ## Start the cluster in containers, inject faults and check that its removal leaves nothing; needs root
 	@scripts/go-test $@ long integration/containers -- -tags long $(ISOLATE) -count 1 -timeout 15m
 

@@ -14,12 +14,12 @@ import (
 	"github.com/musterhq/muster/integration/framework/harness"
 )
 
-// member is a line of `muster members`.
+// member is a line of `muster member`.
 type member struct{ name, role, state string }
 
 func members(t *testing.T) ([]member, error) {
 	t.Helper()
-	out, err := cluster.Muster(t.Context(), "members")
+	out, err := cluster.Muster(t.Context(), "member")
 	if err != nil {
 		return nil, err
 	}

@@ -75,7 +75,7 @@ func (b *bed) killLeaders(ctx context.Context) error {
 }
 
 func (b *bed) leader(ctx context.Context) (string, error) {
-	out, err := harness.Output(ctx, harness.Muster(), "members", "--kubeconfig", b.dev.Kubeconfig())
+	out, err := harness.Output(ctx, harness.Muster(), "member", "--kubeconfig", b.dev.Kubeconfig())
 	if err != nil {
 		return "", err
 	}

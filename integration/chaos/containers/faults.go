@@ -159,7 +159,7 @@ func (c *Cluster) Replace(ctx context.Context, member string) error {
 		return err
 	}
 	if err := poll.Until(ctx, func() error { // it may have led
-		_, err := c.compose.Muster(ctx, "members", "remove", member)
+		_, err := c.compose.Muster(ctx, "member", "remove", member)
 		if err != nil && strings.Contains(err.Error(), "; the members are ") {
 			return nil // the answer was lost
 		}

@@ -168,7 +168,7 @@ func (c *Cluster) Replace(ctx context.Context, member string) error {
 		return err
 	}
 	if err := poll.Until(ctx, func() error { // it may have led
-		_, err := harness.Run(ctx, "", harness.Muster(), "members", "remove", member, "--kubeconfig", c.dev.Kubeconfig())
+		_, err := harness.Run(ctx, "", harness.Muster(), "member", "remove", member, "--kubeconfig", c.dev.Kubeconfig())
 		if err != nil && strings.Contains(err.Error(), "; the members are ") {
 			return nil // the answer was lost
 		}

@@ -71,9 +71,9 @@ func TestBackup(t *testing.T) {
 	})
 	dir := t.TempDir()
 	file := filepath.Join(dir, "a.snap")
-	name, address := followerOf(t, harness.MustRun(t, harness.Muster(), "members", "--kubeconfig", c.Kubeconfig()))
+	name, address := followerOf(t, harness.MustRun(t, harness.Muster(), "member", "--kubeconfig", c.Kubeconfig()))
 	before := acknowledged.Load()
-	saved := harness.MustRun(t, harness.Muster(), "snapshot", "save", file, "--encrypt=false", "--kubeconfig", c.Kubeconfig(), "--server", address)
+	saved := harness.MustRun(t, harness.Muster(), "backup", "save", file, "--encrypt=false", "--kubeconfig", c.Kubeconfig(), "--server", address)
 	after := acknowledged.Load() + 1 // one may have been on its way
 	poll.NoError(t, func() error {
 		if n := acknowledged.Load(); n < after+3 {
@@ -85,7 +85,7 @@ func TestBackup(t *testing.T) {
 	old := get(c.Kubeconfig())
 
 	// Inspect.
-	told := harness.MustRun(t, harness.Muster(), "snapshot", "inspect", file)
+	told := harness.MustRun(t, harness.Muster(), "backup", "inspect", file)
 	for _, words := range []string{"Server:", name, "configmaps", "_servers", "sha256 " + after256(told)} {
 		if !strings.Contains(told+saved, words) {
 			t.Errorf("%q is not in\n%s\n%s", words, saved, told)
@@ -98,7 +98,7 @@ func TestBackup(t *testing.T) {
 	}
 	raw[len(raw)/2] ^= 1
 	harness.WriteFile(t, hurt, string(raw))
-	out, err := harness.Run(t.Context(), "", harness.Muster(), "snapshot", "inspect", hurt)
+	out, err := harness.Run(t.Context(), "", harness.Muster(), "backup", "inspect", hurt)
 	refusal(t, out, err, hurt, "snapshot is damaged: block at offset")
 
 	// Restore, where server1 was.
@@ -106,12 +106,12 @@ func TestBackup(t *testing.T) {
 	m := &machine{namespace: "muster-" + c.Name + ".server1"}
 	into := filepath.Join(dir, "server")
 	identity := []string{"--name", "server1", "--advertise-address", addressOf(t, c, 11), "--data-dir"}
-	m.refuses(t, append([]string{"snapshot", "restore", file}, append(identity, filepath.Join(c.Dir, "server1"))...), "the directory is not empty", "--data-dir")
-	m.refuses(t, append([]string{"snapshot", "restore", hurt}, append(identity, into)...), "block at offset")
+	m.refuses(t, append([]string{"backup", "restore-cluster", file}, append(identity, filepath.Join(c.Dir, "server1"))...), "the directory is not empty", "--data-dir")
+	m.refuses(t, append([]string{"backup", "restore-cluster", hurt}, append(identity, into)...), "block at offset")
 	if left, err := filepath.Glob(into + "*"); err != nil || len(left) > 0 {
 		t.Errorf("what was refused left %v", left)
 	}
-	out, err = m.run(t, append([]string{harness.Muster(), "snapshot", "restore", file}, append(identity, into)...)...)
+	out, err = m.run(t, append([]string{harness.Muster(), "backup", "restore-cluster", file}, append(identity, into)...)...)
 	if err != nil || !strings.Contains(out, "new revisions start at") {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -139,7 +139,7 @@ func TestBackup(t *testing.T) {
 	})
 	t.Run("old members", func(t *testing.T) {
 		server.says(t, "Raft peer handshake failed")
-		if out := harness.MustRun(t, harness.Muster(), "members", "--kubeconfig", kubeconfig); strings.Count(out, ":6443") != 1 || !strings.Contains(out, "leader") {
+		if out := harness.MustRun(t, harness.Muster(), "member", "--kubeconfig", kubeconfig); strings.Count(out, ":6443") != 1 || !strings.Contains(out, "leader") {
 			t.Errorf("the restored cluster's members:\n%s", out)
 		}
 		out, err := harness.Run(t.Context(), "", harness.OwnKubectl(), "--kubeconfig", c.Kubeconfig(), "--server", "https://"+addressOf(t, c, 11)+":6443", "get", "configmaps")
@@ -148,7 +148,7 @@ func TestBackup(t *testing.T) {
 		c.MustDev(t, "kill", "server2")
 		again := old.start(t, harness.Muster(), "server", "--name", "server2", "--advertise-address", addressOf(t, c, 12), "--data-dir", filepath.Join(c.Dir, "server2"))
 		again.says(t, "server is ready") // with server3, in the old cluster
-		if out := harness.MustRun(t, harness.Muster(), "members", "--kubeconfig", kubeconfig); strings.Count(out, ":6443") != 1 {
+		if out := harness.MustRun(t, harness.Muster(), "member", "--kubeconfig", kubeconfig); strings.Count(out, ":6443") != 1 {
 			t.Errorf("the restored cluster's members:\n%s", out)
 		}
 	})
@@ -201,7 +201,7 @@ func lastVersion(t *testing.T, objects map[string]string) string {
 }
 
 // followerOf reads the name and the gRPC address of a server that does not lead
-// from what muster members prints.
+// from what muster member prints.
 func followerOf(t *testing.T, members string) (name, address string) {
 	t.Helper()
 	for line := range strings.Lines(members) {

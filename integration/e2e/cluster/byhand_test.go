@@ -20,8 +20,7 @@ func addressOf(t *testing.T, c *harness.Cluster, host byte) string {
 // asNobody is the prefix of a command that is to run without root.
 var asNobody = []string{"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"}
 
-// TestByHand forms a cluster manually: init to look first, then a
-// server, which needs no root, and kubectl beside it.
+// TestByHand forms a cluster manually: a server, which needs no root, and kubectl alongside it.
 func TestByHand(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, nil, 240)
@@ -33,18 +32,12 @@ func TestByHand(t *testing.T) {
 	dir := filepath.Join(m.dir, "server")
 	identity := []string{"--data-dir", dir, "--name", "first", "--advertise-address", m.ip}
 	nobody := func(args ...string) []string { return append(append([]string{}, asNobody...), args...) }
-	out, err := m.run(t, nobody(append([]string{harness.Muster(), "init"}, identity...)...)...)
-	if err != nil || !strings.Contains(out, "export KUBECONFIG="+dir+"/kubeconfig") || !strings.Contains(out, "muster server --data-dir "+dir) {
-		t.Fatalf("init: %v\n%s", err, out)
-	}
-	m.refuses(t, append([]string{"init"}, identity...), "already contains a server's identity: start it with `muster server --data-dir "+dir)
-
 	server := m.start(t, nobody(append([]string{harness.Muster(), "server"}, identity...)...)...)
 	server.says(t, "server is ready")
 	for _, command := range [][]string{
 		{harness.OwnKubectl(), "--kubeconfig", dir + "/kubeconfig", "create", "configmap", "by-hand"},
 		{harness.DebianKubectl(), "--kubeconfig", dir + "/kubeconfig", "get", "configmap", "by-hand"},
-		{harness.Muster(), "members", "--kubeconfig", dir + "/kubeconfig"},
+		{harness.Muster(), "member", "--kubeconfig", dir + "/kubeconfig"},
 		{harness.Muster(), "token", "create", "--kubeconfig", dir + "/kubeconfig", "--ttl", "5m"},
 	} {
 		if out, err := m.run(t, command...); err != nil {
@@ -81,7 +74,7 @@ func TestTypos(t *testing.T) {
 		{"server --jion x", "did you mean `--join`?"},
 		{"agent --nodeip 10.0.0.1", "did you mean `--node-ip`?"},
 		{"dev up --server 3", "did you mean `--servers`?"},
-		{"members please", `unknown command "please" for "muster member"; subcommands: list`},
+		{"member please", `unknown command "please" for "muster member"; subcommands: list`},
 	} {
 		out, err := harness.Run(t.Context(), "", harness.Muster(), strings.Fields(c.typed)...)
 		refusal(t, out, err, c.want, "--help")

@@ -137,7 +137,7 @@ func waitWrites(t *testing.T, w *writers, n int) {
 func leader(t *testing.T) (name string) {
 	t.Helper()
 	poll.NoError(t, func() error {
-		out, err := harness.Run(t.Context(), "", harness.Muster(), "members", "--kubeconfig", cluster.Kubeconfig())
+		out, err := harness.Run(t.Context(), "", harness.Muster(), "member", "--kubeconfig", cluster.Kubeconfig())
 		for line := range strings.Lines(out) {
 			if fields := strings.Fields(line); len(fields) > 1 && fields[1] == "leader" {
 				name = fields[0]

@@ -129,7 +129,7 @@ func TestDamagedServersRefuseToStart(t *testing.T) {
 func replace(t *testing.T, c *harness.Cluster, name, dir string) {
 	c.MustDev(t, "kill", name)
 	members := func(args ...string) (string, error) {
-		return harness.Run(t.Context(), "", harness.Muster(), append(append([]string{"members"}, args...), "--kubeconfig", c.Kubeconfig())...)
+		return harness.Run(t.Context(), "", harness.Muster(), append(append([]string{"member"}, args...), "--kubeconfig", c.Kubeconfig())...)
 	}
 	if out, err := members("remove", name); err != nil || !strings.Contains(out, "server "+name+" removed") {
 		t.Fatalf("remove: %v\n%s", err, out)

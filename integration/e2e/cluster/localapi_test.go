@@ -46,7 +46,7 @@ func TestOnePortIsEnough(t *testing.T) {
 	_, port, _ := strings.Cut(kubectl(t, "config", "view", "-o", "jsonpath={.clusters[0].cluster.server}"), "127.0.0.1:")
 	config := filepath.Join(t.TempDir(), "config")
 	harness.MustRun(t, harness.Muster(), "kubeconfig", "--kubeconfig", cluster.Kubeconfig(), "--server", "https://localhost:"+port, "--output", config)
-	if out := harness.MustRun(t, harness.Muster(), "members", "--kubeconfig", config); !strings.Contains(out, "server3") {
+	if out := harness.MustRun(t, harness.Muster(), "member", "--kubeconfig", config); !strings.Contains(out, "server3") {
 		t.Errorf("members:\n%s", out)
 	}
 	if out := harness.MustRun(t, harness.Muster(), "image", "ls", "--kubeconfig", config); !strings.Contains(out, "whoami") {

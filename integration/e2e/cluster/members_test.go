@@ -190,7 +190,7 @@ func TestRecoverFromALostMajority(t *testing.T) {
 	server3 := machine3.start(t, harness.Muster(), "server", "--name", "server3", "--advertise-address", addressOf(t, c, 13),
 		"--data-dir", filepath.Join(t.TempDir(), "server3"), "--join", c.Token(t, "--role", "server"))
 	server3.says(t, "server is ready")
-	members, err := harness.Run(t.Context(), "", harness.Muster(), "members", "--kubeconfig", c.Kubeconfig())
+	members, err := harness.Run(t.Context(), "", harness.Muster(), "member", "--kubeconfig", c.Kubeconfig())
 	if err != nil || strings.Count(members, "healthy") != 2 || strings.Contains(members, "server2") || leaderOf(t, members) != "server1" {
 		t.Errorf("members: %v\n%s", err, members)
 	}

@@ -20,7 +20,7 @@ func TestRemovedServers(t *testing.T) {
 	c := harness.NewCluster(t, 3, 0)
 	members := func(args ...string) string {
 		t.Helper()
-		return harness.MustRun(t, harness.Muster(), append(append([]string{"members"}, args...), "--kubeconfig", c.Kubeconfig())...)
+		return harness.MustRun(t, harness.Muster(), append(append([]string{"member"}, args...), "--kubeconfig", c.Kubeconfig())...)
 	}
 	const again = "to join again, move"
 	removed := []string{"was removed from the cluster", again, "muster token create"}
@@ -99,7 +99,7 @@ func endsSaying(t *testing.T, c *harness.Cluster, name string, want ...string) {
 	})
 }
 
-// leaderOf reads who leads from what muster members prints.
+// leaderOf reads who leads from what muster member prints.
 func leaderOf(t *testing.T, members string) string {
 	t.Helper()
 	for line := range strings.Lines(members) {

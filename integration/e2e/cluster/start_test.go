@@ -86,17 +86,17 @@ func TestStart(t *testing.T) {
 		`"containers":[{"name":"c","image":"busybox","command":["sh","-ec","for at in web.default.svc.k8s.example.:8000 `+m.ip+`:8000 `+m.ip+`:8001; do until wget -qO- http://$at; do sleep 0.1; done; done"]}]}}`, "apply", "-f", "-")
 	kubectl("", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/asker")
 	keepsAddresses(t, m, kubeconfig, c.Token(t, "--role", "server"))
-	images("rm", "busybox")
+	images("remove", "busybox")
 	if list := images("ls"); strings.Contains(list, "busybox") || !strings.Contains(list, "whoami") {
 		t.Errorf("image ls without busybox:\n%s", list)
 	}
-	if out, err := m.run(t, harness.Muster(), "members", "--kubeconfig", kubeconfig); err != nil || !strings.Contains(out, "two") {
+	if out, err := m.run(t, harness.Muster(), "member", "--kubeconfig", kubeconfig); err != nil || !strings.Contains(out, "two") {
 		t.Errorf("members: %v\n%s", err, out)
 	}
 	kubectl("", "delete", "pods", "--all")
 
 	// Without its server, the second machine is a node still.
-	if out, err := m.run(t, harness.Muster(), "members", "remove", "two", "--kubeconfig", kubeconfig); err != nil {
+	if out, err := m.run(t, harness.Muster(), "member", "remove", "two", "--kubeconfig", kubeconfig); err != nil {
 		t.Errorf("members remove: %v\n%s", err, out)
 	}
 	second.says(t, "this machine now runs only a node")
@@ -122,8 +122,8 @@ func keepsAddresses(t *testing.T, m *machine, kubeconfig, token string) {
 		"--pod-cidr 172.30.0.0/16: the cluster was created with 172.20.0.0/16")
 	backup, restored := filepath.Join(m.dir, "a.snap"), filepath.Join(m.dir, "restored")
 	for _, args := range [][]string{
-		{"snapshot", "save", backup, "--encrypt=false", "--kubeconfig", kubeconfig},
-		{"snapshot", "restore", backup, "--data-dir", restored, "--name", "one", "--advertise-address", m.ip},
+		{"backup", "save", backup, "--encrypt=false", "--kubeconfig", kubeconfig},
+		{"backup", "restore-cluster", backup, "--data-dir", restored, "--name", "one", "--advertise-address", m.ip},
 	} {
 		if out, err := m.run(t, append([]string{harness.Muster()}, args...)...); err != nil {
 			t.Fatalf("%v\n%s", err, out)
@@ -192,7 +192,7 @@ func TestMachinesJoin(t *testing.T) {
 	args := []string{"server", "--name", "further", "--advertise-address", serverMachine.ip, "--data-dir", filepath.Join(serverMachine.dir, "s")}
 	further := serverMachine.start(t, append([]string{harness.Muster()}, append(args, "--join", word)...)...)
 	further.says(t, "server is ready")
-	out, err := harness.Run(t.Context(), "", harness.Muster(), "members", "--kubeconfig", c.Kubeconfig())
+	out, err := harness.Run(t.Context(), "", harness.Muster(), "member", "--kubeconfig", c.Kubeconfig())
 	if err != nil || !strings.Contains(out, serverMachine.ip+":6443") || !strings.Contains(out, "further is waiting for a third") {
 		t.Errorf("members: %v\n%s", err, out)
 	}
@@ -228,7 +228,7 @@ func TestMachinesJoin(t *testing.T) {
 	}
 
 	// It takes the place of the first, which ends.
-	out, err = harness.Run(t.Context(), "", harness.Muster(), "members", "replace", "server1", "further", "--kubeconfig", c.Kubeconfig())
+	out, err = harness.Run(t.Context(), "", harness.Muster(), "member", "replace", "server1", "further", "--kubeconfig", c.Kubeconfig())
 	if err != nil || !strings.Contains(out, "server server1 removed\nNow the cluster has 1 voter") {
 		t.Errorf("replace: %v\n%s", err, out)
 	}

@@ -71,7 +71,7 @@ func dev(t *testing.T, verb, target string) {
 func awaitHealthy(t *testing.T) {
 	t.Helper()
 	poll.NoError(t, func() error {
-		members, err := harness.Run(contextOf(t), "", harness.Muster(), "members", "--kubeconfig", cluster.Kubeconfig())
+		members, err := harness.Run(contextOf(t), "", harness.Muster(), "member", "--kubeconfig", cluster.Kubeconfig())
 		if err != nil || strings.Count(members, " healthy") != 3 {
 			return errors.Join(err, fmt.Errorf("not all servers are healthy:\n%s", members))
 		}

@@ -131,21 +131,27 @@ func TestCommandsThatEndInTheMiddle(t *testing.T) {
 	}
 }
 
-// init: what was begun is made again, or it is said what to do about it.
+// init ends a server while it creates a cluster. The next start must succeed, or say what to do.
 func (m *machine) init() {
+	const started = "server/started"
 	for i, p := range failpoint.Points("server/init/") {
 		dir := filepath.Join(m.dir, fmt.Sprintf("init%d", i))
-		args := []string{"init", "--name", "s", "--advertise-address", address, "--data-dir", dir}
+		args := []string{"server", "--name", "s", "--advertise-address", address, "--data-dir", dir}
 		m.dies(p.Name, args...)
-		if out, err := m.muster(args...); err != nil {
-			if !strings.Contains(out, "move the whole directory away to start over") {
-				m.t.Errorf("after %s it does not say what to do: %v\n%s", p.Name, err, out)
-			}
-			if err := os.Rename(dir, dir+".old"); err != nil {
-				m.t.Fatal(err)
-			}
-			m.must(args...)
+		ctx, cancel := context.WithTimeout(m.t.Context(), poll.Limit)
+		out, err := m.command(ctx, started, args...).CombinedOutput()
+		cancel()
+		if strings.Contains(string(out), failpoint.ExitMessage(started)) {
+			continue
 		}
+		if !strings.Contains(string(out), "move the whole directory away to start over") {
+			m.t.Errorf("after %s it does not say what to do: %v\n%s", p.Name, err, out)
+		}
+		err = os.Rename(dir, dir+".old")
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		m.dies(started, args...)
 	}
 }
 
@@ -158,7 +164,7 @@ func (m *machine) save(file string) {
 			if i > 0 {
 				return
 			}
-			save := []string{"snapshot", "save", file, "--encrypt=false", "--kubeconfig", filepath.Join(dir, "kubeconfig")}
+			save := []string{"backup", "save", file, "--encrypt=false", "--kubeconfig", filepath.Join(dir, "kubeconfig")}
 			for round := range 2 { // without a file of before, and with one
 				for _, p := range failpoint.Points("durable/") {
 					if round == 0 {
@@ -166,7 +172,7 @@ func (m *machine) save(file string) {
 					}
 					m.dies(p.Name, save...)
 					if _, err := os.Stat(file); err == nil {
-						m.must("snapshot", "inspect", file)
+						m.must("backup", "inspect", file)
 					} else if round > 0 {
 						m.t.Errorf("after %s the file of before is gone: %v", p.Name, err)
 					}
@@ -181,7 +187,7 @@ func (m *machine) save(file string) {
 func (m *machine) restore(file string) {
 	for i, p := range append(failpoint.Points("backup/restore/"), failpoint.Points("server/restore/")...) {
 		dir := filepath.Join(m.dir, fmt.Sprintf("restored%d", i))
-		args := []string{"snapshot", "restore", file, "--name", "s", "--advertise-address", address, "--data-dir", dir}
+		args := []string{"backup", "restore-cluster", file, "--name", "s", "--advertise-address", address, "--data-dir", dir}
 		m.dies(p.Name, args...)
 		if out, err := m.muster(args...); err != nil && !strings.Contains(out, "the directory is not empty") {
 			m.t.Errorf("after %s: %v\n%s", p.Name, err, out)
@@ -211,7 +217,7 @@ func (m *machine) recovery() {
 		}
 		c.MustDev(m.t, "start", "server1")
 		if err := poll.Until(m.t.Context(), func() error {
-			_, err := harness.Run(m.t.Context(), "", harness.Muster(), "members", "--kubeconfig", c.Kubeconfig())
+			_, err := harness.Run(m.t.Context(), "", harness.Muster(), "member", "--kubeconfig", c.Kubeconfig())
 			return err
 		}); err != nil {
 			m.t.Errorf("after %s: %v", p.Name, err)

@@ -67,7 +67,7 @@ func TestFullDiskByKubectl(t *testing.T) {
 			out, _ := kubectl("get", "configmap", "before", "--watch", "--request-timeout=2s", "-o", "name")
 			return strings.Contains(out, "configmap/before")
 		})
-		if out, err := m.muster("members", "--kubeconfig", filepath.Join(dir, "kubeconfig")); err != nil || !strings.Contains(out, "disk-full") {
+		if out, err := m.muster("member", "--kubeconfig", filepath.Join(dir, "kubeconfig")); err != nil || !strings.Contains(out, "disk-full") {
 			t.Errorf("members: %v\n%s", err, out)
 		}
 		if err := os.Remove(ballast); err != nil {

@@ -32,11 +32,11 @@ func TestRestoredClusterKeepsItsPods(t *testing.T) {
 	ip := strings.Fields(c.MustKubectl(t, "get", "endpointslices", "kubernetes", "-o", "jsonpath={.endpoints[0].addresses[0]}"))[0]
 
 	file := filepath.Join(t.TempDir(), "a.snap")
-	harness.MustRun(t, harness.Muster(), "snapshot", "save", file, "--encrypt=false", "--kubeconfig", c.Kubeconfig())
+	harness.MustRun(t, harness.Muster(), "backup", "save", file, "--encrypt=false", "--kubeconfig", c.Kubeconfig())
 	c.MustDev(t, "kill", "server1")
 	restored := &harness.Cluster{Name: c.Name, Dir: filepath.Join(c.Dir, "restored")}
 	identity := []string{"--name", "server1", "--advertise-address", ip, "--data-dir", restored.Dir}
-	out, err := c.Exec(t.Context(), "server1", append([]string{harness.Muster(), "snapshot", "restore", file}, identity...)...)
+	out, err := c.Exec(t.Context(), "server1", append([]string{harness.Muster(), "backup", "restore-cluster", file}, identity...)...)
 	if err != nil || !strings.Contains(out, "muster agent --join TOKEN") {
 		t.Fatalf("%v\n%s", err, out)
 	}

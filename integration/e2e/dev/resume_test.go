@@ -43,7 +43,7 @@ func TestRestoredClusterKeepsItsIdentity(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
-	c.MustExec(t, "server1", append([]string{harness.Muster(), "snapshot", "restore", files[len(files)-1], "--keep-identity"}, identity["server1"]...)...)
+	c.MustExec(t, "server1", append([]string{harness.Muster(), "backup", "restore-cluster", files[len(files)-1], "--keep-identity"}, identity["server1"]...)...)
 	c.Background(t, "server1", append([]string{"server"}, identity["server1"]...)...)
 
 	// The node tells of a pod that it is given, although it has no image for it.

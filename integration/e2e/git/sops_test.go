@@ -112,14 +112,14 @@ func TestRestoredClusterHasTheAgeKeys(t *testing.T) {
 	supplied, _ := s.ageKey("key.txt")
 	s.sync()
 	backup := filepath.Join(t.TempDir(), "backup.snap")
-	s.muster("snapshot", "save", backup, "--encrypt=false")
+	s.muster("backup", "save", backup, "--encrypt=false")
 	address := cluster.MustKubectl(t, "get", "endpointslices", "kubernetes", "-o", "jsonpath={.endpoints[0].addresses[0]}")
 
 	cluster.MustDev(t, "kill", "server1")
 	cluster.MustDev(t, "kill", "node1/agent")
 	s.cluster = &harness.Cluster{Name: cluster.Name, Dir: filepath.Join(cluster.Dir, "restored")}
 	identity := []string{"--name", "server1", "--advertise-address", strings.TrimSpace(address), "--data-dir", s.cluster.Dir}
-	cluster.MustExec(t, "server1", append([]string{harness.Muster(), "snapshot", "restore", backup}, identity...)...)
+	cluster.MustExec(t, "server1", append([]string{harness.Muster(), "backup", "restore-cluster", backup}, identity...)...)
 	cluster.Background(t, "server1", append([]string{"server"}, identity...)...)
 	poll.NoError(t, func() error {
 		_, err := s.tryKubectl("get", "nodes")

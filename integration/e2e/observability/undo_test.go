@@ -78,7 +78,7 @@ func TestRecoverDeletedNamespace(t *testing.T) {
 
 	restart("node1/agent")
 	kubectl.Do(t, harness.Step{Args: "delete namespace shop --wait=false"})
-	leader := regexp.MustCompile(`(?m)^(\S+) +leader`).FindStringSubmatch(muster.Output(t, "members"))
+	leader := regexp.MustCompile(`(?m)^(\S+) +leader`).FindStringSubmatch(muster.Output(t, "member"))
 	if leader == nil {
 		t.Fatal("the cluster has no leader")
 	}

@@ -130,7 +130,7 @@ func (w writer) move(from, to string, fault func()) {
 
 func (w writer) leader() string {
 	w.t.Helper()
-	out, err := harness.Output(w.t.Context(), harness.Muster(), "members", "--kubeconfig", w.cluster.Kubeconfig())
+	out, err := harness.Output(w.t.Context(), harness.Muster(), "member", "--kubeconfig", w.cluster.Kubeconfig())
 	match := regexp.MustCompile(`(?m)^(\S+) +leader`).FindStringSubmatch(out)
 	if match == nil {
 		w.t.Fatalf("no leader (%v):\n%s", err, out)

@@ -34,7 +34,7 @@ func TestUpgradeDuringARollout(t *testing.T) {
 	upgradeServers(t, c, released)
 	c.replaceAgent(t, harness.Muster())
 	s.await(fmt.Sprintf("pods=$(%s) && case $pods in *%s*) ;; ?*) echo replaced ;; esac", proxies, oldProxy), "replaced")
-	s.run("muster member raise-level") // This changes nothing if the release has the highest level.
+	s.run("muster upgrade confirm") // This changes nothing if the release has the highest level.
 
 	s.await("muster rollout status deployment/shop --watch=false", "AwaitingApproval")
 	s.run("muster rollout promote deployment/shop && muster rollout status deployment/shop")

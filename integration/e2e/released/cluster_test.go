@@ -105,7 +105,7 @@ func (c *cluster) awaitSameState(t *testing.T) {
 	t.Helper()
 	version := harness.MustOutput(t, harness.Muster(), "--version")
 	poll.NoError(t, func() error {
-		out, err := harness.Output(t.Context(), harness.Muster(), "members", "--kubeconfig", c.Kubeconfig(), "-o", "json")
+		out, err := harness.Output(t.Context(), harness.Muster(), "member", "--kubeconfig", c.Kubeconfig(), "-o", "json")
 		if err != nil {
 			return err
 		}

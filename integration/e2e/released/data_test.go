@@ -62,7 +62,7 @@ func TestReleasedDataOpens(t *testing.T) {
 			}
 			t.Run("backup", func(t *testing.T) {
 				restored := filepath.Join(tmp, "restored")
-				args := append([]string{"snapshot", "restore", filepath.Join(fixture, "backup.snap")}, serverFlags(restored)...)
+				args := append([]string{"backup", "restore-cluster", filepath.Join(fixture, "backup.snap")}, serverFlags(restored)...)
 				if r.Level >= 2 { // These backups are encrypted.
 					args = append(args, "--key-file", filepath.Join(data, "recovery.key"), "--keep-identity")
 				}

@@ -26,7 +26,7 @@ func TestMixedVersions(t *testing.T) {
 		c.replaceServer(server, harness.Muster())
 	}
 	c.cluster.replaceAgent(t, harness.Muster())
-	c.run("muster member raise-level")
+	c.run("muster upgrade confirm")
 	c.checkProblems("the raised feature level")
 	c.createProblems()
 	c.checkProblems("problems that began at the raised feature level")

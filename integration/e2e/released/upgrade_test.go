@@ -132,7 +132,7 @@ func upgradeAgent(t *testing.T, c *cluster, released string) {
 
 // raiseLevel checks that a server of the release can neither restart nor join after the confirmation.
 func raiseLevel(t *testing.T, c *cluster, released string) {
-	harness.MustOutput(t, harness.Muster(), "members", "raise-level", "--kubeconfig", c.Kubeconfig())
+	harness.MustOutput(t, harness.Muster(), "upgrade", "confirm", "--kubeconfig", c.Kubeconfig())
 	c.awaitSameState(t) // Every server has now applied the new level.
 
 	c.stopServer(t, "server3")

@@ -86,7 +86,7 @@ func TestTraffic(t *testing.T) {
 func TestFailuresDuringCanary(t *testing.T) {
 	s := newShop(t, 3, 2)
 	killLeader := func() string {
-		leader := strings.Fields(s.run("muster members | grep -i ' leader '"))[0]
+		leader := strings.Fields(s.run("muster member | grep -i ' leader '"))[0]
 		s.cluster.MustDev(t, "kill", leader)
 		return leader
 	}

@@ -42,7 +42,7 @@ type cluster struct {
 // TestRotateUnderLoad replaces all three keys on three servers and two nodes.
 func TestRotateUnderLoad(t *testing.T) {
 	c := &cluster{T: t, dev: harness.NewCluster(t, 3, 2)}
-	c.muster("members", "raise-level")
+	c.muster("upgrade", "confirm")
 	c.furnish()
 	stop := c.load(c.config())
 	c.replaceGossipKey()
@@ -73,7 +73,7 @@ func (c *cluster) replaceSigningKey() {
 	request := must(c.admin().CoreV1().ServiceAccounts("default").CreateToken(c.Context(), "default", &authenticationv1.TokenRequest{}, metav1.CreateOptions{}))
 	old := map[string]string{"requested": request.Status.Token, "a Secret's": c.secretToken()}
 	c.muster("rotate", "signing-key", "--detach")
-	c.muster("members", "transfer") // Another leader goes on.
+	c.muster("member", "transfer") // Another leader goes on.
 	c.muster("rotate", "signing-key")
 	for name, token := range old {
 		if err := c.readWith(token); err != nil {

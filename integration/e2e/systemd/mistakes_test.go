@@ -29,7 +29,7 @@ func TestFirstMistakes(t *testing.T) {
 	// Two machines have the same name. The second must not become a member.
 	second.Must(t, addToken+"hostname third")
 	rejected(`node "third" is in the cluster and alive: choose another --name`)
-	if out := first.Must(t, "muster members"); strings.Contains(out, "third") {
+	if out := first.Must(t, "muster member"); strings.Contains(out, "third") {
 		t.Errorf("a server without a node has joined:\n%s", out)
 	}
 
@@ -38,7 +38,7 @@ func TestFirstMistakes(t *testing.T) {
 	second.Must(t, addToken+"systemctl stop muster")
 	rejected("run `muster uninstall` first")
 	second.Must(t, "muster uninstall --yes", "still contains a join token")
-	second.Must(t, "systemctl enable --now muster; muster members", "first ", "second ")
+	second.Must(t, "systemctl enable --now muster; muster member", "first ", "second ")
 
 	// Log lines carry their priority, and journald removes the prefix.
 	first.Wait(t, "journalctl --unit=muster --priority=info..info --output=cat", "\ntime=", "server is ready")

@@ -16,7 +16,7 @@ var loadBusybox = "muster image load " + harness.Root() + "/build/images/busybox
 func TestMachine(t *testing.T) {
 	t.Parallel()
 	m := machines.New(t).Boot(t, "first", "10.0.0.1")
-	m.Must(t, "systemctl enable --now muster; muster members; "+loadBusybox, "first ")
+	m.Must(t, "systemctl enable --now muster; muster member; "+loadBusybox, "first ")
 	m.Apply(t, terminating)
 	m.Wait(t, containers, "2 RUNNING")
 
@@ -29,13 +29,13 @@ func TestMachine(t *testing.T) {
 	})
 	t.Run("a renamed host with an expired certificate keeps its identity", func(t *testing.T) {
 		m.ExpireNode(t, m)
-		m.Must(t, "hostname renamed; systemctl start muster; muster members", "\nfirst ")
+		m.Must(t, "hostname renamed; systemctl start muster; muster member", "\nfirst ")
 		if nodes := m.Must(t, machines.Admin+"kubectl get nodes -o name"); nodes != "node/first\n" {
 			t.Errorf("nodes: %s", nodes)
 		}
 	})
 	t.Run("damaged keys are replaced", func(t *testing.T) {
-		m.Must(t, "systemctl stop muster; truncate -s 0 /var/lib/muster/*/pki/node.key /var/lib/muster/*/pki/server.crt; systemctl start muster; muster certificates")
+		m.Must(t, "systemctl stop muster; truncate -s 0 /var/lib/muster/*/pki/node.key /var/lib/muster/*/pki/server.crt; systemctl start muster; muster certificate")
 	})
 	t.Run("a shutdown terminates pods by priority", func(t *testing.T) {
 		m.Wait(t, machines.Admin+"kubectl exec web -- true; kubectl -n kube-system exec vital -- true")
@@ -59,7 +59,7 @@ func TestMachine(t *testing.T) {
 	t.Run("a revoked node rejoins with a new token", func(t *testing.T) {
 		m.Must(t, "muster node revoke first", "is also a server")
 		m.Wait(t, "! muster health", "certificate was revoked")
-		m.Must(t, "systemctl restart muster; muster members", "\nfirst ") // The node never registers, and the start still completes.
+		m.Must(t, "systemctl restart muster; muster member", "\nfirst ") // The node never registers, and the start still completes.
 		m.Wait(t, "! muster doctor", "certificate was revoked")
 		m.Must(t, m.JoinScript(t)+"systemctl restart muster")
 		m.Wait(t, "muster health", "registered and ready")

@@ -78,7 +78,7 @@ func TestLeave(t *testing.T) {
 		t.Errorf("the pod of a DaemonSet was moved:\n%s", log)
 	}
 	same(t, before, print(t, second))
-	left := first.Must(t, machines.Admin+"muster members; kubectl get nodes; kubectl rollout status deployment/web")
+	left := first.Must(t, machines.Admin+"muster member; kubectl get nodes; kubectl rollout status deployment/web")
 	if strings.Contains(left, "second") {
 		t.Errorf("the cluster still knows the machine:\n%s", left)
 	}

@@ -79,7 +79,7 @@ func TestBackupOfDeletedVolumeNeedsOnlyTheKey(t *testing.T) {
 	c.MustDev(c.t, "start", "node1")
 	c.kubectl.Do(t, harness.Step{Args: "delete pod/writer pvc/notes --ignore-not-found"})
 	c.kubectl.Do(t, harness.Step{Args: "get pv", Want: "No resources found", Poll: true})
-	c.backup(false, "", "key", "--replace", work+"/recovery.key")
+	harness.MustRun(t, harness.Muster(), "rotate", "recovery-key", work+"/recovery.key", "--kubeconfig", c.Kubeconfig())
 	c.backup(false, "test restore succeeded", "now")
 	c.MustDev(c.t, "stop")
 

@@ -30,7 +30,7 @@ func TestSlowLinks(t *testing.T) {
 		c.add(t, slow(c.NAT(t, fmt.Sprint("203.0.113.", i+1), "192.168.1.2")), name, "192.168.1.2", "muster-agent", wireGuard)
 	}
 	servers, home, office := c.hosts[:3], c.hosts[3], c.hosts[4]
-	c.wait(t, "muster members | grep -E 'leader|voter' | grep -c healthy | grep -x 3")
+	c.wait(t, "muster member | grep -E 'leader|voter' | grep -c healthy | grep -x 3")
 	c.startProbes(t)
 	c.connected(t)
 	target := c.podIP(t, office) + ":8000"
@@ -67,7 +67,7 @@ func TestSlowLinks(t *testing.T) {
 				t.Logf("the pods were connected %v after %s was killed", time.Since(began), s.Name)
 				home.Wait(t, between)
 				s.PowerOn(t)
-				c.wait(t, "muster members | grep -c healthy | grep -x 3")
+				c.wait(t, "muster member | grep -c healthy | grep -x 3")
 				if after := c.wait(t, ready); after != before {
 					t.Errorf("the nodes' readiness changed at %s, after %s", after, before)
 				}

@@ -4,26 +4,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 )
 
-// aliases are the names that earlier releases used. They keep working, but help and completion do not list them.
-// An alias of a group covers the group's subcommands.
-var aliases = []struct{ old, current string }{
-	{"snapshot save", "backup save"},
-	{"snapshot inspect", "backup inspect"},
-	{"snapshot restore", "backup restore-cluster"},
-	{"encryption rotate", "rotate encryption-key"},
-	{"member raise-level", "upgrade confirm"},
-	{"image rm", "image remove"},
-	{"certificates", "certificate"},
-	{"certs", "certificate"},
-	{"members", "member"},
-	{"nodes", "node"},
-}
-
-// addAliases adds the aliases, and ls for every list command. Call it when the rest of the tree is complete.
+// addAliases adds ls for every list command. Call it when the rest of the tree is complete.
 func addAliases(root *cobra.Command) {
 	nested := []*cobra.Command{find(root, "backup host-path"), find(root, "volume trash")}
 	for _, group := range append(nested, root.Commands()...) {
@@ -31,27 +14,14 @@ func addAliases(root *cobra.Command) {
 			addAlias(group, "ls", list)
 		}
 	}
-	snapshot := &cobra.Command{
-		Use:    "snapshot",
-		Hidden: true,
-		Long:   "To save or restore a cluster, see `muster backup --help`.\nFor snapshots of volumes, see `muster volume snapshot --help`.",
-	}
-	root.AddCommand(snapshot)
-	for _, alias := range aliases {
-		last := strings.LastIndex(alias.old, " ") + 1
-		addAlias(find(root, alias.old[:last]), alias.old[last:], find(root, alias.current))
-	}
-	cmdline.RejectUnknownCommands(snapshot)
 }
 
-// addAlias adds a hidden copy of target that shares its flags and subcommands. Cobra's own aliases cannot move a
-// command to another group, and appear in the help.
+// addAlias adds a hidden copy of target that shares its flags. Cobra's own aliases appear in the help.
 func addAlias(parent *cobra.Command, name string, target *cobra.Command) {
 	target.Flags() // Create the flag set before the copy.
 	alias := *target
 	alias.Use = name + strings.TrimPrefix(target.Use, target.Name())
 	alias.Hidden = true
-	alias.GroupID = ""
 	alias.Args = func(_ *cobra.Command, args []string) error { return target.ValidateArgs(args) } // Errors name the target.
 	alias.RunE = func(c *cobra.Command, args []string) error {
 		// Some flags keep the command that they were added to, and use its context and its standard error.

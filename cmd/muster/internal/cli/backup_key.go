@@ -14,8 +14,7 @@ const aboutKeyFile = `The default is muster-CLUSTER_ID-recovery.key alongside yo
 the kubeconfig is in a project or in a server's data directory.`
 
 func newBackupKey() *cobra.Command {
-	var replace bool
-	c := keyCommand(&replace, &cobra.Command{
+	return keyCommand(false, &cobra.Command{
 		Use:   "key [FILE]",
 		Short: "Fetch the recovery key",
 		Long: `Write the cluster's recovery key to FILE, or to standard output if FILE is -.
@@ -29,14 +28,10 @@ fetched the key, ` + "`muster backup save`" + ` also encrypts its backups.
 To change the key, use ` + "`muster rotate recovery-key`" + `.`,
 		Example: "  muster backup key",
 	})
-	c.Flags().BoolVar(&replace, "replace", false, "the same as muster rotate recovery-key")
-	_ = c.Flags().MarkHidden("replace") // cannot fail: the flag exists
-	return c
 }
 
 func newRotateRecoveryKey() *cobra.Command {
-	replace := true
-	return keyCommand(&replace, &cobra.Command{
+	return keyCommand(true, &cobra.Command{
 		Use:   "recovery-key [FILE]",
 		Short: "Rotate the key that encrypts backups",
 		Long: `Generate a new recovery key, and write it to FILE, or to standard output if FILE is -.
@@ -47,13 +42,13 @@ re-encrypted, so FILE also contains the older keys.
 	})
 }
 
-// keyCommand makes c write the recovery keys, with a new one if replace is true once the flags are parsed.
-func keyCommand(replace *bool, c *cobra.Command) *cobra.Command {
+// keyCommand makes c write the recovery keys, with a new one if replace is true.
+func keyCommand(replace bool, c *cobra.Command) *cobra.Command {
 	var flags accessFlags
 	c.Args = cmdline.MaxArgs(1)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return flags.backups(func(client backupv1.BackupServiceClient) error {
-			got, err := backupclient.Call(c.Context(), "fetch recovery key", client.GetKey, &backupv1.GetKeyRequest{Replace: *replace})
+			got, err := backupclient.Call(c.Context(), "fetch recovery key", client.GetKey, &backupv1.GetKeyRequest{Replace: replace})
 			if err != nil {
 				return err
 			}
@@ -61,7 +56,7 @@ func keyCommand(replace *bool, c *cobra.Command) *cobra.Command {
 				return err
 			}
 			c.PrintErrf("Backups are encrypted with the recovery key %s. Store it somewhere that survives the loss of all servers.\n", got.GetKeyId())
-			if *replace {
+			if replace {
 				c.PrintErrln("The old key still decrypts existing backups. Run `muster backup now` to take a backup with the new key.")
 			}
 			return nil

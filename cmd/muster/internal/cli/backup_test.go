@@ -36,7 +36,7 @@ func startBackedUp(t *testing.T, to storage.Config) (ca *pki.CA) {
 			return backup.Identity{CACertificate: ca.CertificatePEM(), CAKey: ca.KeyPEM(), ServiceAccountKey: account, GossipKey: make([]byte, 32)}, nil
 		}}
 	})
-	says(t, 0, fmt.Sprint("level ", apiserver.FeatureLevel), "members", "raise-level")
+	says(t, 0, fmt.Sprint("level ", apiserver.FeatureLevel), "upgrade", "confirm")
 	return ca
 }
 
@@ -57,7 +57,7 @@ func TestBackUpAndRestore(t *testing.T) {
 	says(t, 0, "test restore succeeded", "backup", "now")
 	says(t, 0, "the recovery key has not been fetched", "backup")
 	says(t, 0, "Store it", "backup", "key", key)
-	says(t, 0, "The old key still decrypts", "backup", "key", "--replace", key)
+	says(t, 0, "The old key still decrypts", "rotate", "recovery-key", key)
 	says(t, 0, "last fetched", "backup", "status")
 
 	var listed []struct{ File string }
@@ -65,15 +65,15 @@ func TestBackUpAndRestore(t *testing.T) {
 		t.Fatal(listed, err)
 	}
 	says(t, 0, listed[0].File, "backup", "list", filepath.Dir(listed[0].File))
-	says(t, 0, "with the recovery key", "snapshot", "inspect", listed[0].File)
+	says(t, 0, "with the recovery key", "backup", "inspect", listed[0].File)
 	if err := os.Rename(listed[0].File, moved); err != nil {
 		t.Fatal(err)
 	}
-	says(t, 1, "set --key-file", "snapshot", "inspect", moved)
+	says(t, 1, "set --key-file", "backup", "inspect", moved)
 
 	for _, keep := range []string{"true", "false"} {
 		dir := filepath.Join(here, keep)
-		says(t, 0, "restored revision", "snapshot", "restore", moved, "--key-file", key, "--keep-identity="+keep,
+		says(t, 0, "restored revision", "backup", "restore-cluster", moved, "--key-file", key, "--keep-identity="+keep,
 			"--data-dir", dir, "--name", "s", "--advertise-address", "127.0.0.1")
 		got, err := pki.LoadCA(join.PKIDir(dir))
 		m, unread := join.LoadMembership(dir)
@@ -93,24 +93,24 @@ func TestSaveEncryptsAndSavesTheKey(t *testing.T) {
 	file, key := filepath.Join(here, "a.snap"), filepath.Join(here, "key")
 	save := func(encrypted bool, want string, flags ...string) {
 		t.Helper()
-		if out := says(t, 0, want, append([]string{"snapshot", "save", file}, flags...)...); !strings.HasPrefix(out, "saved revision") {
+		if out := says(t, 0, want, append([]string{"backup", "save", file}, flags...)...); !strings.HasPrefix(out, "saved revision") {
 			t.Errorf("%v: the standard output is %q", flags, out)
 		}
 		if content, err := os.ReadFile(file); err != nil || bytes.HasPrefix(content, []byte("age-encryption.org")) != encrypted {
 			t.Fatalf("%v: it is not as asked for, %v", flags, err)
 		}
-		if !encrypted && strings.Contains(says(t, 0, "namespaces", "snapshot", "inspect", file), "_recoverykey") {
+		if !encrypted && strings.Contains(says(t, 0, "namespaces", "backup", "inspect", file), "_recoverykey") {
 			t.Errorf("%v: the recovery key is in a file that is not encrypted", flags)
 		}
 	}
-	says(t, 2, "muster backup setup", "snapshot", "save", "s3://backups/a.snap")
+	says(t, 2, "muster backup setup", "backup", "save", "s3://backups/a.snap")
 	save(true, "Saved the recovery key in")
-	says(t, 0, "with the recovery key", "snapshot", "inspect", file)
+	says(t, 0, "with the recovery key", "backup", "inspect", file)
 	says(t, 0, "Store it", "backup", "key", key)
 	save(false, "saved", "--encrypt=false")
-	says(t, 1, "should be encrypted but is not", "snapshot", "inspect", file, "--key-file", key)
+	says(t, 1, "should be encrypted but is not", "backup", "inspect", file, "--key-file", key)
 	save(true, "saved")
-	says(t, 0, "_recoverykey", "snapshot", "inspect", file, "--key-file", key)
+	says(t, 0, "_recoverykey", "backup", "inspect", file, "--key-file", key)
 }
 
 func TestFailedBackupIsShown(t *testing.T) {
@@ -142,6 +142,6 @@ func TestBackUpToS3(t *testing.T) {
 
 	t.Setenv("KUBECONFIG", "/none") // as if the cluster were gone
 	listed := strings.Fields(says(t, 0, "s3://backups/prod/muster-", append([]string{"backup", "list", "s3://backups/prod"}, reach...)...))
-	says(t, 0, "restored revision", append([]string{"snapshot", "restore", listed[len(listed)-1], "--key-file", filepath.Join(here, "key"),
+	says(t, 0, "restored revision", append([]string{"backup", "restore-cluster", listed[len(listed)-1], "--key-file", filepath.Join(here, "key"),
 		"--data-dir", filepath.Join(here, "server"), "--name", "s", "--advertise-address", "127.0.0.1"}, reach...)...)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli"
+	"github.com/musterhq/muster/cmd/muster/internal/daemon/server"
 )
 
 func run(args ...string) (code int, out, errOut string) {
@@ -49,29 +50,29 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"server", "list"}, 2, "`muster member list` lists the servers"},
 		{[]string{"restore"}, 2, "`muster restore --list` shows the applications"},
 		{[]string{"backup", "restore", "monday.snap"}, 2, "use `muster backup restore-cluster`"},
-		{[]string{"snapshot", "polish"}, 2, `unknown command "polish" for "muster snapshot"`},
-		{[]string{"snapshot", "list"}, 2, "see `muster backup --help`"},
-		{[]string{"members", "lsit"}, 2, "did you mean `muster member list`?"},
-		{[]string{"members", "add"}, 2, "`muster start --join TOKEN`"},
-		{[]string{"image", "rm"}, 2, "muster image remove needs IMAGE"},
+		{[]string{"snapshot", "save"}, 2, "did you mean `muster backup`?"},
+		{[]string{"member", "lsit"}, 2, "did you mean `muster member list`?"},
+		{[]string{"member", "add"}, 2, "`muster start --join TOKEN`"},
+		{[]string{"image", "remove"}, 2, "muster image remove needs IMAGE"},
+		{[]string{"image", "rm", "app"}, 2, "did you mean `muster image remove`?"},
 		{[]string{"image", "push", "app"}, 2, "did you mean `muster image load`?"},
 		{[]string{"node", "status"}, 2, "; subcommands: list, revoke\n"},
 		{[]string{"install"}, 2, "install.sh"},
 		{[]string{"volume", "remove", "data"}, 2, "reclaim policy"},
-		{[]string{"certs", "rotate"}, 2, "`muster certificate renew`"},
+		{[]string{"certificate", "rotate"}, 2, "`muster certificate renew`"},
 		{[]string{"agent", "--token", "x"}, 2, "did you mean `--join`?"},
 		{[]string{"start", "--node-ip", "10.0.0.1"}, 2, "did you mean `--advertise-address`?"},
 		{[]string{"agent", "--advertise-address", "10.0.0.1"}, 2, "did you mean `--node-ip`?"},
 		{[]string{"image", "lod"}, 2, "did you mean `muster image load`?"},
 		{[]string{"help", "sever"}, 2, "did you mean `muster server`?"},
 		{[]string{"help", "dev", "upp"}, 2, "did you mean `muster dev up`?"},
-		{[]string{"members", "-o", "xml"}, 2, `--output "xml": choose table, json or yaml`},
+		{[]string{"member", "-o", "xml"}, 2, `--output "xml": choose table, json or yaml`},
 		{[]string{"sever"}, 2, "did you mean `muster server`?"},
 		{[]string{"dev", "upp"}, 2, "did you mean `muster dev up`?"},
 		{[]string{"token", "polish"}, 2, `unknown command "polish" for "muster token"`},
 		{[]string{"server", "--jion", "x"}, 2, "did you mean `--join`?"},
 		{[]string{"start", "--cluster-cidr", "10.1.0.0/16"}, 2, "did you mean `--pod-cidr`?"},
-		{[]string{"init", "--data-dir", "/none/x", "--advertise-address", "192.0.2.1", "--pod-cidr", "10.1.0.0/33"}, 1, "use a CIDR like 10.244.0.0/16"},
+		{[]string{"server", "--data-dir", t.TempDir(), "--advertise-address", "127.0.0.1", "--pod-cidr", "10.1.0.0/33"}, 1, "use a CIDR like 10.244.0.0/16"},
 		{[]string{"agent", "--nodeip=1"}, 2, "unknown flag: --nodeip; did you mean `--node-ip`?"},
 		{[]string{"agent", "--join", "x", "--proxy-mode", "bogus"}, 2, `--proxy-mode "bogus": choose auto, ipvs or nftables`},
 		{[]string{"agent", "--join", "x", "--overlay", "foo"}, 2, `"--overlay" flag: must be wireguard, vxlan or routes`},
@@ -101,7 +102,8 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"member", "transfer", "a", "b"}, 2, `muster member transfer takes at most one NAME, got ["a" "b"]`},
 		{[]string{"completion", "fishh"}, 2, "did you mean `muster completion fish`?"},
 		{[]string{"explain", "service"}, 2, "muster explain service needs NAME|ADDRESS[:PORT]"},
-		{[]string{"init", "extra"}, 2, `muster init takes no arguments, got "extra"`},
+		{[]string{"version", "extra"}, 2, `muster version takes no arguments, got "extra"`},
+		{[]string{"init"}, 2, "`muster machine init USER@HOST`"},
 		{[]string{"server", "--config", "/none/x"}, 2, "--config: open /none/x"},
 	}
 	for _, test := range tests {
@@ -142,9 +144,7 @@ func TestRootHelpShowsHowToStart(t *testing.T) {
 func TestStandaloneComponents(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "server")
 	at := []string{"--data-dir", dir, "--name", "s1", "--advertise-address", "127.0.0.1"}
-	if code, _, errOut := run(append([]string{"init"}, at...)...); code != 0 {
-		t.Fatal(errOut)
-	}
+	createIdentity(t, dir, "s1")
 	for _, name := range []string{"scheduler", "controller-manager"} {
 		_, _, errOut := run(append([]string{name}, at...)...)
 		if want := dir + " belongs to a node or a server, s1: choose another --data-dir"; !strings.Contains(errOut, want) {
@@ -184,12 +184,19 @@ func TestJoinWaitsForTokenFile(t *testing.T) {
 	}
 }
 
-func TestInit(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "server")
-	args := []string{"init", "--data-dir", dir, "--name", "s1", "--advertise-address", "127.0.0.1"}
-	if code, out, errOut := run(args...); code != 0 || !strings.Contains(out, "export KUBECONFIG="+dir+"/kubeconfig") {
-		t.Fatalf("%d %s %s", code, out, errOut)
+// createIdentity writes the files of a new cluster's first server, without starting the server.
+func createIdentity(t *testing.T, dir, name string) {
+	t.Helper()
+	identity := server.Identity{DataDir: dir, Name: name, AdvertiseAddress: "127.0.0.1", ClusterName: "muster"}
+	err := identity.Init()
+	if err != nil {
+		t.Fatal(err)
 	}
+}
+
+func TestServerProtectsItsIdentity(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "server")
+	createIdentity(t, dir, "s1")
 	for _, name := range []string{"membership.json", "kubeconfig", "pki/ca.key", "pki/server.key", "pki/scheduler.key", "pki/controller-manager.key", "pki/service-account.key"} {
 		info, err := os.Stat(filepath.Join(dir, name))
 		if err != nil || info.Mode().Perm() != 0o600 {
@@ -200,17 +207,13 @@ func TestInit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if code, _, errOut := run(args...); code != 1 || !strings.Contains(errOut, "already contains a server's identity") {
-		t.Errorf("a second time: %d %s", code, errOut)
-	}
 	// A damaged data directory must not be overwritten.
 	if err := os.Remove(filepath.Join(dir, "membership.json")); err != nil {
 		t.Fatal(err)
 	}
-	for _, args := range [][]string{args, append([]string{"server"}, args[1:]...)} {
-		if code, _, errOut := run(args...); code != 1 || !strings.Contains(errOut, "membership.json is missing: restore that file") {
-			t.Errorf("without its membership: %d %s", code, errOut)
-		}
+	code, _, errOut := run("server", "--data-dir", dir, "--name", "s1", "--advertise-address", "127.0.0.1")
+	if code != 1 || !strings.Contains(errOut, "membership.json is missing: restore that file") {
+		t.Errorf("without its membership: %d %s", code, errOut)
 	}
 	if after, _ := os.ReadFile(filepath.Join(dir, "pki", "ca.crt")); !bytes.Equal(before, after) {
 		t.Error("the CA was replaced")

@@ -39,7 +39,7 @@ func TestReleasedCommandsAskOnTerminal(t *testing.T) {
 		code         int
 		want         string
 	}{
-		{"image rm app:v1", "n", 1, "removes app:v1 from the built-in registry.\n\nContinue?"},
+		{"image remove app:v1", "n", 1, "removes app:v1 from the built-in registry.\n\nContinue?"},
 		{"node revoke n1 --force", "", 1, "deletes its Node and its pods"},
 		{"volume import data . --overwrite -n shop", "n", 1, "all data in PVC data in namespace shop"},
 		{"token revoke --user alice --quiet", "n", 1, "of the user \"alice\"\n\nContinue?"},

@@ -26,7 +26,7 @@ func TestCommandNames(t *testing.T) {
 		isDockersName := path == "muster compose ls" || path == "muster compose rm"
 		hasOtherVerb := slices.Contains([]string{"ls", "rm", "get", "show", "delete"}, name) && !isDockersName
 		if hasOtherVerb || (len(c.Aliases) > 0 && c.Parent().Name() != "explain") {
-			t.Errorf("%s: use the verbs list, status and remove, and put other names in aliases", path)
+			t.Errorf("%s: use the verbs list, status and remove", path)
 		}
 		// "alerts" names a feature: its commands add and remove receivers, not an alert. The commands of "settings" change
 		// several keys together.
@@ -72,30 +72,18 @@ func TestHelpPointsToNextTroubleshootingCommand(t *testing.T) {
 	}
 }
 
-func TestAliasesBehaveLikeTheirCommands(t *testing.T) {
+func TestLsBehavesLikeList(t *testing.T) {
 	t.Setenv("KUBECONFIG", "/none")
 	output := func(line string) string {
 		var out bytes.Buffer
 		Main(Command(), strings.Fields(line), &out, &out)
 		return out.String()
 	}
-	for _, alias := range aliases {
-		if got := find(Command(), alias.current).CommandPath(); got != "muster "+alias.current {
-			t.Fatalf("there is no muster %s", alias.current)
-		}
-		if got, want := output(alias.old+" --help"), output(alias.current+" --help"); got != want {
-			t.Errorf("muster %s --help:\n%s\nwant:\n%s", alias.old, got, want)
-		}
-		old := regexp.MustCompile(`muster ` + alias.old + `\b`)
-		for _, c := range listedCommands(Command()) {
-			if old.MatchString(c.Long + c.UsageString()) {
-				t.Errorf("the help of %s mentions muster %s", c.CommandPath(), alias.old)
-			}
-		}
-	}
-	for _, line := range []string{"members", "members ls", "members remove s1", "encryption rotate -q", "image rm a", "snapshot save x"} {
-		if got := output(line + " --kubeconfig /other"); !strings.Contains(got, "/other") {
-			t.Errorf("muster %s ignores its flag: %s", line, got)
+	for _, flag := range []string{"--help", "--kubeconfig /other"} {
+		got := output("member ls " + flag)
+		want := output("member list " + flag)
+		if got != want {
+			t.Errorf("muster member ls %s:\n%s\nwant:\n%s", flag, got, want)
 		}
 	}
 }

@@ -73,18 +73,18 @@ func TestTeamKubeconfigHasNoCredentials(t *testing.T) {
 func TestCertificateRenewThroughCluster(t *testing.T) {
 	startServer(t)
 	file, empty := os.Getenv("KUBECONFIG"), t.TempDir()
-	ends(t, 0, "", "init", "--data-dir", empty+"/server", "--name", "other", "--advertise-address", "127.0.0.1") // whose CA is not to be used
-	ends(t, 0, `kubernetes-admin +ok .* minutes`, "certificates", "--kubeconfig", file)
-	ends(t, 0, "renewed "+file+": the certificate of kubernetes-admin expires in 36. days", "certificates", "renew", "--kubeconfig", file, "--data-dir", empty)
-	ends(t, 0, `kubernetes-admin +ok .* 36. days`, "certificates", "--kubeconfig", file)
+	createIdentity(t, empty+"/server", "other") // whose CA is not to be used
+	ends(t, 0, `kubernetes-admin +ok .* minutes`, "certificate", "--kubeconfig", file)
+	ends(t, 0, "renewed "+file+": the certificate of kubernetes-admin expires in 36. days", "certificate", "renew", "--kubeconfig", file, "--data-dir", empty)
+	ends(t, 0, `kubernetes-admin +ok .* 36. days`, "certificate", "--kubeconfig", file)
 	ends(t, 0, "^ID ", "token", "list")
 }
 
 func TestCertificateListAndRenewAfterExpiry(t *testing.T) {
 	const day = 24 * time.Hour
 	dir := filepath.Join(t.TempDir(), "server")
-	ends(t, 0, "", "init", "--data-dir", dir, "--name", "s1", "--advertise-address", "127.0.0.1")
-	ends(t, 0, `(?s)CA +ok.*muster:server:s1 +ok.*scheduler +ok.*controller-manager +ok.*kubernetes-admin +ok`, "certificates", "--data-dir", dir)
+	createIdentity(t, dir, "s1")
+	ends(t, 0, `(?s)CA +ok.*muster:server:s1 +ok.*scheduler +ok.*controller-manager +ok.*kubernetes-admin +ok`, "certificate", "--data-dir", dir)
 	ca, err := pki.LoadCA(join.PKIDir(dir))
 	if err != nil {
 		t.Fatal(err)
@@ -111,11 +111,11 @@ func TestCertificateListAndRenewAfterExpiry(t *testing.T) {
 		})
 	}
 	issued(300 * day)
-	ends(t, 1, "(?s)muster:server:s1 +expiring.*expires in 6. days: run `muster certificate renew`", "certificates", "--data-dir", dir)
+	ends(t, 1, "(?s)muster:server:s1 +expiring.*expires in 6. days: run `muster certificate renew`", "certificate", "--data-dir", dir)
 	issued(400 * day)
-	ends(t, 1, "(?s)kubernetes-admin +expired.*expired 3. days ago", "certificates", "--data-dir", dir)
-	ends(t, 0, `^(renewed .* expires in 36. days\n){4}$`, "certificates", "renew", "--data-dir", dir)
-	ends(t, 0, "", "certificates", "--data-dir", dir)
+	ends(t, 1, "(?s)kubernetes-admin +expired.*expired 3. days ago", "certificate", "--data-dir", dir)
+	ends(t, 0, `^(renewed .* expires in 36. days\n){4}$`, "certificate", "renew", "--data-dir", dir)
+	ends(t, 0, "", "certificate", "--data-dir", dir)
 	if pair, err := join.LoadPair(dir, "server"); err != nil || pair.Leaf().VerifyHostname("127.0.0.1") != nil {
 		t.Errorf("the server's addresses are lost (%v)", err)
 	}
@@ -129,7 +129,7 @@ func TestNodeRevoke(t *testing.T) {
 	}
 	ends(t, 0, "created", "apply", "-f", manifest)
 	ends(t, 0, `n1 +NotReady +- +- `, "node", "list")
-	ends(t, 0, `"name": "n1"`, "nodes", "ls", "-o", "json")
+	ends(t, 0, `"name": "n1"`, "node", "ls", "-o", "json")
 	ends(t, 0, "(?s)no Node n2.*Nothing was changed", "node", "revoke", "n2", "--force", "--dry-run")
 	ends(t, 1, "no record of a node", "node", "revoke", "n2")
 	ends(t, 0, "node n2 is revoked", "node", "revoke", "n2", "--force")

@@ -20,7 +20,7 @@ var helpGroups = []struct{ title, commands string }{
 }
 
 // unlisted commands are run by Muster's own services, or have a better alternative. They keep working.
-var unlisted = []string{"init", "ingress serve", "upgrade serve", "volume history", "volume restore", "volume trash restore"}
+var unlisted = []string{"ingress serve", "upgrade serve", "volume history", "volume restore", "volume trash restore"}
 
 // organizeHelp assigns the commands to their help sections, and gives the root command its short help.
 func organizeHelp(root *cobra.Command) {

@@ -60,7 +60,7 @@ nodes keep the images that they have pulled until they need the disk space. The 
 free an image's space within seconds, unless something still needs the image. On a
 terminal, the command asks for confirmation.`,
 		Example:    "  muster image remove app:v1",
-		SuggestFor: []string{"delete"},
+		SuggestFor: []string{"delete", "rm"},
 		Args:       cmdline.MinArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := confirm.AskAbout(c, "This removes "+strings.Join(args, ", ")+" from the built-in registry."); err != nil {

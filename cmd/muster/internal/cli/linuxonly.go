@@ -10,7 +10,7 @@ import (
 // linuxOnly lists the commands of package host by the name of their parent command.
 var linuxOnly = map[string][]string{
 	"": {
-		"start", "init", "server", "agent", "dev", "apiserver", "scheduler", "controller-manager",
+		"start", "server", "agent", "dev", "apiserver", "scheduler", "controller-manager",
 		"health", "doctor", "support", "firewall", "leave", "uninstall",
 	},
 	"backup":  {"restore-cluster"},

@@ -22,13 +22,13 @@ func TestOutputAsJSONAndYAML(t *testing.T) {
 		"json": json.Unmarshal,
 		"yaml": func(b []byte, into any) error { return yaml.Unmarshal(b, into) },
 	} {
-		code, out, complaint := run("snapshot", "inspect", "-o", format, file)
+		code, out, complaint := run("backup", "inspect", "-o", format, file)
 		var got summary
 		if err := parse([]byte(out), &got); code != 0 || err != nil || got.Revision == 0 || len(got.Resources) < 10 || got.Resources[0].Objects == 0 {
 			t.Errorf("-o %s: exit %d, %v, %s\n%s", format, code, err, complaint, out)
 		}
 	}
-	if code, out, _ := run("snapshot", "inspect", file); code != 0 || !strings.Contains(out, "RESOURCE") {
+	if code, out, _ := run("backup", "inspect", file); code != 0 || !strings.Contains(out, "RESOURCE") {
 		t.Errorf("without -o: exit %d\n%s", code, out)
 	}
 }

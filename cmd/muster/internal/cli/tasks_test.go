@@ -13,10 +13,10 @@ import (
 
 func TestRotateEncryptionKey(t *testing.T) {
 	startServer(t, func(c *apiserver.Config) { c.InMemory = false })
-	says(t, 0, fmt.Sprint("level ", apiserver.FeatureLevel), "members", "raise-level")
+	says(t, 0, fmt.Sprint("level ", apiserver.FeatureLevel), "upgrade", "confirm")
 	encrypted, keys := regexp.MustCompile(`s1 +encrypted +(\w+)`), map[string]bool{}
 	for range 2 {
-		says(t, 0, "s1: all data is encrypted with the new key", "encryption", "rotate")
+		says(t, 0, "s1: all data is encrypted with the new key", "rotate", "encryption-key")
 		shown := says(t, 0, "The key is stored with the data (servers: s1)", "encryption", "status")
 		found := encrypted.FindStringSubmatch(shown)
 		if found == nil || keys[found[1]] {
@@ -52,7 +52,7 @@ spec: {defaultBackend: {service: {name: shop, port: {number: 80}}}}
 func TestCompletionListsNamesFromTheCluster(t *testing.T) {
 	startServer(t)
 	poll.True(t, "the server's name is completed", func() bool { // One attempt may time out on a busy machine.
-		_, out, _ := run("__complete", "members", "remove", "")
+		_, out, _ := run("__complete", "member", "remove", "")
 		return strings.HasPrefix(out, "s1\n")
 	})
 }

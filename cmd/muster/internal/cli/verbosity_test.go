@@ -22,7 +22,7 @@ func TestAllCommandsAcceptVerbosityFlags(t *testing.T) {
 		if code, out, errOut := run("version", flag); code != 0 || !strings.HasPrefix(out, "muster v") || errOut != "" {
 			t.Errorf("version %s: %d %q %q", flag, code, out, errOut)
 		}
-		if code, _, errOut := run(flag, "members", "--kubeconfig", "/none"); code != 1 || !strings.Contains(errOut, "/none") {
+		if code, _, errOut := run(flag, "member", "--kubeconfig", "/none"); code != 1 || !strings.Contains(errOut, "/none") {
 			t.Errorf("an error with %s: %d %q", flag, code, errOut)
 		}
 		if code, _, errOut := run("dev", "exec", "node1", "ls", flag); code != 2 || !strings.Contains(errOut, "write -- before the command") {

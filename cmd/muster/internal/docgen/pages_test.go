@@ -183,7 +183,7 @@ func TestCheckCode(t *testing.T) {
 		"muster": true, "muster member remove NAME": true, "sudo muster doctor -o json": true, "first# muster start --join TOKEN": true,
 		"muster start    # muster nosuch": true, "muster image load a.tar && muster image list": true, "--data-dir /srv": true, "apt install muster": true,
 		"muster nosuch": false, "muster member nosuch": false, "muster member --nosuch": false, "true; muster doctor -x": false, "--nosuch": false,
-		"muster nodes list": false,
+		"muster node ls": false,
 	} {
 		if err := checkCode(code); err == nil != right {
 			t.Errorf("%s: %v", code, err)

@@ -108,6 +108,7 @@ var foreignCommands = map[string]string{
 	"muster reset":         "`muster leave` removes this machine from its cluster; if the cluster is gone, use `muster uninstall`; the machine can rejoin once its Node is deleted",
 
 	// The most similar name would do something else.
+	"muster init":          "`muster start` creates a cluster on this machine, and `muster machine init USER@HOST` creates one over SSH",
 	"muster install":       "to install Muster as a service, run the release's install.sh; `muster start` runs it in the foreground",
 	"muster restart":       "restart the service (systemctl restart muster); pods keep running",
 	"muster volume remove": "Muster has no command that deletes a volume: the reclaim policy decides what happens to the volume of a deleted PVC",
@@ -176,16 +177,13 @@ func unknownCommand(group *cobra.Command, word string) error {
 	return UsageError(fmt.Errorf("unknown command %q for %q%s", word, group.CommandPath(), advice))
 }
 
-// subcommands returns a suffix that lists a group's subcommands. If all of them have moved, the group's help says where.
+// subcommands returns a suffix that lists a group's subcommands.
 func subcommands(group *cobra.Command) string {
 	var names []string
 	for _, sub := range group.Commands() {
 		if sub.IsAvailableCommand() {
 			names = append(names, sub.Name())
 		}
-	}
-	if len(names) == 0 {
-		return "\n" + group.Long
 	}
 	return "; subcommands: " + strings.Join(names, ", ")
 }

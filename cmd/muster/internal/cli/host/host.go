@@ -8,7 +8,7 @@ import "github.com/spf13/cobra"
 func Commands() map[string][]*cobra.Command {
 	return map[string][]*cobra.Command{
 		"": {
-			newStart(), newInit(), newServer(), newAgent(), newDev(), newAPIServer(), newScheduler(), newControllerManager(),
+			newStart(), newServer(), newAgent(), newDev(), newAPIServer(), newScheduler(), newControllerManager(),
 			newHealth(), newDoctor(), newSupport(), newFirewall(), newLeave(), newUninstall(),
 		},
 		"backup":  {newBackupRestoreCluster()},

@@ -83,11 +83,6 @@ func (i *Identity) Init() error {
 	if err := i.complete(""); err != nil {
 		return err
 	}
-	if member, err := join.IsMember(i.DataDir); err != nil {
-		return err
-	} else if member {
-		return fmt.Errorf("%s already contains a server's identity: start it with `muster server --data-dir %s`, or choose another directory", i.DataDir, i.DataDir)
-	}
 	if err := i.checkNoLeftovers("raft", "pki/ca.key"); err != nil {
 		return err
 	}

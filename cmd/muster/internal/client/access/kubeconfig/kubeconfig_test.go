@@ -111,7 +111,7 @@ func TestLoadSaysWhatToDo(t *testing.T) {
 	}
 }
 
-// Ordinary users of a server's machine type `muster members`, too.
+// Ordinary users of a server's machine type `muster member`, too.
 func TestLoadSaysThatRootHasAFile(t *testing.T) {
 	if err := kubeconfig.NoFile("/home/ann/.kube/config", os.ErrPermission); !strings.Contains(err.Error(), "try with sudo") {
 		t.Error(err)

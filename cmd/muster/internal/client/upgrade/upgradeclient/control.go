@@ -32,7 +32,7 @@ func (u *Client) Rollback(ctx context.Context, skip []string) error {
 			o.Timeout = order.DefaultTimeout
 		}
 		if err == nil && v.Level > o.Level { // The message names the alias, which the old version has too.
-			err = fmt.Errorf("cannot roll back: the feature level was raised from %d to %d; to return to the old version, restore an earlier backup (`muster snapshot restore`)", o.Level, v.Level)
+			err = fmt.Errorf("cannot roll back: the feature level was raised from %d to %d; to return to the old version, restore an earlier backup (`muster backup restore-cluster`)", o.Level, v.Level)
 		}
 		o.Back, o.Only, o.Skip = true, nil, nil
 		return o, err
