@@ -96,7 +96,7 @@ func (a access) readWireGuard(ctx context.Context) (w WireGuard, err error) {
 		return w, err
 	}
 	if w.Implementation = "the kernel's WireGuard"; device.Type == wgtypes.Userspace {
-		w.Implementation = "wireguard-go"
+		w.Implementation = "wireguard-go, through /dev/net/tun"
 	}
 	_, links, unlisted := a.listNodes(ctx) // The members check reports a failure.
 	w.Tunnelled, w.Relays = links[a.nodeName].Tunnel, make([]Endpoint, len(a.GRPC))
