@@ -31,16 +31,16 @@ func TestCompletion(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"member --kubeconfig " + config + " --context |": "home work :4",
-		"dev kill --data-dir " + dir + " |":               "server1 node1 :4",
-		"dev kill --data-dir " + dir + " node1 |":         ":4",
-		"member -o |":        "table json yaml :4",
+		"dev kill --data-dir " + dir + " |":              "server1 node1 :4",
+		"dev kill --data-dir " + dir + " node1 |":        ":4",
+		"member -o |":         "table json yaml :4",
 		"start --log-level |": "debug info warn error :4",
 		"start --config |":    ":0", // files
 		"image load |":        ":0",
 		"start --data-dir |":  ":16", // directories
 		"start --name |":      ":4",  // nothing
 		"start |":             ":4",
-		"member remove --kubeconfig " + dir + "/none |":              ":4", // no cluster
+		"member remove --kubeconfig " + dir + "/none |":               ":4", // no cluster
 		"explain pod --kubeconfig " + config + " --context nowhere |": ":4",
 	} {
 		got, _ := complete(t, strings.Split(strings.ReplaceAll(line, "|", ""), " ")...)
