@@ -147,18 +147,17 @@ func readQuietFlows(conn *nftables.Conn) (map[flow]bool, error) {
 
 // installTrap logs and drops users' SYNs for as long as the returned connection is open.
 func installTrap() (*nftables.Conn, error) {
-	var socket *netlink.Conn
-	conn, err := nftables.New(nftables.AsLasting(), nftables.WithSockOptions(func(c *netlink.Conn) error {
-		socket = c
-		return nil
-	}))
+	conn, err := nftables.New(nftables.AsLasting())
 	if err != nil {
 		return nil, err
 	}
-	if err := createOwnedTable(socket, trapTable); err != nil {
+	owned := table(trapTable)
+	owned.Flags = nftables.TableFlagOwner
+	conn.CreateTable(owned)
+	if err := conn.Flush(); err != nil {
 		return nil, errors.Join(fmt.Errorf("create table %s (requires Linux 5.12): %w", trapTable, err), conn.CloseLasting())
 	}
-	rule := addHook(conn, table(trapTable), trapPriority)
+	rule := addHook(conn, owned, trapPriority)
 	for _, f := range families() {
 		rule(f.userSYN(), []expr.Any{&expr.Log{Key: 1 << unix.NFTA_LOG_GROUP, Group: logGroup}, &expr.Verdict{Kind: expr.VerdictDrop}})
 	}
@@ -166,23 +165,6 @@ func installTrap() (*nftables.Conn, error) {
 		return nil, errors.Join(err, conn.CloseLasting())
 	}
 	return conn, nil
-}
-
-// createOwnedTable creates a table that belongs to the socket. The nftables package cannot set a table's flags.
-func createOwnedTable(socket *netlink.Conn, name string) error {
-	const flagOwner = 2
-	create := request(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_NEWTABLE, unix.NFPROTO_INET, 0,
-		netlink.Attribute{Type: unix.NFTA_TABLE_NAME, Data: []byte(name + "\x00")},
-		netlink.Attribute{Type: unix.NFTA_TABLE_FLAGS, Data: []byte{0, 0, 0, flagOwner}})
-	create.Header.Flags |= netlink.Create | netlink.Excl | netlink.Acknowledge
-	if _, err := socket.SendMessages([]netlink.Message{
-		request(unix.NFNL_MSG_BATCH_BEGIN, 0, unix.NFNL_SUBSYS_NFTABLES), create,
-		request(unix.NFNL_MSG_BATCH_END, 0, unix.NFNL_SUBSYS_NFTABLES),
-	}); err != nil {
-		return err
-	}
-	_, err := socket.Receive()
-	return err
 }
 
 // request builds an nfnetlink message.

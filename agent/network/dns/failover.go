@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/musterhq/muster/agent/network/nft"
@@ -26,8 +25,6 @@ const (
 	peerPort = 10053
 	// MaxPeers is how many nodes share the queries of a node whose agent is stopped.
 	MaxPeers = 3
-	// tableOwner is NFT_TABLE_F_OWNER, of Linux 5.12.
-	tableOwner = 2
 )
 
 // Both priorities precede the Service rules.
@@ -84,12 +81,13 @@ func writeFailoverTable(name string, address netip.Addr, peers []netip.Addr, wat
 // exits. The table also accepts peers' queries at this node's addresses within pods.
 func holdLocalTable(name string, address netip.Addr, pods netip.Prefix) (release func() error, err error) {
 	f, reg := nft.FamilyOf(address), nft.Reg(0)
-	t := &nftables.Table{Name: name + "-local", Family: f.Table}
-	conn, socket, err := dialOwner()
+	t := &nftables.Table{Name: name + "-local", Family: f.Table, Flags: nftables.TableFlagOwner} // The flag requires Linux 5.12.
+	conn, err := dialOwner()
 	if err != nil {
 		return nil, err
 	}
-	if err := addOwnedTable(socket, t); err != nil {
+	conn.CreateTable(t)
+	if err := conn.Flush(); err != nil {
 		return nil, errors.Join(err, conn.CloseLasting())
 	}
 	// A translation to the same address ends NAT for the connection, which skips the failover table.
@@ -112,53 +110,17 @@ func holdLocalTable(name string, address netip.Addr, pods netip.Prefix) (release
 // dialOwner opens the socket that owns the local table. The kernel identifies an owner by its port
 // ID, and gives the process ID to one socket after another. If this socket had it, the delayed
 // cleanup of the previous socket would delete the table. Other port IDs are random.
-func dialOwner() (*nftables.Conn, *netlink.Conn, error) {
-	var socket *netlink.Conn
-	conn, err := nftables.New(nftables.AsLasting(), nftables.WithSockOptions(func(c *netlink.Conn) error { socket = c; return nil }))
-	if err != nil || portID(socket) != uint32(os.Getpid()) {
-		return conn, socket, err
+func dialOwner() (*nftables.Conn, error) {
+	conn, err := nftables.New(nftables.AsLasting())
+	if err != nil {
+		return nil, err
+	}
+	id, _ := conn.GetPortID() // It fails only if it must open a socket.
+	if id != uint32(os.Getpid()) {
+		return conn, nil
 	}
 	defer func() { _ = conn.CloseLasting() }() // Until then, it occupies the process ID.
 	return dialOwner()
-}
-
-// portID returns a socket's netlink address, or 0 if it is unknown.
-func portID(socket *netlink.Conn) (id uint32) {
-	raw, err := socket.SyscallConn()
-	if err != nil {
-		return 0
-	}
-	_ = raw.Control(func(fd uintptr) {
-		address, _ := unix.Getsockname(int(fd))
-		if own, ok := address.(*unix.SockaddrNetlink); ok {
-			id = own.Pid
-		}
-	})
-	return id
-}
-
-// addOwnedTable sends the message itself, because the library cannot set a table's flags.
-func addOwnedTable(socket *netlink.Conn, t *nftables.Table) error {
-	attributes, err := netlink.MarshalAttributes([]netlink.Attribute{
-		{Type: unix.NFTA_TABLE_NAME, Data: []byte(t.Name + "\x00")},
-		{Type: unix.NFTA_TABLE_FLAGS, Data: binary.BigEndian.AppendUint32(nil, tableOwner)},
-	})
-	if err != nil {
-		return err
-	}
-	batch := []byte{unix.AF_UNSPEC, unix.NFNETLINK_V0, 0, unix.NFNL_SUBSYS_NFTABLES}
-	_, err = socket.SendMessages([]netlink.Message{
-		{Header: netlink.Header{Type: unix.NFNL_MSG_BATCH_BEGIN, Flags: netlink.Request}, Data: batch},
-		{
-			Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWTABLE, Flags: netlink.Request | netlink.Acknowledge | netlink.Create | netlink.Excl},
-			Data:   append([]byte{byte(t.Family), unix.NFNETLINK_V0, 0, 0}, attributes...),
-		},
-		{Header: netlink.Header{Type: unix.NFNL_MSG_BATCH_END, Flags: netlink.Request}, Data: batch},
-	})
-	if err == nil {
-		_, err = socket.Receive()
-	}
-	return err
 }
 
 // toPort returns two matches for a destination port: one for UDP and one for TCP.

@@ -121,11 +121,11 @@ func TestQueriesFailOver(t *testing.T) {
 
 func TestOwnerSocketDoesNotUseTheProcessID(t *testing.T) {
 	nettest.New(t, "node").Do(t, func() error {
-		conn, socket, err := dialOwner()
+		conn, err := dialOwner()
 		if err != nil {
 			return err
 		}
-		if id := portID(socket); id == 0 || id == uint32(os.Getpid()) {
+		if id, _ := conn.GetPortID(); id == 0 || id == uint32(os.Getpid()) {
 			t.Errorf("the port ID is %d in process %d", id, os.Getpid())
 		}
 		return conn.CloseLasting()

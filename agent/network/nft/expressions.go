@@ -138,7 +138,7 @@ func bits(reg, mask, xor uint32) expr.Any {
 func ConnectionDest(reg uint32, reply bool) []expr.Any {
 	load := &expr.Ct{Key: expr.CtKeyDST, Register: reg}
 	if reply {
-		load.Direction = 0x01010101 // The library writes four bytes, of which the kernel reads the first.
+		load.Direction = expr.CtDirReply
 	}
 	return []expr.Any{load}
 }

@@ -172,8 +172,8 @@ func (t *Table) intact() bool {
 	return true
 }
 
-// countRules counts the rules of a chain, or of the table if chain is empty. It does not decode the rules: the
-// library fails on some, such as those with "ct original".
+// countRules counts the rules of a chain, or of the table if chain is empty. It does not decode the rules, because the
+// library cannot decode every expression.
 func countRules(t *nftables.Table, chain string) (int, error) {
 	req := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP)
 	req.AddData(&nl.Nfgenmsg{NfgenFamily: uint8(t.Family), Version: unix.NFNETLINK_V0})

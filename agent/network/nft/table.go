@@ -73,9 +73,7 @@ func NewTableOf(family nftables.TableFamily, name string, logger *slog.Logger, s
 		byName: map[string]*nftables.Set{}, logger: logger, ledger: &Ledger{}}
 	for i, s := range sets {
 		s.Table = t.Table
-		// The library assigns set IDs from an unsynchronized global. IDs need only be unique within a
-		// transaction.
-		s.ID = uint32(i + 1)
+		s.ID = uint32(i + 1) // Rules that are built before the set is added need its ID.
 		t.byName[s.Name] = s
 	}
 	var err error

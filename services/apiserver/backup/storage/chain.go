@@ -2,17 +2,20 @@ package storage
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
 	"os"
+	"os/exec"
 	"os/user"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"gopkg.in/ini.v1"
 
 	"github.com/musterhq/muster/internal/transport/egress"
 )
@@ -43,7 +46,7 @@ func (c *chain) Retrieve() (credentials.Value, error) {
 		err   error
 	}
 	done := make(chan result, 1)
-	go func() { // The library cannot cancel a credential_process.
+	go func() { // A credential_process may never exit.
 		source, value, err := firstSource()
 		if err == nil && (value.AccessKeyID == "" || value.SecretAccessKey == "") {
 			err = errors.New("the access key ID or the secret access key is missing")
@@ -107,27 +110,62 @@ func sharedFiles() (name string, value credentials.Value, err error) {
 		home = u.HomeDir
 	}
 	profile := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
-	for _, file := range []credentials.FileAWSCredentials{
-		{Filename: cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials")), Profile: profile},
-		{Filename: cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(home, ".aws", "config")), Profile: "profile " + profile},
+	configSection := profile
+	if profile != "default" {
+		configSection = "profile " + profile
+	}
+	for _, file := range []struct{ path, section string }{
+		{cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials")), profile},
+		{cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(home, ".aws", "config")), configSection},
 	} {
-		if profile == "default" {
-			file.Profile = profile
-		}
-		value, err = file.RetrieveWithCredContext(nil)
-		var unreadable *fs.PathError
-		switch {
-		case errors.As(err, &unreadable) && (unreadable.Path != file.Filename || !errors.Is(err, fs.ErrNotExist)):
-			return file.Filename, value, err
-		case err != nil && !strings.HasSuffix(err.Error(), fmt.Sprintf("section %q does not exist", file.Profile)) && unreadable == nil:
-			// The library's error may quote a secret.
-			return file.Filename, value, errors.New("the file is invalid, or its credential_process failed")
-		case value.AccessKeyID != "":
-			return file.Filename, value, nil
+		value, err = readProfile(file.path, file.section)
+		if err != nil || value.AccessKeyID != "" {
+			return file.path, value, err
 		}
 	}
 	if profile != "default" {
 		return "the profile " + profile, value, errors.New("the shared files have no access key or credential_process for it; role_arn and SSO are not supported")
 	}
 	return "", value, nil
+}
+
+// readProfile returns no credentials if the file or the section is missing. The library's own reader would fail on a
+// profile with SSO settings, or sign in with the token that the AWS CLI has cached.
+func readProfile(path, section string) (credentials.Value, error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return credentials.Value{}, nil
+	}
+	if err != nil {
+		return credentials.Value{}, err
+	}
+	file, err := ini.Load(text)
+	if err != nil { // The error may quote a secret.
+		return credentials.Value{}, errors.New("the file is invalid")
+	}
+	get := func(key string) string { return file.Section(section).Key(key).String() }
+	if command := strings.Fields(get("credential_process")); len(command) > 0 {
+		return runCredentialProcess(command)
+	}
+	return credentials.Value{
+		AccessKeyID:     get(keyID),
+		SecretAccessKey: get(keySecret),
+		SessionToken:    get(keyToken),
+		SignerType:      credentials.SignatureV4,
+	}, nil
+}
+
+func runCredentialProcess(command []string) (credentials.Value, error) {
+	process := exec.Command(command[0], command[1:]...)
+	process.Stderr = os.Stderr
+	output, err := process.Output()
+	if err != nil {
+		return credentials.Value{}, fmt.Errorf("run credential_process: %w", err)
+	}
+	var value credentials.Value                            // The process prints the names of these fields.
+	if err := json.Unmarshal(output, &value); err != nil { // The error may quote a secret.
+		return credentials.Value{}, errors.New("the output of credential_process is invalid")
+	}
+	value.SignerType = credentials.SignatureV4
+	return value, nil
 }

@@ -80,19 +80,25 @@ func (m *mockAWS) open(t *testing.T, s3 storage.S3Config) storage.Storage {
 func TestCredentialChain(t *testing.T) {
 	const keys = "]\naws_access_key_id = file\naws_secret_access_key = hunter2\n"
 	const web, container = "AWS_WEB_IDENTITY_TOKEN_FILE=DIR/token ", "AWS_CONTAINER_CREDENTIALS_FULL_URI=URL/container "
+	const sso = "[default]\nsso_session = work\nsso_account_id = 1\nsso_role_name = admin\n"
+	const process = `credential_process = echo {"Version": 1, "AccessKeyId": "process", "SecretAccessKey": "s"}`
 	for name, c := range map[string]struct{ env, credentials, config, key, problem string }{
-		"environment":       {env: web + container + "AWS_ACCESS_KEY_ID=env AWS_SECRET_ACCESS_KEY=s", credentials: "[default" + keys, key: "env"},
-		"web identity":      {env: web + container, credentials: "[default" + keys, key: "web"},
-		"credentials file":  {env: container, credentials: "[default" + keys, key: "file"},
-		"config file":       {env: "AWS_PROFILE=prod", credentials: "[default]", config: "[profile prod" + keys, key: "file"},
-		"container":         {env: container, credentials: "[other" + keys, config: "[default]\nregion = x", key: "container"},
-		"instance":          {key: "instance"},
-		"half a key":        {env: "AWS_ACCESS_KEY_ID=env", problem: "from the environment"},
-		"missing token":     {env: "AWS_WEB_IDENTITY_TOKEN_FILE=DIR/none", problem: "from the web identity"},
-		"unknown profile":   {env: "AWS_PROFILE=typo", credentials: "[default" + keys, problem: "the profile typo"},
-		"invalid file":      {credentials: "[default]\nhunter2\n", problem: "the file is invalid"},
-		"container denies":  {env: "AWS_CONTAINER_CREDENTIALS_FULL_URI=URL/other", problem: "container endpoint: 403"},
-		"metadata disabled": {env: "AWS_EC2_METADATA_DISABLED=true", problem: "no other source"},
+		"environment":        {env: web + container + "AWS_ACCESS_KEY_ID=env AWS_SECRET_ACCESS_KEY=s", credentials: "[default" + keys, key: "env"},
+		"web identity":       {env: web + container, credentials: "[default" + keys, key: "web"},
+		"credentials file":   {env: container, credentials: "[default" + keys, key: "file"},
+		"config file":        {env: "AWS_PROFILE=prod", credentials: "[default]", config: "[profile prod" + keys, key: "file"},
+		"container":          {env: container, credentials: "[other" + keys, config: "[default]\nregion = x", key: "container"},
+		"SSO":                {env: container, config: sso, key: "container"},
+		"SSO and a process":  {config: sso + process, key: "process"},
+		"keys and a process": {credentials: "[default" + keys + process, key: "process"},
+		"invalid process":    {config: "[default]\ncredential_process = echo hunter2", problem: "output of credential_process"},
+		"instance":           {key: "instance"},
+		"half a key":         {env: "AWS_ACCESS_KEY_ID=env", problem: "from the environment"},
+		"missing token":      {env: "AWS_WEB_IDENTITY_TOKEN_FILE=DIR/none", problem: "from the web identity"},
+		"unknown profile":    {env: "AWS_PROFILE=typo", credentials: "[default" + keys, problem: "the profile typo"},
+		"invalid file":       {credentials: "[default]\nhunter2\n", problem: "the file is invalid"},
+		"container denies":   {env: "AWS_CONTAINER_CREDENTIALS_FULL_URI=URL/other", problem: "container endpoint: 403"},
+		"metadata disabled":  {env: "AWS_EC2_METADATA_DISABLED=true", problem: "no other source"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMockAWS(t, time.Hour)

@@ -149,6 +149,7 @@ var (
 	excludedKey     = regexp.MustCompile(`^(.*)\.([^.]*) false schema$`)
 	missingValue    = regexp.MustCompile(`required variable (\w+)`)
 	unparsableFile  = regexp.MustCompile(`(?s)^failed to parse (.*?): (.*)`)
+	loadPosition    = regexp.MustCompile(`^go-yaml load error .*? at L(\d+)\S*: `)
 	invalidTemplate = regexp.MustCompile(`invalid interpolation format for (.*)\.\n`)
 )
 
@@ -156,6 +157,7 @@ var (
 func (p *Project) locateAll(err error, path Path) (messages []string) {
 	if found := unparsableFile.FindStringSubmatch(err.Error()); found != nil {
 		line, message := userfile.SplitError(errors.New(found[2]), 1)
+		message = loadPosition.ReplaceAllString(message, "line $1: ")
 		line, message = userfile.SplitError(errors.New(message), line) // The document's line may precede the mistake's.
 		message, _, _ = strings.Cut(message, "\n")
 		return []string{fmt.Sprintf("%s:%d: invalid YAML: %s", display(found[1]), line, message)}

@@ -103,7 +103,13 @@ func recoverAsError(err *error) {
 // model returns the merged files. Their paths are still relative.
 func (l *projectLoader) model(ctx context.Context) (model map[string]any, err error) {
 	defer recoverAsError(&err)
-	if err := l.checkReferences(ctx); err != nil {
+	restore, err := l.checkReferences(ctx)
+	defer func() {
+		if failed := restore(); failed != nil {
+			err = failed
+		}
+	}()
+	if err != nil {
 		return nil, err
 	}
 	details := l.details

@@ -166,7 +166,7 @@ func (p *Project) read(found *cli.ProjectOptions, stdin io.Reader) (details type
 			err = p.sources.add(path, text, details.WorkingDir)
 		}
 		errs = append(errs, err)
-		file := types.ConfigFile{Filename: path, Content: append([]byte{}, text...)} // It must not be nil.
+		file := types.ConfigFile{Filename: path, Content: append([]byte{}, conform(text)...)} // It must not be nil.
 		details.ConfigFiles = append(details.ConfigFiles, file)
 	}
 	return details, errors.Join(errs...)

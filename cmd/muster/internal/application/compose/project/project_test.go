@@ -146,6 +146,7 @@ func TestMistakes(t *testing.T) {
 		{web + "    mem_limit: much\n", "", "compose.yaml:4: service web: "},
 		{web + "\tuser: a\n", "", "indented with a tab"},
 		{web + "    image: other\n", "", "compose.yaml:4: invalid YAML: |already defined"},
+		{web + "    <<: [a]\n", "", "compose.yaml:4: invalid YAML: map merge"},
 		{web + "    user: ${ hunter2}\n", "", "compose.yaml:4: service web: |write $$"},
 		{web + "    ulimits: {nofile: {soft: [], hard: 1}}\n", "", "compose.yaml:4: service web: "},
 		{"web:\n  image: web\n", "", "under the key services"},

@@ -33,6 +33,8 @@ type referenceChecker struct {
 	*Project
 	name  string
 	files int
+	// originals has the former content of the files that were rewritten.
+	originals []types.ConfigFile
 }
 
 // scope is what the paths in a file depend on.
@@ -53,22 +55,32 @@ func parseOnly(o *loader.Options) {
 	o.ResolvePaths = false
 }
 
-func (l *projectLoader) checkReferences(ctx context.Context) error {
+// checkReferences also rewrites the checkout's files whose syntax the library would reject. The caller calls restore
+// when the library has read them, also after an error, because a service may mount such a file.
+func (l *projectLoader) checkReferences(ctx context.Context) (restore func() error, err error) {
+	c := &referenceChecker{Project: l.project}
 	if !l.project.InRepository() {
-		return nil
+		return c.restore, nil
 	}
 	// The library puts the project's name into the variables before it loads the files. Errors recur below.
 	details := l.details
 	details.Environment = maps.Clone(details.Environment)
 	_, _ = loader.LoadModelWithContext(ctx, details, l.configure, parseOnly)
-	c := &referenceChecker{Project: l.project, name: details.Environment[consts.ComposeProjectName]}
+	c.name = details.Environment[consts.ComposeProjectName]
 	s := scope{dir: details.WorkingDir, variables: details.Environment, bases: map[string]bool{}}
 	for _, file := range details.ConfigFiles {
 		if err := c.checkText(ctx, s, file.Filename, file.Content); err != nil {
-			return err
+			return c.restore, err
 		}
 	}
-	return nil
+	return c.restore, nil
+}
+
+func (c *referenceChecker) restore() (err error) {
+	for _, file := range c.originals {
+		err = errors.Join(err, os.WriteFile(file.Filename, file.Content, 0))
+	}
+	return err
 }
 
 func (c *referenceChecker) checkFile(ctx context.Context, s scope, path string) error {
@@ -88,7 +100,14 @@ func (c *referenceChecker) checkFile(ctx context.Context, s scope, path string) 
 	if err != nil {
 		return err
 	}
-	return c.checkText(ctx, s, path, text)
+	conforming := conform(text)
+	if !bytes.Equal(conforming, text) {
+		c.originals = append(c.originals, types.ConfigFile{Filename: path, Content: text})
+		if err := os.WriteFile(path, conforming, 0); err != nil { // The file keeps its mode.
+			return err
+		}
+	}
+	return c.checkText(ctx, s, path, conforming)
 }
 
 // checkText checks each document separately, because a later document can hide a path that the library has read.

@@ -16,7 +16,7 @@ import (
 )
 
 // Repository confines a project to a checkout. The project then depends on neither the process's environment nor its
-// working directory.
+// working directory. The checkout must be a private copy, because Load may rewrite a file until it returns.
 type Repository struct {
 	// Check rejects a path that the project may not read.
 	Check func(path string) error

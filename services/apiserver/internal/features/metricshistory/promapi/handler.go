@@ -31,7 +31,7 @@ const (
 )
 
 // prometheusVersion is the Prometheus release of the query engine. Clients choose features by it.
-const prometheusVersion = "3.16.0"
+const prometheusVersion = "3.17.1"
 
 // Handler serves the API to the user in each request's context.
 type Handler struct {

@@ -1,0 +1,71 @@
+package project_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
+)
+
+// laxFile has syntax that compose-go's parser rejects, and values that an encoder could change.
+const laxFile = `x-base: &base
+  image: "web"#comment
+services:
+  web:
+    <<: *base
+    command: [wget, -O, -, URL, -]
+    user: nobody
+    environment: {UNSET: , NUMBER: 010, QUOTED: "010"}
+    labels:
+      folded: >
+        a
+          b
+        c
+---
+services:
+  web:
+    user: !reset
+`
+
+func checkLaxService(t *testing.T, p *project.Project, name string) {
+	t.Helper()
+	s := p.Services[name]
+	got := append(s.Command, s.Image, s.User, *s.Environment["NUMBER"], *s.Environment["QUOTED"], s.Labels["folded"])
+	want := []string{"wget", "-O", "-", "URL", "-", "web", "", "8", "010", "a\n  b\nc\n"}
+	if !slices.Equal(got, want) || s.Environment["UNSET"] != nil {
+		t.Errorf("%s: got %q and %v, want %q", name, got, s.Environment["UNSET"], want)
+	}
+}
+
+func TestLaxSyntax(t *testing.T) {
+	checkLaxService(t, mustLoad(t, files{"compose.yaml": laxFile}, project.Options{}), "web")
+}
+
+func TestLaxSyntaxInReferencedFilesOfRepository(t *testing.T) {
+	dir := t.TempDir()
+	content := files{
+		"compose.yaml":  "include: [included.yaml]\nservices: {derived: {extends: {file: base.yaml, service: web}}}",
+		"included.yaml": laxFile,
+		"base.yaml":     laxFile,
+	}
+	for name, text := range content {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	repository := &project.Repository{Name: "shop", Check: func(string) error { return nil }}
+	p, err := project.Load(t.Context(), project.Options{Directory: dir, Repository: repository})
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkLaxService(t, p, "web")
+	checkLaxService(t, p, "derived")
+	for name, text := range content {
+		after, _ := os.ReadFile(filepath.Join(dir, name))
+		if string(after) != text {
+			t.Errorf("%s has changed:\n%s", name, after)
+		}
+	}
+}
