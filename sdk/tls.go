@@ -14,8 +14,8 @@ const ALPN = "muster-grpc"
 
 // LoadTLS builds a value for Config.TLS from PEM files: the cluster's CA, a client certificate and its key.
 // certFile and keyFile may both be empty for a client that uses a token. Servers are verified by name, so
-// each address in Config.Servers must be in that server's certificate. The addresses given to muster init
-// and muster join are.
+// each address in Config.Servers must be in that server's certificate. The addresses that a server
+// advertises are.
 func LoadTLS(caFile, certFile, keyFile string) (*tls.Config, error) {
 	pem, err := os.ReadFile(caFile)
 	if err != nil {
