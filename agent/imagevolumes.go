@@ -27,7 +27,7 @@ func (a *Agent) discardAsVolume(dir string, meta metav1.ObjectMeta) error {
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: meta}
 	claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 	claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: volumebinding.LocalClass}}
+	class := &storagev1.StorageClass{Name: volumebinding.LocalClass}
 	pv := volumebinding.NewLocal(claim, class, access.HostLabel(a.cfg.NodeName))
 	local := localVolumes(a.cfg.DataDir)
 	if err := os.MkdirAll(local.Dir, 0o711); err != nil {

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/volume/persistent"
@@ -50,7 +49,7 @@ func (a *Agent) newReplicas() replicas {
 		Describe: func(handle string) map[string]string { return persistent.Describe(local, handle) },
 		Warn: func(pv *corev1.PersistentVolume, reason, format string, args ...any) {
 			ref := pv.Spec.ClaimRef
-			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: ref.Namespace, Name: ref.Name, UID: ref.UID}}
+			claim := &corev1.PersistentVolumeClaim{Namespace: ref.Namespace, Name: ref.Name, UID: ref.UID}
 			a.recorder.Event(claim, corev1.EventTypeWarning, reason, format, args...)
 		},
 	})

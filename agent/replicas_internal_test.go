@@ -12,7 +12,7 @@ func TestAPeerActsOnlyForItsOwnHost(t *testing.T) {
 	padding := strings.Repeat("-", 63) + "x"
 	var nodes []*corev1.Node
 	for i, name := range []string{"a", "a" + padding, "b" + padding, "b"} {
-		nodes = append(nodes, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.Unix(int64(i+1), 0)}})
+		nodes = append(nodes, &corev1.Node{Name: name, CreationTimestamp: metav1.Unix(int64(i+1), 0)})
 	}
 	for node, want := range map[string]string{"a": "a", "a" + padding: "", "b" + padding: "b", "b": "", "c": "c", "c" + padding: "", "": ""} {
 		if got := hostOf(node, nodes); got != want {

@@ -9,14 +9,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
 
 func newConfigMap(name string, data map[string]string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"example": name}}, Data: data}
+	return &corev1.ConfigMap{Namespace: "default", Name: name, Labels: map[string]string{"example": name}, Data: data}
 }
 
 func ExampleDial() {
@@ -182,8 +181,7 @@ func ExampleTransaction() {
 	var tx sdk.Transaction
 	tx.Create(newConfigMap("left", nil)).Create(newConfigMap("right", nil)).Create(newConfigMap("left", nil))
 	_, err := tx.Commit(ctx, client)
-	var refused *sdk.RefusedError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*sdk.RefusedError](err); ok {
 		fmt.Println(refused.Index, refused.Operation)
 		fmt.Println("already exists:", apierrors.IsAlreadyExists(err))
 	}

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 )
@@ -24,7 +23,7 @@ func TestListCodecDecodesAcrossFrames(t *testing.T) {
 	var want []*corev1.ConfigMap
 	for i, size := range []int{0, 1, listPartSize - 20, 3 * listPartSize, 100, listPartSize, 7} {
 		data := map[string]string{"a": strings.Repeat("b", size)}
-		want = append(want, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: strconv.Itoa(i)}, Data: data})
+		want = append(want, &corev1.ConfigMap{Name: strconv.Itoa(i), Data: data})
 		object, _ := Encode(want[i])
 		response.Objects = append(response.Objects, object)
 	}

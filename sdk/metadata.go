@@ -40,7 +40,7 @@ func (c *Client) Kinds(ctx context.Context) ([]Kind, error) {
 		var out []Kind
 		for _, k := range resp.GetKinds() {
 			out = append(out, Kind{
-				Type: k.GetType(), GroupVersionKind: schema.GroupVersionKind{Group: k.GetGroup(), Version: k.GetVersion(), Kind: k.GetKind()},
+				Type: k.GetType(), Group: k.GetGroup(), Version: k.GetVersion(), Kind: k.GetKind(),
 				Resource: k.GetResource(), Namespaced: k.GetNamespaced(), Verbs: k.GetVerbs(), StoredType: k.GetStoredType(),
 			})
 		}

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -13,7 +12,7 @@ import (
 func TestMetadata(t *testing.T) {
 	client := sdktest.New(t).Client(t)
 	ctx := t.Context()
-	if _, err := sdk.Create(ctx, client, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", Labels: map[string]string{"x": "y"}}}); err != nil {
+	if _, err := sdk.Create(ctx, client, &corev1.Pod{Namespace: "default", Name: "a", Labels: map[string]string{"x": "y"}}); err != nil {
 		t.Fatal(err)
 	}
 	kinds, err := client.Kinds(ctx)

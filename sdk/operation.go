@@ -6,7 +6,6 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -116,8 +115,8 @@ func deleteOp(k *apiv1.ObjectKey, opts DeleteOptions) Operation {
 // bound, is terminating, or has a different UID.
 func BindOp(pod *corev1.Pod, node string) Operation {
 	return createSubOp[*corev1.Pod](pod.Namespace, pod.Name, "binding", &corev1.Binding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID},
-		Target:     corev1.ObjectReference{APIVersion: "v1", Kind: "Node", Name: node},
+		Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID,
+		Target: corev1.ObjectReference{APIVersion: "v1", Kind: "Node", Name: node},
 	}, nil)
 }
 

@@ -24,7 +24,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func configMap(name string, data ...string) *corev1.ConfigMap {
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Data: map[string]string{}}
+	cm := &corev1.ConfigMap{Namespace: "default", Name: name, Data: map[string]string{}}
 	for i := 0; i+1 < len(data); i += 2 {
 		cm.Data[data[i]] = data[i+1]
 	}
@@ -116,7 +116,7 @@ func TestVerbs(t *testing.T) {
 func TestUpdateStatusLeavesSpec(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
 		ctx, c := t.Context(), sdktest.New(t).Client(t)
-		pod, err := sdk.Create(ctx, c, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p"}})
+		pod, err := sdk.Create(ctx, c, &corev1.Pod{Namespace: "default", Name: "p"})
 		if err != nil {
 			t.Fatal(err)
 		}

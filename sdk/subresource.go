@@ -45,7 +45,7 @@ func Bind(ctx context.Context, c *Client, pod *corev1.Pod, node string) error {
 // Evict evicts a pod. It fails with 429 TooManyRequests if a PodDisruptionBudget does not currently allow
 // the eviction.
 func Evict(ctx context.Context, c *Client, namespace, name string, how DeleteOptions, opts ...WriteOption) error {
-	eviction := &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+	eviction := &policyv1.Eviction{Namespace: namespace, Name: name,
 		DeleteOptions: &metav1.DeleteOptions{GracePeriodSeconds: how.GracePeriodSeconds}}
 	if how.UID != "" || how.ResourceVersion != "" {
 		eviction.DeleteOptions.Preconditions = &metav1.Preconditions{}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
@@ -40,7 +39,7 @@ func dialForTest(t *testing.T, cfg sdk.Config) *sdk.Client {
 func TestEveryCallReportsAnUnreachableCluster(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
 		c := dialForTest(t, sdk.Config{Servers: []string{"b:1", "a:1"}, Dialer: refuseConnection}).AsController("test")
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
+		pod := &corev1.Pod{Namespace: "default", Name: "web"}
 		calls := map[string]func(context.Context) error{
 			"get":      func(ctx context.Context) error { return errorOf(sdk.Get[*corev1.Pod](ctx, c, "default", "web")) },
 			"list":     func(ctx context.Context) error { return listPods(ctx, c) },

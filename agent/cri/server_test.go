@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/musterhq/muster/agent/cri"
@@ -69,8 +68,8 @@ func config(t *testing.T) cri.Config {
 	n.Use("b", "main", 4096)
 	// Both names resolve to pod a, as if b had been replaced.
 	api := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{UID: "a", Labels: map[string]string{"app": "web", "io.kubernetes.pod.namespace": "kube-system"}},
-		Status:     corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: "10.244.0.2"}}},
+		UID: "a", Labels: map[string]string{"app": "web", "io.kubernetes.pod.namespace": "kube-system"},
+		Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: "10.244.0.2"}}},
 	}
 	return cri.Config{
 		Socket: filepath.Join(t.TempDir(), "s"), Runtime: n, Logger: slog.New(slog.DiscardHandler), NetworkReady: func() bool { return true },

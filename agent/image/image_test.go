@@ -11,7 +11,6 @@ import (
 
 	"github.com/distribution/reference"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/image"
 	"github.com/musterhq/muster/agent/runtime/fake"
@@ -43,7 +42,7 @@ func TestBackoff(t *testing.T) {
 func TestKeyring(t *testing.T) {
 	k := image.Keyring{}
 	secret := func(json string) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "s"}, Type: corev1.SecretTypeDockerConfigJson,
+		return &corev1.Secret{Name: "s", Type: corev1.SecretTypeDockerConfigJson,
 			Data: map[string][]byte{corev1.DockerConfigJsonKey: []byte(json)}}
 	}
 	err := k.Add(secret(`{"auths":{

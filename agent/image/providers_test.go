@@ -71,7 +71,7 @@ func withProvider(t *testing.T, config, script string) *provided {
 }
 
 func (*provided) ServiceAccount(_ context.Context, podUID string) (*corev1.ServiceAccount, error) {
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: podUID[:1], UID: types.UID(podUID[:1])}}
+	account := &corev1.ServiceAccount{Name: podUID[:1], UID: types.UID(podUID[:1])}
 	if account.Name != "x" {
 		account.Annotations = map[string]string{"role": "puller", "private": "value"}
 	}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/agent/image"
@@ -49,8 +48,8 @@ func secret(t *testing.T, namespace, name, password string) *corev1.Secret {
 		t.Fatal(err)
 	}
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID(namespace + name)},
-		Type:       corev1.SecretTypeDockerConfigJson, Data: map[string][]byte{corev1.DockerConfigJsonKey: config},
+		Namespace: namespace, Name: name, UID: types.UID(namespace + name),
+		Type: corev1.SecretTypeDockerConfigJson, Data: map[string][]byte{corev1.DockerConfigJsonKey: config},
 	}
 }
 
@@ -179,8 +178,7 @@ func TestPullCutShort(t *testing.T) {
 		}()
 		time.Sleep(time.Second)
 		later := &node{T: t, puller: image.NewPuller(t.Context(), store, records(t, dir))}
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if _, err := store.Image(t.Context(), app); err != nil {
 			t.Fatal(err)
 		}

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/agent/kubeletapi"
@@ -28,8 +27,8 @@ import (
 )
 
 var web = &corev1.Pod{
-	ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", UID: types.UID("u1")},
-	Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main"}}},
+	Namespace: "default", Name: "web", UID: types.UID("u1"),
+	Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main"}}},
 }
 
 // pods holds one.

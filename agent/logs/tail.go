@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 )
 
 // window is the read size when searching for the last lines of a log. It holds an entry and the newline before it.
@@ -15,8 +16,8 @@ const window = maxEntry + 1
 // reading what is before them. It returns how many of the files are not needed.
 func seekTail(files []*os.File, n int64) (before int, err error) {
 	t := tail{lines: n}
-	for i := len(files) - 1; i >= 0; i-- {
-		found, err := t.seek(files[i])
+	for i, file := range slices.Backward(files) {
+		found, err := t.seek(file)
 		if err != nil {
 			return 0, fmt.Errorf("read log: %w", err)
 		}

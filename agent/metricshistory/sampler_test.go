@@ -19,7 +19,6 @@ import (
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/stats"
-	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/agent/volume/persistent"
 )
 
@@ -147,9 +146,9 @@ func TestASharedClaimIsRecordedOnce(t *testing.T) {
 	r := newRig(t)
 	r.pods = []pod.Snapshot{running("a"), running("b")}
 	for _, p := range r.pods {
-		p.Pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}}}
+		p.Pod.Spec.Volumes = []corev1.Volume{{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}}
 	}
-	r.volumes = []persistent.Usage{{Name: "inline"}, {Claim: "data", Usage: driver.Usage{Capacity: 1, Available: 2, Used: 3, Files: 4, FilesFree: 5, FilesUsed: 6}}}
+	r.volumes = []persistent.Usage{{Name: "inline"}, {Claim: "data", Capacity: 1, Available: 2, Used: 3, Files: 4, FilesFree: 5, FilesUsed: 6}}
 	r.sample(metricshistory.New(r.config))
 	want := ""
 	for i, name := range []string{"capacity_bytes", "available_bytes", "used_bytes", "inodes", "inodes_free", "inodes_used"} {

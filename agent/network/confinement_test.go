@@ -18,7 +18,7 @@ func TestConfinement(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		for _, name := range []string{"unlabelled", "privileged", "baseline", "restricted"} {
-			namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+			namespace := &corev1.Namespace{Name: name}
 			if name != "unlabelled" {
 				namespace.Labels = map[string]string{podSecurityLabel: name}
 			}

@@ -10,7 +10,6 @@ import (
 	"github.com/miekg/dns"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	agentdns "github.com/musterhq/muster/agent/network/dns"
 	"github.com/musterhq/muster/internal/testing/loopaddr"
@@ -48,7 +47,7 @@ func TestDNSConfigReload(t *testing.T) {
 	<-known
 	<-server.Ready()
 	const broken = "nonsense"
-	custom := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "coredns-custom"}}
+	custom := &corev1.ConfigMap{Namespace: "kube-system", Name: "coredns-custom"}
 	for i, step := range []struct{ hosts, want string }{
 		{"hosts {\n10.0.0.7 db.example\nfallthrough\n}", "10.0.0.7"},
 		{broken, "10.0.0.7"},

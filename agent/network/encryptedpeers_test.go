@@ -22,10 +22,10 @@ func keyOf(name string) wireguard.Key {
 
 // encryptedNode returns a ready node whose age and pod CIDR follow from number. It is behind NAT if observed is set.
 func encryptedNode(name string, number int, address, observed string) *corev1.Node {
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.Unix(int64(number), 0), Annotations: map[string]string{
+	n := &corev1.Node{Name: name, CreationTimestamp: metav1.Unix(int64(number), 0), Annotations: map[string]string{
 		nodelink.KeyAnnotation: keyOf(name).Public().String(), wireguard.ProofAnnotation: keyOf(name).Proof(),
 		nodelink.TunnelAnnotation: fmt.Sprint(observed != ""), nodelink.ObservedIPAnnotation: observed,
-	}}}
+	}}
 	n.Spec.PodCIDR = fmt.Sprintf("10.244.%d.0/24", number)
 	n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}}
 	n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/network/wireguard"
 	"github.com/musterhq/muster/internal/model/clusternetwork"
@@ -38,7 +37,7 @@ func TestPublishOverlay(t *testing.T) {
 		return stored
 	}
 	register := func(name string) *overlay {
-		if _, err := sdk.Create(t.Context(), client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
+		if _, err := sdk.Create(t.Context(), client, &corev1.Node{Name: name}); err != nil {
 			t.Fatal(err)
 		}
 		return &overlay{cfg: &Config{NodeName: name, DataDir: t.TempDir(), Overlay: clusternetwork.OverlayRoutes, Client: client, Nodes: nodes, Logger: logger,

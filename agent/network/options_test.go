@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/network/connectivity"
 	"github.com/musterhq/muster/internal/model/nodelink"
@@ -28,7 +27,7 @@ func TestOptionsCheck(t *testing.T) {
 func TestVXLANPortMismatch(t *testing.T) {
 	with := func(name, port, key string) *corev1.Node {
 		annotations := map[string]string{VXLANPortAnnotation: port, nodelink.KeyAnnotation: key}
-		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: annotations}}
+		return &corev1.Node{Name: name, Annotations: annotations}
 	}
 	for want, pair := range map[string][2]*corev1.Node{
 		"node a uses UDP port 8472 for VXLAN, but b uses 4789": {with("a", "", ""), with("b", "4789", "key")},

@@ -23,7 +23,7 @@ import (
 
 // member is a node with an address and a pod network, either of which may be empty.
 func member(name, address, cidr string) *corev1.Node {
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.NodeSpec{PodCIDR: cidr}}
+	n := &corev1.Node{Name: name, Spec: corev1.NodeSpec{PodCIDR: cidr}}
 	if address != "" {
 		n.Status.Addresses = []corev1.NodeAddress{
 			{Type: corev1.NodeHostName, Address: name}, {Type: corev1.NodeInternalIP, Address: address}, {Type: corev1.NodeInternalIP, Address: "198.51.100.1"},

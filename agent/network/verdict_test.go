@@ -14,7 +14,7 @@ import (
 
 func TestEvidence(t *testing.T) {
 	local := func(reason string, uncertain bool) []connectivity.Fault {
-		return []connectivity.Fault{{Fault: nodefault.Fault{Reason: reason}, Uncertain: uncertain}}
+		return []connectivity.Fault{{Reason: reason, Uncertain: uncertain}}
 	}
 	silent := []connectivity.Peer{{Node: "b", Err: errors.New("no response")}}
 	results := map[rune]connectivity.Result{
@@ -33,7 +33,7 @@ func TestEvidence(t *testing.T) {
 		return []*corev1.Pod{{Spec: spec, Status: corev1.PodStatus{StartTime: new(metav1.Now())}}}
 	}
 	web := running(corev1.PodSpec{})
-	withData := running(corev1.PodSpec{Volumes: []corev1.Volume{{VolumeSource: corev1.VolumeSource{HostPath: new(corev1.HostPathVolumeSource)}}}})
+	withData := running(corev1.PodSpec{Volumes: []corev1.Volume{{HostPath: new(corev1.HostPathVolumeSource)}}})
 	const spared = "ForwardingBlocked unschedulable"
 	for name, tc := range map[string]struct {
 		idle, alone bool

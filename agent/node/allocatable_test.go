@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/host/hugepages"
 	"github.com/musterhq/muster/agent/node"
@@ -41,7 +40,7 @@ func TestNewNodeReservesByDefault(t *testing.T) {
 func TestUpgradedNodeReservesOnlyWhatIsConfigured(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		all := r.registrar.Capacity()
-		before := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: corev1.NodeStatus{Capacity: all, Allocatable: all}}
+		before := &corev1.Node{Name: "n1", Status: corev1.NodeStatus{Capacity: all, Allocatable: all}}
 		if _, err := sdk.Create(r.Context(), r.client, before); err != nil {
 			r.Fatal(err)
 		}

@@ -52,8 +52,8 @@ func ReportFailure(ctx context.Context, cfg Config, create bool, cause error) er
 	stored, err := sdk.Get[*corev1.Node](ctx, cfg.Client, "", cfg.Name)
 	if apierrors.IsNotFound(err) && create {
 		stored, err = sdk.Create(ctx, cfg.Client, &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: cfg.Name, Labels: r.labels()},
-			Spec:       corev1.NodeSpec{ProviderID: cfg.Cloud.ProviderID, Taints: r.taints()},
+			Name: cfg.Name, Labels: r.labels(),
+			Spec: corev1.NodeSpec{ProviderID: cfg.Cloud.ProviderID, Taints: r.taints()},
 		})
 	}
 	if err != nil {

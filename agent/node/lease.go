@@ -25,9 +25,9 @@ func (r *Registrar) renew(ctx context.Context) error {
 	now := metav1.NowMicro()
 	seconds := int32(leaseDuration / time.Second)
 	lease := &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: corev1.NamespaceNodeLease, Name: r.cfg.Name, OwnerReferences: []metav1.OwnerReference{{
+		Namespace: corev1.NamespaceNodeLease, Name: r.cfg.Name, OwnerReferences: []metav1.OwnerReference{{
 			APIVersion: "v1", Kind: "Node", Name: r.cfg.Name, UID: r.uid,
-		}}},
+		}},
 		Spec: coordinationv1.LeaseSpec{HolderIdentity: &r.cfg.Name, LeaseDurationSeconds: &seconds, RenewTime: &now},
 	}
 	_, err := sdk.MergePatch[*coordinationv1.Lease](ctx, r.cfg.Client, lease.Namespace, lease.Name, "", map[string]any{

@@ -147,7 +147,7 @@ func (r *Registrar) register(ctx context.Context) error {
 	r.mu.Lock()
 	podCIDR := r.podCIDR
 	r.mu.Unlock()
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: r.cfg.Name, Labels: r.labels(), Annotations: r.annotations()},
+	n := &corev1.Node{Name: r.cfg.Name, Labels: r.labels(), Annotations: r.annotations(),
 		Spec: corev1.NodeSpec{PodCIDR: podCIDR, ProviderID: r.cfg.Cloud.ProviderID, Taints: r.taints()}}
 	if r.cfg.InitialAnnotations != nil {
 		maps.Copy(n.Annotations, r.cfg.InitialAnnotations())

@@ -16,7 +16,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/node"
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -151,7 +150,7 @@ func TestRegister(t *testing.T) {
 // wrote to since.
 func TestRegisterTakesOver(t *testing.T) {
 	inBubble(t, func(r *rig) {
-		before := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{"mine": "yes", "zone": "old"}},
+		before := &corev1.Node{Name: "n1", Labels: map[string]string{"mine": "yes", "zone": "old"},
 			Spec:   corev1.NodeSpec{PodCIDR: "10.244.3.0/24", Unschedulable: true},
 			Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue, Reason: "KubeletReady"}}}}
 		if _, err := sdk.Create(r.Context(), r.client, before); err != nil {
@@ -175,7 +174,7 @@ func TestRegisterTakesOver(t *testing.T) {
 // runs.
 func TestCopiedMachine(t *testing.T) {
 	inBubble(t, func(r *rig) {
-		original := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: corev1.NodeStatus{
+		original := &corev1.Node{Name: "n1", Status: corev1.NodeStatus{
 			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.9"}},
 			NodeInfo:   corev1.NodeSystemInfo{MachineID: "another", SystemUUID: "another"},
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue, Reason: "KubeletReady"}},

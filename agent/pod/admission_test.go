@@ -7,8 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 )
 
@@ -60,7 +58,7 @@ func TestNodePressureRejectsOnlyNewPods(t *testing.T) {
 		words := "The node had condition: [DiskPressure]. "
 		r.rejectReason.Store(&words)
 		r.apply(simple("new", "serve"))
-		r.apply(with(simple("critical", "serve"), func(p *corev1.Pod) { p.Spec.Priority = ptr.To(int32(2_000_001_000)) }))
+		r.apply(with(simple("critical", "serve"), func(p *corev1.Pod) { p.Spec.Priority = new(int32(2_000_001_000)) }))
 		r.after(2 * time.Minute)
 		if s := r.pod("new").Status; s.Phase != corev1.PodFailed || s.Reason != "Evicted" || s.Message != "Pod was rejected: "+words {
 			t.Errorf("status %+v", s)
@@ -145,7 +143,7 @@ func TestAdmissionRepeatsTheSchedulersChecks(t *testing.T) {
 			inBubble(t, busybox, func(t *testing.T, r *rig) {
 				dongle := corev1.NodeStatus{Allocatable: corev1.ResourceList{"example.com/dongle": resource.MustParse("1")}}
 				r.cachedNode.Store(&corev1.Node{Status: dongle}) // The label is new.
-				r.node.Store(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"disk": "ssd"}}, Status: dongle})
+				r.node.Store(&corev1.Node{Labels: map[string]string{"disk": "ssd"}, Status: dongle})
 				r.apply(requesting("old", "cpu", "3"))
 				r.apply(tc.pod)
 				r.admitted("new", tc.want)
@@ -214,7 +212,7 @@ func TestPodThatShrinksDuringAPull(t *testing.T) {
 // Pods that have started survive a restart of the agent and a reboot, although they no longer fit.
 func TestStartedPodsAreNotEvaluatedAgain(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
-		r.node.Store(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"disk": "ssd"}}})
+		r.node.Store(&corev1.Node{Labels: map[string]string{"disk": "ssd"}})
 		r.apply(with(requesting("a", "cpu", "2"), func(p *corev1.Pod) { p.Spec.NodeSelector = map[string]string{"disk": "ssd"} }))
 		r.apply(requesting("b", "cpu", "2"))
 		r.node.Store(nil)

@@ -8,7 +8,6 @@ import (
 	certificatesv1 "k8s.io/api/certificates/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/sdk"
 )
@@ -44,9 +43,9 @@ func TestPodWaitsForItsTrustBundle(t *testing.T) {
 	const one, other = "-----BEGIN CERTIFICATE-----\nMQ==\n-----END CERTIFICATE-----\n", "-----BEGIN CERTIFICATE-----\nMg==\n-----END CERTIFICATE-----\n"
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
-			p.Spec.Volumes = []corev1.Volume{{Name: "ca", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{
-				Sources: []corev1.VolumeProjection{{ClusterTrustBundle: &corev1.ClusterTrustBundleProjection{Name: ptr.To("roots"), Path: "ca.pem"}}},
-			}}}}
+			p.Spec.Volumes = []corev1.Volume{{Name: "ca", Projected: &corev1.ProjectedVolumeSource{
+				Sources: []corev1.VolumeProjection{{ClusterTrustBundle: &corev1.ClusterTrustBundleProjection{Name: new("roots"), Path: "ca.pem"}}},
+			}}}
 			p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "ca", MountPath: "/ca"}}
 		}))
 		if r.cluster.countEvents(`FailedMount: MountVolume.SetUp failed for volume "ca" : clustertrustbundle "roots" not found`) == 0 {

@@ -164,7 +164,7 @@ func (c *cluster) Secret(ctx context.Context, _, name string) (*corev1.Secret, e
 
 // RuntimeClass has a class for every handler, of its name.
 func (c *cluster) RuntimeClass(_ context.Context, name string) (*nodev1.RuntimeClass, error) {
-	return &nodev1.RuntimeClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Handler: name}, nil
+	return &nodev1.RuntimeClass{Name: name, Handler: name}, nil
 }
 
 func (c *cluster) RequestToken(context.Context, string, string, *authenticationv1.TokenRequest) (*authenticationv1.TokenRequest, error) {

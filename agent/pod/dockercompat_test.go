@@ -72,8 +72,8 @@ func TestHealthcheckExpandsSecretsAndDoesNotReportThem(t *testing.T) {
 		r.cluster.secrets["env"] = &corev1.Secret{Data: map[string][]byte{"SECONDS": []byte("77")}}
 		p := withOptions(simple("a"), `{"healthcheck":{"interval":"1s","timeout":"500ms","retries":1}}`)
 		c := &p.Spec.Containers[0]
-		c.EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "env"}}}}
-		c.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"sleep", "$(SECONDS)"}}}}
+		c.EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{Name: "env"}}}
+		c.ReadinessProbe = &corev1.Probe{Exec: &corev1.ExecAction{Command: []string{"sleep", "$(SECONDS)"}}}
 		r.apply(p)
 		r.after(2 * time.Second)
 		r.expectHealth("a", `False container main: command timed out: "sleep $(SECONDS)" timed out after 500ms`, false)

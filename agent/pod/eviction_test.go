@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/pod"
 )
@@ -17,12 +16,12 @@ func TestPodAboveItsSizeLimitIsEvicted(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		limit := resource.MustParse("5Ki")
 		limited := func(p *corev1.Pod) {
-			p.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: &limit}}}}
+			p.Spec.Volumes = []corev1.Volume{{Name: "data", EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: &limit}}}
 		}
 		for _, p := range []*corev1.Pod{simple("small", "serve"), simple("big", "serve"), simple("critical", "serve")} {
 			r.apply(with(p, limited))
 		}
-		r.apply(with(r.pod("critical"), func(p *corev1.Pod) { p.Spec.Priority = ptr.To(int32(2_000_001_000)) }))
+		r.apply(with(r.pod("critical"), func(p *corev1.Pod) { p.Spec.Priority = new(int32(2_000_001_000)) }))
 		for _, name := range []string{"big", "critical"} {
 			file := filepath.Join(r.dir, "pods/uid-"+name, "volumes/data/file")
 			if err := os.WriteFile(file, make([]byte, 100<<10), 0o600); err != nil {

@@ -26,8 +26,8 @@ func TestLostHostPathIsNotRecreated(t *testing.T) {
 		r.node.Store(node)
 		p := simple("a")
 		p.Spec.Volumes = []corev1.Volume{
-			{Name: "db", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: dir}}},
-			{Name: "refreshed", VolumeSource: corev1.VolumeSource{DownwardAPI: &corev1.DownwardAPIVolumeSource{}}},
+			{Name: "db", HostPath: &corev1.HostPathVolumeSource{Path: dir}},
+			{Name: "refreshed", DownwardAPI: &corev1.DownwardAPIVolumeSource{}},
 		}
 		p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "db", MountPath: "/db"}}
 		r.apply(p)

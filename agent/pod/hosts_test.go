@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 )
 
 // The change restarts the agent. Containers find the new IP in /etc/hosts after their next start.
@@ -36,7 +35,7 @@ func TestHostIPsIncludeALateNodeIP(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(simple("web", "serve"))
 		r.apply(with(simple("host", "serve"), func(p *corev1.Pod) { p.Spec.HostNetwork = true }))
-		r.nodeIP6.Store(ptr.To(netip.MustParseAddr("2001:db8::1")))
+		r.nodeIP6.Store(new(netip.MustParseAddr("2001:db8::1")))
 		r.manager.ResyncStatuses()
 		r.after(time.Second)
 		for _, name := range []string{"web", "host"} {

@@ -20,7 +20,7 @@ func TestSignalWaitsForTheLiveFiles(t *testing.T) {
 		defer func() { _ = volume.Remove(dir) }()
 		r.cluster.secrets["files"] = &corev1.Secret{Data: map[string][]byte{"conf": []byte("old")}}
 		r.apply(with(simple("a"), func(p *corev1.Pod) {
-			p.Spec.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "files"}}}}
+			p.Spec.Volumes = []corev1.Volume{{Name: "v", Secret: &corev1.SecretVolumeSource{SecretName: "files"}}}
 			p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "v", MountPath: "/v"}}
 		}))
 		edited := &corev1.Secret{Data: map[string][]byte{"0": []byte("new")}}

@@ -48,10 +48,10 @@ func TestNodeShutdownStopsPodsByPriority(t *testing.T) {
 				obj.Spec.Priority, obj.Spec.TerminationGracePeriodSeconds = &p.priority, &p.own
 				if p.name == "driver" {
 					registry := &corev1.HostPathVolumeSource{Path: "/var/lib/kubelet/plugins_registry/"}
-					obj.Spec.Volumes = []corev1.Volume{{Name: "registry", VolumeSource: corev1.VolumeSource{HostPath: registry}}}
+					obj.Spec.Volumes = []corev1.Volume{{Name: "registry", HostPath: registry}}
 				}
 				if p.name == "mounter" {
-					obj.Spec.Volumes = []corev1.Volume{{Name: "pods", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
+					obj.Spec.Volumes = []corev1.Volume{{Name: "pods", EmptyDir: &corev1.EmptyDirVolumeSource{}}}
 					obj.Spec.Containers[0].SecurityContext = &corev1.SecurityContext{Privileged: new(true)}
 					obj.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "pods", MountPath: "/pods", MountPropagation: new(corev1.MountPropagationBidirectional)}}
 				}

@@ -13,8 +13,8 @@ import (
 func projecting(p *corev1.Pod) {
 	ref := corev1.LocalObjectReference{Name: "settings"}
 	p.Spec.Volumes = []corev1.Volume{
-		{Name: "settings", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: ref}}},
-		{Name: "other", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "other"}}}},
+		{Name: "settings", ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: ref}},
+		{Name: "other", ConfigMap: &corev1.ConfigMapVolumeSource{Name: "other"}},
 	}
 	p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "settings", MountPath: "/settings"}, {Name: "other", MountPath: "/other"}}
 }
@@ -70,9 +70,9 @@ func TestContainerRestartsWithoutTheAPI(t *testing.T) {
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
 			projecting(p)
 			c := &p.Spec.Containers[0]
-			c.EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "settings"}}}}
+			c.EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{Name: "settings"}}}
 			c.LivenessProbe = &corev1.Probe{PeriodSeconds: 1, FailureThreshold: 1,
-				ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"ready"}}}}
+				Exec: &corev1.ExecAction{Command: []string{"ready"}}}
 		}))
 		r.after(2 * time.Minute)
 		r.cluster.setDown(true)

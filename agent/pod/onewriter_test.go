@@ -60,7 +60,7 @@ var databases = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"
 
 // deployment returns a Deployment with the ReplicaSets "owner" and "next".
 func deployment(replicas int32, strategy appsv1.DeploymentStrategy) map[string]metav1.Object {
-	set := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{OwnerReferences: controlledBy("db")}}
+	set := &appsv1.ReplicaSet{OwnerReferences: controlledBy("db")}
 	spec := appsv1.DeploymentSpec{Replicas: &replicas, Selector: databases, Strategy: strategy}
 	return map[string]metav1.Object{"owner": set, "next": set, "db": &appsv1.Deployment{Spec: spec}}
 }
@@ -78,7 +78,7 @@ func rolling(replicas int32, surge string) map[string]metav1.Object {
 func (r *rig) writer(name string) *corev1.Pod {
 	p := simple(name, "linger", "20")
 	p.Labels, p.OwnerReferences = map[string]string{"app": "db"}, controlledBy("owner")
-	p.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: r.dir + "/data"}}}}
+	p.Spec.Volumes = []corev1.Volume{{Name: "data", HostPath: &corev1.HostPathVolumeSource{Path: r.dir + "/data"}}}
 	p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: "/data"}}
 	return p
 }

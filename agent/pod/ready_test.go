@@ -45,7 +45,7 @@ func TestTerminatingPodIsProbedOnlyForReadiness(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.runtime.SetReady(true)
 		r.apply(with(simple("ending", "ignore-term"), func(p *corev1.Pod) {
-			probe := &corev1.Probe{PeriodSeconds: 1, ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"ready"}}}}
+			probe := &corev1.Probe{PeriodSeconds: 1, Exec: &corev1.ExecAction{Command: []string{"ready"}}}
 			p.Spec.Containers[0].ReadinessProbe, p.Spec.Containers[0].LivenessProbe = probe, probe
 		}))
 		r.after(5 * time.Second)

@@ -37,7 +37,7 @@ func TestTokensFollowTheSigningKey(t *testing.T) {
 	}
 	api := &issuer{header: by("old")}
 	m := New(Config{API: api, Dir: t.TempDir()})
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p", UID: "7"}}
+	pod := &corev1.Pod{Namespace: "default", Name: "p", UID: "7"}
 	m.Set(pod)
 	w := m.lookUp("7")
 	projection := &corev1.ServiceAccountTokenProjection{ExpirationSeconds: new(int64(3600))}

@@ -177,7 +177,7 @@ func TestDeferredResizeIsRetriedWhenAPodIsDeleted(t *testing.T) {
 			inBubble(t, busybox, func(t *testing.T, r *rig) {
 				r.apply(with(sized(simple("first", "serve"), "2", "1Gi"), func(p *corev1.Pod) { p.Spec.RestartPolicy = corev1.RestartPolicyNever }))
 				r.apply(sized(simple("second", "serve"), "1", "1Gi"))
-				r.apply(with(sized(simple("third", "serve"), "1", "1Gi"), func(p *corev1.Pod) { p.Spec.Priority = ptr.To(int32(5)) }))
+				r.apply(with(sized(simple("third", "serve"), "1", "1Gi"), func(p *corev1.Pod) { p.Spec.Priority = new(int32(5)) }))
 				r.resize("second", "3", "1Gi")
 				r.resize("third", "2", "1Gi")
 				leave(r)

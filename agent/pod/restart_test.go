@@ -160,7 +160,7 @@ func TestImageChangeRestartsContainer(t *testing.T) {
 func TestEachFailedCreationRecordsAnEvent(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
-			p.Spec.Containers[0].EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "cfg"}}}}
+			p.Spec.Containers[0].EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{Name: "cfg"}}}
 		}))
 		r.after(time.Minute)
 		if n := r.cluster.countEvents(`Failed: Error: configmap "cfg" not found`); n < 12 || n > 16 {
@@ -225,7 +225,7 @@ func TestBackOffAfterAFailedProbe(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
 			p.Spec.Containers[0].LivenessProbe = &corev1.Probe{InitialDelaySeconds: 5, PeriodSeconds: 1, FailureThreshold: 1,
-				ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"exit", "1"}}}}
+				Exec: &corev1.ExecAction{Command: []string{"exit", "1"}}}
 		}))
 		// It is killed 5 s after each start, and started at 0, 5, 10 and 25 s.
 		for _, step := range []struct {

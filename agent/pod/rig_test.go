@@ -12,7 +12,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
@@ -110,8 +109,7 @@ func (r *rig) end() {
 
 // after lets virtual time pass.
 func (r *rig) after(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func (r *rig) apply(p *corev1.Pod) {
@@ -150,7 +148,7 @@ func (r *rig) containers(name string) int {
 
 func simple(name string, command ...string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default", UID: types.UID("uid-" + name), Generation: 1},
+		Name: name, Namespace: "default", UID: types.UID("uid-" + name), Generation: 1,
 		Spec: corev1.PodSpec{
 			NodeName: "n1", RestartPolicy: corev1.RestartPolicyAlways,
 			Containers: []corev1.Container{{Name: "main", Image: "busybox", Command: command, ImagePullPolicy: corev1.PullIfNotPresent}},

@@ -49,10 +49,10 @@ func TestSecretValuesAreRedacted(t *testing.T) {
 	for name, change := range map[string]func(*corev1.Container){
 		"start error": func(c *corev1.Container) { c.Command = []string{"server --password $(PASSWORD)"} },
 		"probe": func(c *corev1.Container) {
-			c.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: run(password)}}
+			c.ReadinessProbe = &corev1.Probe{Exec: run(password)}
 		},
 		"probe, at the limit of a finding": func(c *corev1.Container) {
-			c.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: run(strings.Repeat(password, 100))}}
+			c.ReadinessProbe = &corev1.Probe{Exec: run(strings.Repeat(password, 100))}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestLogOfAFailedHookIsRedacted(t *testing.T) {
 func TestFormerValueIsRedactedAfterARestartOfTheAgent(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		p := r.withPassword(withOptions(simple("a"), `{"healthcheck":{"interval":"1s","retries":1}}`))
-		p.Spec.Containers[0].ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"$(PASSWORD)"}}}}
+		p.Spec.Containers[0].ReadinessProbe = &corev1.Probe{Exec: &corev1.ExecAction{Command: []string{"$(PASSWORD)"}}}
 		r.apply(p)
 		r.after(3 * time.Second)
 		r.setPassword("another value")

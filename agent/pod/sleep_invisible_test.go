@@ -34,7 +34,7 @@ func TestWakeKeepsFilesAndEnvironment(t *testing.T) {
 		r.runtime.SetVolumes("app", "/data")
 		r.cluster.maps["settings"] = &corev1.ConfigMap{Data: map[string]string{"A": "b"}}
 		r.apply(with(sleepy("serve"), func(p *corev1.Pod) {
-			source := &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "settings"}}
+			source := &corev1.ConfigMapEnvSource{Name: "settings"}
 			p.Spec.Containers[0].Image, p.Spec.Containers[0].EnvFrom = "app", []corev1.EnvFromSource{{ConfigMapRef: source}}
 		}))
 		file := r.writeToImageVolume()
@@ -105,8 +105,8 @@ func TestOutdatedPodStaysAwakeIfItMountsConfiguration(t *testing.T) {
 			r.cluster.maps["settings"] = &corev1.ConfigMap{}
 			p := sleepy("serve")
 			if mounts {
-				source := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "settings"}}
-				p.Spec.Volumes = []corev1.Volume{{Name: "settings", VolumeSource: corev1.VolumeSource{ConfigMap: source}}}
+				source := &corev1.ConfigMapVolumeSource{Name: "settings"}
+				p.Spec.Volumes = []corev1.Volume{{Name: "settings", ConfigMap: source}}
 			}
 			r.apply(p)
 			r.after(80 * time.Second)

@@ -75,7 +75,7 @@ func sleepy(command ...string) *corev1.Pod {
 }
 
 func readyProbe() *corev1.Probe {
-	return &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"ready"}}}, InitialDelaySeconds: 5}
+	return &corev1.Probe{Exec: &corev1.ExecAction{Command: []string{"ready"}}, InitialDelaySeconds: 5}
 }
 
 func (r *rig) runningContainers() (names []string) {
@@ -215,7 +215,7 @@ func TestWakeWithoutAPIOrRegistry(t *testing.T) {
 		r.apply(with(sleepy("serve"), func(p *corev1.Pod) {
 			c := &p.Spec.Containers[0]
 			c.Image, c.ImagePullPolicy = "app", corev1.PullAlways
-			c.EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "settings"}}}}
+			c.EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{Name: "settings"}}}
 		}))
 		r.after(2 * time.Minute)
 		r.end()
@@ -315,7 +315,7 @@ func TestChangesWhileAsleep(t *testing.T) {
 		},
 		"ephemeral container": func(t *testing.T, r *rig) {
 			r.change(func(p *corev1.Pod) {
-				p.Spec.EphemeralContainers = []corev1.EphemeralContainer{{TargetContainerName: "main", EphemeralContainerCommon: corev1.EphemeralContainerCommon{Name: "debug", Image: "busybox"}}}
+				p.Spec.EphemeralContainers = []corev1.EphemeralContainer{{TargetContainerName: "main", Name: "debug", Image: "busybox"}}
 			})
 			r.after(time.Hour)
 			r.expectSleep(podsleep.ReasonAwake, "debug", "main")

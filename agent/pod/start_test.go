@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 )
 
 func TestImageBackOff(t *testing.T) {
@@ -47,11 +46,11 @@ func TestContainerThatCannotBeCreatedWaitsWithAReason(t *testing.T) {
 		"image name": {func(p *corev1.Pod) { p.Spec.Containers[0].Image = "Busybox" },
 			"InvalidImageName", `Failed to apply default image tag "Busybox": couldn't parse image name "Busybox": invalid reference format: repository name (library/Busybox) must be lowercase`},
 		"config map": {func(p *corev1.Pod) {
-			p.Spec.Containers[0].EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "cfg"}}}}
+			p.Spec.Containers[0].EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{Name: "cfg"}}}
 		}, "CreateContainerConfigError", `configmap "cfg" not found`},
 		"secret key": {func(p *corev1.Pod) {
 			p.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "A", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-				LocalObjectReference: corev1.LocalObjectReference{Name: "there"}, Key: "k"}}}}
+				Name: "there", Key: "k"}}}}
 		}, "CreateContainerConfigError", `couldn't find key k in Secret default/there`},
 		"non-root": {func(p *corev1.Pod) {
 			yes := true
@@ -82,7 +81,7 @@ func TestContainerStartsWhenItsConfigMapIsCreated(t *testing.T) {
 		r.apply(with(simple("web", "print", "$(A)", "$(B)", "$$(A)"), func(p *corev1.Pod) {
 			p.Spec.RestartPolicy = corev1.RestartPolicyNever
 			p.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "A", ValueFrom: &corev1.EnvVarSource{ConfigMapKeyRef: &corev1.ConfigMapKeySelector{
-				LocalObjectReference: corev1.LocalObjectReference{Name: "cfg"}, Key: "k"}}}}
+				Name: "cfg", Key: "k"}}}}
 		}))
 		r.cluster.mu.Lock()
 		r.cluster.maps["cfg"] = &corev1.ConfigMap{Data: map[string]string{"k": "value"}}
@@ -98,7 +97,7 @@ func TestContainerStartsWhenItsConfigMapIsCreated(t *testing.T) {
 func TestRunAsGroupKeepsTheImagesUser(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
-			p.Spec.SecurityContext = &corev1.PodSecurityContext{RunAsGroup: ptr.To(int64(3000))}
+			p.Spec.SecurityContext = &corev1.PodSecurityContext{RunAsGroup: new(int64(3000))}
 		}))
 		if p := r.pod("web"); p.Status.Phase != corev1.PodRunning {
 			t.Errorf("with runAsGroup alone: %+v", p.Status)
@@ -206,7 +205,7 @@ func TestExecProbeDecidesReadiness(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		p := simple("asked", "serve")
 		p.Spec.Containers[0].ReadinessProbe = &corev1.Probe{PeriodSeconds: 1, TimeoutSeconds: 1, FailureThreshold: 1, SuccessThreshold: 1,
-			ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"ready"}}}}
+			Exec: &corev1.ExecAction{Command: []string{"ready"}}}
 		r.apply(p)
 		for _, ready := range []bool{false, true, false} {
 			r.runtime.SetReady(ready)
@@ -220,7 +219,7 @@ func TestExecProbeDecidesReadiness(t *testing.T) {
 		}
 		p = simple("mistaken", "serve")
 		p.Spec.Containers[0].ReadinessProbe = &corev1.Probe{PeriodSeconds: 1,
-			ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"nosuch"}}}}
+			Exec: &corev1.ExecAction{Command: []string{"nosuch"}}}
 		r.apply(p)
 		r.after(5 * time.Second)
 		if r.main("mistaken").Ready || r.cluster.countEvents("Unhealthy: Readiness probe errored and resulted in unknown state: exec in container ") == 0 {
@@ -240,7 +239,7 @@ func TestRunAsNonRootReadsUsersAsTheRuntimeDoes(t *testing.T) {
 			inBubble(t, busybox, func(t *testing.T, r *rig) {
 				r.runtime.SetImageUser("busybox", user)
 				r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
-					p.Spec.SecurityContext = &corev1.PodSecurityContext{RunAsNonRoot: ptr.To(true)}
+					p.Spec.SecurityContext = &corev1.PodSecurityContext{RunAsNonRoot: new(true)}
 				}))
 				r.after(time.Second)
 				state := r.main("web").State
@@ -275,7 +274,7 @@ func TestEnvironmentIsBounded(t *testing.T) {
 		"config maps": {func(c *corev1.Container) {
 			for i := range 10 {
 				c.EnvFrom = append(c.EnvFrom, corev1.EnvFromSource{Prefix: fmt.Sprintf("P%d_", i),
-					ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "large"}}})
+					ConfigMapRef: &corev1.ConfigMapEnvSource{Name: "large"}})
 			}
 		}, "the environment exceeds the Linux limit of 6 MiB"},
 	}

@@ -128,8 +128,8 @@ func TestEphemeralContainersDelayNoSidecar(t *testing.T) {
 		always := corev1.ContainerRestartPolicyAlways
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
 			p.Spec.InitContainers = []corev1.Container{{Name: "side", Image: "busybox", Command: []string{"linger", "3"}, RestartPolicy: &always}}
-			p.Spec.EphemeralContainers = []corev1.EphemeralContainer{{EphemeralContainerCommon: corev1.EphemeralContainerCommon{
-				Name: "shell", Image: "busybox", Command: []string{"ignore-term"}}}}
+			p.Spec.EphemeralContainers = []corev1.EphemeralContainer{{
+				Name: "shell", Image: "busybox", Command: []string{"ignore-term"}}}
 		}))
 		r.after(5 * time.Second)
 		var last corev1.PodStatus
@@ -181,7 +181,7 @@ func TestSidecarsDoNotDetermineThePhase(t *testing.T) {
 func TestStrayDirectoryRemovesNoPodsFiles(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("web", "serve"), func(p *corev1.Pod) {
-			p.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
+			p.Spec.Volumes = []corev1.Volume{{Name: "data", EmptyDir: &corev1.EmptyDirVolumeSource{}}}
 		}))
 		file := filepath.Join(r.dir, "pods/uid-web/volumes/data/file")
 		if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Mkdir(filepath.Join(r.dir, "pods/copy_"), 0o700)); err != nil {

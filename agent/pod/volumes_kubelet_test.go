@@ -21,8 +21,8 @@ func TestEmptyDirIsExposedBeforeCSIVolumesAreMounted(t *testing.T) {
 		r.start()
 		r.apply(with(simple("a"), func(p *corev1.Pod) {
 			p.Spec.Volumes = []corev1.Volume{
-				{Name: "bucket", VolumeSource: corev1.VolumeSource{CSI: &corev1.CSIVolumeSource{Driver: "missing"}}},
-				{Name: "sockets", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+				{Name: "bucket", CSI: &corev1.CSIVolumeSource{Driver: "missing"}},
+				{Name: "sockets", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 			}
 			p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "bucket", MountPath: "/data"}}
 		}))

@@ -31,8 +31,8 @@ func (d disks) Claim(_ context.Context, namespace, name string) (*corev1.Persist
 		return nil, apierrors.NewNotFound(schema.GroupResource{Resource: "persistentvolumeclaims"}, name)
 	}
 	claim := &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID(name)},
-		Spec:       corev1.PersistentVolumeClaimSpec{VolumeName: name}, Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound},
+		Namespace: namespace, Name: name, UID: types.UID(name),
+		Spec: corev1.PersistentVolumeClaimSpec{VolumeName: name}, Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound},
 	}
 	switch name {
 	case "leaving":
@@ -55,7 +55,7 @@ func (d disks) Annotate(_ context.Context, name string, annotations map[string]s
 func (disks) UpdateClaimStatus(context.Context, *corev1.PersistentVolumeClaim) error { return nil }
 
 func disk(name string, modes ...corev1.PersistentVolumeAccessMode) *corev1.PersistentVolume {
-	return &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
+	return &corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{
 		AccessModes: modes, Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
 		ClaimRef:               &corev1.ObjectReference{UID: types.UID(name)},
 		PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: volumebinding.LocalDriver, VolumeHandle: name}},
@@ -100,7 +100,7 @@ func TestBrokenDriverKeepsNoEmptyDir(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		r.apply(with(simple("stuck-volume", "serve"), func(p *corev1.Pod) {
 			p.Spec.ActiveDeadlineSeconds = new(int64(5))
-			p.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
+			p.Spec.Volumes = []corev1.Volume{{Name: "data", EmptyDir: &corev1.EmptyDirVolumeSource{}}}
 		}))
 		dir := r.dir + "/pods/uid-stuck-volume/volumes/data"
 		_, before := os.Stat(dir)
@@ -115,7 +115,7 @@ func TestHungVolumeBlocksOnlyItsContainers(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		for _, name := range []string{"user", "server"} {
 			r.apply(with(simple(name), func(p *corev1.Pod) {
-				p.Spec.Volumes = []corev1.Volume{{Name: "hung", VolumeSource: corev1.VolumeSource{CSI: &corev1.CSIVolumeSource{Driver: "slow"}}}}
+				p.Spec.Volumes = []corev1.Volume{{Name: "hung", CSI: &corev1.CSIVolumeSource{Driver: "slow"}}}
 				if name == "user" {
 					p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "hung", MountPath: "/data"}}
 				}
@@ -160,8 +160,8 @@ func (r *rig) volumes() background {
 
 func claiming(name, claim string) *corev1.Pod {
 	return with(simple(name), func(p *corev1.Pod) {
-		p.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{
-			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}}}
+		p.Spec.Volumes = []corev1.Volume{{Name: "data",
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}}
 		p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: "/data"}}
 	})
 }
@@ -290,8 +290,8 @@ func TestImageVolumeIsPulledAndMounted(t *testing.T) {
 	inBubble(t, busybox, func(t *testing.T, r *rig) {
 		files := func(name, image string) *corev1.Pod {
 			return with(simple(name), func(p *corev1.Pod) {
-				p.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{
-					Image: &corev1.ImageVolumeSource{Reference: image, PullPolicy: corev1.PullAlways}}}}
+				p.Spec.Volumes = []corev1.Volume{{Name: "data",
+					Image: &corev1.ImageVolumeSource{Reference: image, PullPolicy: corev1.PullAlways}}}
 			})
 		}
 		r.apply(files("a", "other"))
@@ -321,7 +321,7 @@ func TestPodWaitsForVolumesThatCannotBeMounted(t *testing.T) {
 		r.cluster.disks["leaving"] = disk("leaving")
 		r.apply(claiming("late", "leaving"))
 		r.apply(with(simple("csi"), func(p *corev1.Pod) {
-			p.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{CSI: &corev1.CSIVolumeSource{Driver: "example.com"}}}}
+			p.Spec.Volumes = []corev1.Volume{{Name: "data", CSI: &corev1.CSIVolumeSource{Driver: "example.com"}}}
 			p.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data", MountPath: "/data"}}
 		}))
 		for _, want := range []string{

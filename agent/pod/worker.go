@@ -84,7 +84,7 @@ func newWorker(m *Manager, uid, name string) *worker {
 		}
 	}
 	w := &worker{Scope: scope, m: m, cfg: cfg, wake: make(chan struct{}, 1)}
-	w.state = &runstate.Tracker{Scope: scope, Runtime: cfg.Runtime, State: runstate.State{NodeIPs: cfg.NodeIPs}}
+	w.state = &runstate.Tracker{Scope: scope, Runtime: cfg.Runtime, NodeIPs: cfg.NodeIPs}
 	w.objects = apicache.New(scope, cfg.API, &m.signer)
 	state := &w.state.State
 	images := &images{Scope: scope, store: cfg.Images, objects: w.objects, lastEvent: map[string]string{}}

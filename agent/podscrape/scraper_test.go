@@ -17,7 +17,6 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/agent/podscrape"
@@ -54,9 +53,9 @@ func ok(body string) string {
 // start runs a scraper. respond returns the pod's raw response, or "" to hang.
 func start(t *testing.T, respond func() string, change func(*corev1.Pod)) *node {
 	n := &node{pod: &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", UID: "1", Annotations: map[string]string{}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{ContainerPort: 80}, {Name: "metrics", ContainerPort: 9000}}}}},
-		Status:     corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "192.0.2.99"}, // not the address that the node assigned
+		Namespace: "shop", Name: "web", UID: "1", Annotations: map[string]string{},
+		Spec:   corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{ContainerPort: 80}, {Name: "metrics", ContainerPort: 9000}}}}},
+		Status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "192.0.2.99"}, // not the address that the node assigned
 	}}
 	if change != nil {
 		change(n.pod)
@@ -260,8 +259,7 @@ func TestRecordedSeriesCannotBeForged(t *testing.T) {
 		n := start(t, func() string {
 			return ok(`queue{namespace="other",exported_namespace="x",job="kubelet"} 3` + "\nkube_pod_info 1\nunnamed 1\n")
 		}, func(p *corev1.Pod) { p.Annotations["muster.io/record-metrics"] = "queue, kube_pod_info" })
-		time.Sleep(10 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Minute)
 		want := `{__name__="queue", exported_exported_namespace="other", exported_job="kubelet", exported_namespace="x", ` +
 			`namespace="shop", node="n1", pod="web", workload="web", workload_kind="Pod"} 3`
 		if !slices.Equal(n.recorded, []string{want}) {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 )
 
@@ -22,7 +21,7 @@ func TestNamespacesShareRecordedSeries(t *testing.T) {
 		admitted := 0
 		for series := range 5001 {
 			uid := strconv.Itoa(i*100 + series/maxRecordedPerPod)
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: strconv.Itoa(i), UID: types.UID(uid)}}
+			pod := &corev1.Pod{Namespace: strconv.Itoa(i), UID: types.UID(uid)}
 			if s.admit(pod, labels.FromStrings("pod", uid, "series", strconv.Itoa(series))) {
 				admitted++
 			}

@@ -6,9 +6,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/pressure"
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -16,7 +14,7 @@ import (
 
 func candidate(name string, priority int32, used, requested int64) pressure.Candidate {
 	return pressure.Candidate{
-		Pod:  &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name)}, Spec: corev1.PodSpec{Priority: ptr.To(priority)}},
+		Pod:  &corev1.Pod{Name: name, UID: types.UID(name), Spec: corev1.PodSpec{Priority: new(priority)}},
 		Used: used, Requested: requested,
 	}
 }

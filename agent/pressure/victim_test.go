@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/agent/pod"
@@ -49,7 +48,7 @@ func (n *fullNode) observe(context.Context) (pressure.Observations, error) {
 func (n *fullNode) Evictable() (all []*corev1.Pod) {
 	for _, name := range slices.Sorted(maps.Keys(n.volumes)) {
 		if !slices.Contains(n.evicted, name) {
-			all = append(all, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name)}})
+			all = append(all, &corev1.Pod{Name: name, UID: types.UID(name)})
 		}
 	}
 	return all
@@ -83,7 +82,7 @@ func TestOnlyEvictionsThatHelpAndCanBeRecorded(t *testing.T) {
 	idle := safedir.Size{Bytes: 5 * mib, Inodes: 20}
 	bytes := func(n int64) safedir.Size { return safedir.Size{Bytes: n} }
 	crowd := sizes{}
-	for _, name := range strings.Fields("a b c d e f g h i j k l") {
+	for name := range strings.FieldsSeq("a b c d e f g h i j k l") {
 		crowd[name] = bytes(900 * mib)
 	}
 	for name, c := range map[string]struct {

@@ -88,7 +88,7 @@ func (p *Prober) checkHealth(ctx context.Context) {
 // healthAction runs the expanded command. Messages quote the probe's own command, which has no values of Secrets.
 func (p *Prober) healthAction() action {
 	h := p.cfg.Healthcheck
-	ofImage := &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: h.Command}}}
+	ofImage := &corev1.Probe{Exec: &corev1.ExecAction{Command: h.Command}}
 	exec := func(ctx context.Context, _ []string, limit time.Duration) ([]byte, int, error) {
 		return p.cfg.ExecVerbatim(ctx, h.Command, limit)
 	}

@@ -134,7 +134,7 @@ func TestRedirectElsewhereIsASuccess(t *testing.T) {
 	ready := make(chan struct{}, 100)
 	p := probe.New(probe.Config{
 		Container: &corev1.Container{ReadinessProbe: &corev1.Probe{PeriodSeconds: 1,
-			ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Port: intstr.FromInt(port)}}}},
+			HTTPGet: &corev1.HTTPGetAction{Port: intstr.FromInt(port)}}},
 		IP: host, Changed: func() { ready <- struct{}{} },
 		Failed: func(kind string, reason error) { told <- kind + ": " + reason.Error() },
 	})
@@ -150,7 +150,7 @@ func TestRedirectElsewhereIsASuccess(t *testing.T) {
 func TestFailedProbeRequiresARestart(t *testing.T) {
 	p := func() *corev1.Probe {
 		return &corev1.Probe{FailureThreshold: 1, PeriodSeconds: 1,
-			ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt(closedPort(t))}}}
+			TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt(closedPort(t))}}
 	}
 	tests := map[string]*corev1.Container{
 		probe.Liveness: {LivenessProbe: p()},
@@ -185,7 +185,7 @@ func TestProberReportsReadiness(t *testing.T) {
 	defer l.Close()
 	_, port := split(t, l.Addr().String())
 	c := &corev1.Container{ReadinessProbe: &corev1.Probe{
-		ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt(port)}}}}
+		TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt(port)}}}
 	ctx, cancel := context.WithCancel(t.Context())
 	prober := probe.New(probe.Config{Container: c, IP: "127.0.0.1", Changed: cancel, Failed: func(_ string, err error) { t.Error(err) }})
 	if prober.Ready() || !prober.Started() {
@@ -210,7 +210,7 @@ func TestProbeErrorIsNeitherFailureNorSuccess(t *testing.T) {
 			return nil, 0, errors.New("containerd does not answer")
 		}
 		c := &corev1.Container{LivenessProbe: &corev1.Probe{FailureThreshold: 1, PeriodSeconds: 1,
-			ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"true"}}}}}
+			Exec: &corev1.ExecAction{Command: []string{"true"}}}}
 		told := 0
 		prober := probe.New(probe.Config{Container: c, Exec: exec, Changed: func() {}, Failed: func(string, error) { told++ }})
 		prober.Run(t.Context())

@@ -17,15 +17,13 @@ import (
 	"github.com/musterhq/muster/agent/pod"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/stats"
-	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/agent/volume/persistent"
 	"github.com/musterhq/muster/internal/linux/safedir"
 )
 
 func usage(cpu time.Duration, memory int64) runtime.Usage {
-	return runtime.Usage{CPU: cpu, Memory: memory + 10, WorkingSet: memory, Processes: 2, Details: runtime.Details{
-		Periods: 10, Throttled: 3, Anonymous: memory - 1, Disks: []runtime.DiskUse{{Device: "/dev/sda", Reads: 7}},
-	}}
+	return runtime.Usage{CPU: cpu, Memory: memory + 10, WorkingSet: memory, Processes: 2,
+		Periods: 10, Throttled: 3, Anonymous: memory - 1, Disks: []runtime.DiskUse{{Device: "/dev/sda", Reads: 7}}}
 }
 
 // measured is a node with a pod, of which everything is known.
@@ -40,11 +38,11 @@ func measured() *stats.Usage {
 			{Name: stats.Pods, Cgroup: "/muster", Used: usage(2*time.Second, 3000), Started: time.Unix(100, 0)},
 		}},
 		Pods: []stats.Pod{{
-			Sandbox: runtime.Sandbox{Namespace: "default", Name: "web", PodUID: "u", CgroupPath: "/muster/podu", CreatedAt: time.Unix(100, 0)},
-			Used:    usage(1500*time.Millisecond, 2000), Time: at, Traffic: network,
-			Containers: []stats.Container{{Container: runtime.Container{ID: "c1", Name: "main", ImageRef: "web:1", StartedAt: time.Unix(100, 5e8)}, Used: usage(time.Second, 1000)}},
+			Namespace: "default", Name: "web", PodUID: "u", CgroupPath: "/muster/podu", CreatedAt: time.Unix(100, 0),
+			Used: usage(1500*time.Millisecond, 2000), Time: at, Traffic: network,
+			Containers: []stats.Container{{ID: "c1", Name: "main", ImageRef: "web:1", StartedAt: time.Unix(100, 5e8), Used: usage(time.Second, 1000)}},
 			Spec:       &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Resources: corev1.ResourceRequirements{Limits: limits}}}}},
-			Volumes:    []persistent.Usage{{Name: "data", Claim: "disk", Time: at, Usage: driver.Usage{Capacity: 100, Available: 60, Used: 40, Files: 10, FilesFree: 9, FilesUsed: 1}}},
+			Volumes:    []persistent.Usage{{Name: "data", Claim: "disk", Time: at, Capacity: 100, Available: 60, Used: 40, Files: 10, FilesFree: 9, FilesUsed: 1}},
 			DiskTime:   at,
 			Disk: pod.Disk{
 				Layers: map[string]safedir.Size{"main": {Bytes: 20, Inodes: 1}}, Logs: map[string]safedir.Size{"main": {Bytes: 3, Inodes: 1}},

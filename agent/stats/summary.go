@@ -153,10 +153,9 @@ func part(at time.Time, d runtime.Disk, used safedir.Size) *stats.FsStats {
 }
 
 func volume(namespace string, v persistent.Usage) stats.VolumeStats {
-	out := stats.VolumeStats{Name: v.Name, FsStats: stats.FsStats{
+	out := stats.VolumeStats{Name: v.Name,
 		Time: metav1.NewTime(v.Time), CapacityBytes: new(uint64(v.Capacity)), AvailableBytes: new(uint64(v.Available)), UsedBytes: new(uint64(v.Used)),
-		Inodes: new(uint64(v.Files)), InodesFree: new(uint64(v.FilesFree)), InodesUsed: new(uint64(v.FilesUsed)),
-	}}
+		Inodes: new(uint64(v.Files)), InodesFree: new(uint64(v.FilesFree)), InodesUsed: new(uint64(v.FilesUsed))}
 	if v.Claim != "" {
 		out.PVCRef = &stats.PVCReference{Namespace: namespace, Name: v.Claim}
 	}

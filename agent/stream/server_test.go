@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 
@@ -49,7 +48,7 @@ func node(t *testing.T) (agentv1.AgentServiceClient, *fake.Runtime) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", UID: "u1"}}
+	pod := &corev1.Pod{Namespace: "default", Name: "web", UID: "u1"}
 	if _, err := r.EnsureSandbox(t.Context(), runtime.SandboxConfig{PodUID: "u1"}); err != nil {
 		t.Fatal(err)
 	}

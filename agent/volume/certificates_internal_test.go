@@ -16,10 +16,10 @@ func (signers) Certificate(_ context.Context, _ *corev1.Pod, place string, p *co
 }
 
 func TestCertificateFiles(t *testing.T) {
-	v := &corev1.Volume{Name: "tls", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
+	v := &corev1.Volume{Name: "tls", Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
 		{PodCertificate: &corev1.PodCertificateProjection{SignerName: "a", KeyPath: "key", CertificateChainPath: "chain"}},
 		{PodCertificate: &corev1.PodCertificateProjection{SignerName: "b", CredentialBundlePath: "own/all"}},
-	}}}}
+	}}}
 	if !holdsSecrets(v) {
 		t.Error("keys would reach the disk")
 	}

@@ -12,7 +12,6 @@ import (
 	certificatesv1 "k8s.io/api/certificates/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/volume"
 )
@@ -50,7 +49,7 @@ func TestTrustBundlesAreMerged(t *testing.T) {
 		return certificatesv1.ClusterTrustBundle{Spec: certificatesv1.ClusterTrustBundleSpec{TrustBundle: strings.Join(text, "")}}
 	}
 	src := trusting{bundles: []certificatesv1.ClusterTrustBundle{bundle("of the office\n", authority("a"), authority("b")), bundle(authority("b"), authority("c"))}}
-	dir, pod := t.TempDir(), trust(corev1.ClusterTrustBundleProjection{SignerName: ptr.To("example.com/s"), LabelSelector: &metav1.LabelSelector{}})
+	dir, pod := t.TempDir(), trust(corev1.ClusterTrustBundleProjection{SignerName: new("example.com/s"), LabelSelector: &metav1.LabelSelector{}})
 	paths, err := volume.Make(t.Context(), dir, pod, src)
 	if err != nil {
 		t.Fatal(err)
@@ -82,10 +81,10 @@ func TestMissingTrustBundles(t *testing.T) {
 		p    corev1.ClusterTrustBundleProjection
 		want string
 	}{
-		{corev1.ClusterTrustBundleProjection{Name: ptr.To("roots")}, failed + `clustertrustbundle "roots" not found`},
-		{corev1.ClusterTrustBundleProjection{SignerName: ptr.To("a.b/c"), LabelSelector: &metav1.LabelSelector{}}, failed + `no clustertrustbundle of signer "a.b/c" matches the labelSelector`},
-		{corev1.ClusterTrustBundleProjection{SignerName: ptr.To("a.b/c")}, failed + `clustertrustbundles of signer "a.b/c" require a labelSelector: use {} to select all`},
-		{corev1.ClusterTrustBundleProjection{Name: ptr.To("roots"), Optional: ptr.To(true)}, ""},
+		{corev1.ClusterTrustBundleProjection{Name: new("roots")}, failed + `clustertrustbundle "roots" not found`},
+		{corev1.ClusterTrustBundleProjection{SignerName: new("a.b/c"), LabelSelector: &metav1.LabelSelector{}}, failed + `no clustertrustbundle of signer "a.b/c" matches the labelSelector`},
+		{corev1.ClusterTrustBundleProjection{SignerName: new("a.b/c")}, failed + `clustertrustbundles of signer "a.b/c" require a labelSelector: use {} to select all`},
+		{corev1.ClusterTrustBundleProjection{Name: new("roots"), Optional: new(true)}, ""},
 	} {
 		dir := t.TempDir()
 		paths, err := volume.Make(t.Context(), dir, trust(test.p), source{})
@@ -103,9 +102,9 @@ func TestMissingTrustBundles(t *testing.T) {
 
 // A user who forgot two things hears of both, and signers are asked for all certificates at once.
 func TestAllMissingSourcesAreReported(t *testing.T) {
-	pod := trust(corev1.ClusterTrustBundleProjection{Name: ptr.To("roots")})
+	pod := trust(corev1.ClusterTrustBundleProjection{Name: new("roots")})
 	p := pod.Spec.Volumes[0].Projected
-	p.Sources = append(p.Sources, corev1.VolumeProjection{ConfigMap: &corev1.ConfigMapProjection{LocalObjectReference: corev1.LocalObjectReference{Name: "none"}}})
+	p.Sources = append(p.Sources, corev1.VolumeProjection{ConfigMap: &corev1.ConfigMapProjection{Name: "none"}})
 	const want = "MountVolume.SetUp failed for volume \"v\" : clustertrustbundle \"roots\" not found\nconfigmap \"none\" not found"
 	if _, err := volume.Make(t.Context(), t.TempDir(), pod, source{}); err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/volume"
 )
@@ -22,8 +21,8 @@ func mounts(t *testing.T, dir string) []string {
 	var out []string
 	for line := range strings.Lines(read(t, "/proc/self/mounts")) {
 		f := strings.Fields(line)
-		if strings.HasPrefix(f[1], dir+"/") {
-			out = append(out, f[2]+" "+strings.TrimPrefix(f[1], dir+"/"))
+		if after, ok := strings.CutPrefix(f[1], dir+"/"); ok {
+			out = append(out, f[2]+" "+after)
 		}
 	}
 	return out
@@ -32,12 +31,12 @@ func mounts(t *testing.T, dir string) []string {
 func TestSecretsStayInMemory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "volumes")
 	pod := podWith(corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "cfg"}})
-	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "p", VolumeSource: corev1.VolumeSource{
+	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "p",
 		Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
-			{ConfigMap: &corev1.ConfigMapProjection{LocalObjectReference: corev1.LocalObjectReference{Name: "cfg"}}},
-			{Secret: &corev1.SecretProjection{LocalObjectReference: corev1.LocalObjectReference{Name: "cfg"},
+			{ConfigMap: &corev1.ConfigMapProjection{Name: "cfg"}},
+			{Secret: &corev1.SecretProjection{Name: "cfg",
 				Items: []corev1.KeyToPath{{Key: "a", Path: "secret/a"}}}},
-		}}}}, corev1.Volume{Name: "c", VolumeSource: configMap("cfg")})
+		}}}, corev1.Volume{Name: "c", VolumeSource: configMap("cfg")})
 	// The second time it is another agent, and the third time the secret has changed.
 	for _, content := range []string{"1", "1", "2"} {
 		paths, err := volume.Make(t.Context(), dir, pod, source{map[string]string{"a": content}})
@@ -74,9 +73,9 @@ func TestSizeOfMemory(t *testing.T) {
 	for name, limit := range map[string]string{"none": "", "less": "64Ki", "more": "64Gi"} {
 		e := &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}
 		if limit != "" {
-			e.SizeLimit = ptr.To(resource.MustParse(limit))
+			e.SizeLimit = new(resource.MustParse(limit))
 		}
-		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: e}})
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: name, EmptyDir: e})
 	}
 	paths, err := volume.Make(t.Context(), dir, pod, source{})
 	if err != nil {

@@ -65,7 +65,7 @@ func podWith(v corev1.VolumeSource) *corev1.Pod {
 
 func configMap(name string, items ...corev1.KeyToPath) corev1.VolumeSource {
 	return corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
-		LocalObjectReference: corev1.LocalObjectReference{Name: name}, Items: items}}
+		Name: name, Items: items}}
 }
 
 func read(t *testing.T, name string) string {

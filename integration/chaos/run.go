@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"golang.org/x/sync/errgroup"
 
@@ -106,7 +105,7 @@ func (r *run) prepare(ctx context.Context) error {
 	defer cancel()
 	for _, namespace := range ranges {
 		if err := r.insist(ctx, func(ctx context.Context) error {
-			_, err := sdk.Create(ctx, r.admin, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
+			_, err := sdk.Create(ctx, r.admin, &corev1.Namespace{Name: namespace})
 			if apierrors.IsAlreadyExists(err) {
 				return nil
 			}
@@ -219,7 +218,7 @@ func (r *run) expire(stop <-chan struct{}) error {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		_, _ = sdk.Create(ctx, client, &corev1.Event{ // it may well fail
-			ObjectMeta:     metav1.ObjectMeta{Namespace: ranges[0], Name: fmt.Sprintf("%s.%d", r.name, n)},
+			Namespace: ranges[0], Name: fmt.Sprintf("%s.%d", r.name, n),
 			InvolvedObject: corev1.ObjectReference{Kind: "ConfigMap", Namespace: ranges[0], Name: r.name},
 		})
 		cancel()

@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/framework/linearizability"
 	"github.com/musterhq/muster/sdk"
@@ -251,8 +250,8 @@ func failed(err error) linearizability.Response {
 func objectOf(s linearizability.Step) *corev1.ConfigMap {
 	namespace, name, _ := strings.Cut(s.Key, "/")
 	m := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{label: "true"}},
-		Data:       map[string]string{"v": s.Value},
+		Namespace: namespace, Name: name, Labels: map[string]string{label: "true"},
+		Data: map[string]string{"v": s.Value},
 	}
 	if s.If != 0 {
 		m.ResourceVersion = strconv.FormatUint(s.If, 10)

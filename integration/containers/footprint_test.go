@@ -42,7 +42,7 @@ func engineObjects() ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, id := range strings.Fields(string(found)) {
+		for id := range strings.FieldsSeq(string(found)) {
 			out = append(out, "docker "+list[0]+" "+id)
 		}
 	}

@@ -37,7 +37,7 @@ func TestAHealthyClusterSendsNoAlert(t *testing.T) {
 		hook, end := addWebhook(t, c), time.Now().Add(time.Hour)
 		sim.Create(c, sim.Deployment("web", 4))
 		sim.Create(c, sim.Service("web"))
-		cron := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "report"},
+		cron := &batchv1.CronJob{Namespace: "default", Name: "report",
 			Spec: batchv1.CronJobSpec{Schedule: "*/5 * * * *"}}
 		cron.Spec.JobTemplate.Spec.Template.Spec = corev1.PodSpec{
 			RestartPolicy: corev1.RestartPolicyNever,

@@ -11,8 +11,6 @@ import (
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/sdk"
@@ -62,12 +60,12 @@ func TestAutoscaling(t *testing.T) {
 		web.Spec.Template.Spec.Containers[0].Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m")}
 		sim.Create(c, web)
 		sim.Create(c, &autoscalingv2.HorizontalPodAutoscaler{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+			Namespace: "default", Name: "web",
 			Spec: autoscalingv2.HorizontalPodAutoscalerSpec{
 				ScaleTargetRef: autoscalingv2.CrossVersionObjectReference{APIVersion: "apps/v1", Kind: "Deployment", Name: "web"},
-				MinReplicas:    ptr.To(int32(2)), MaxReplicas: 10,
+				MinReplicas:    new(int32(2)), MaxReplicas: 10,
 				Metrics: []autoscalingv2.MetricSpec{{Type: autoscalingv2.ResourceMetricSourceType, Resource: &autoscalingv2.ResourceMetricSource{
-					Name: corev1.ResourceCPU, Target: autoscalingv2.MetricTarget{Type: autoscalingv2.UtilizationMetricType, AverageUtilization: ptr.To(int32(50))},
+					Name: corev1.ResourceCPU, Target: autoscalingv2.MetricTarget{Type: autoscalingv2.UtilizationMetricType, AverageUtilization: new(int32(50))},
 				}}},
 			},
 		})
@@ -101,7 +99,7 @@ func TestAutoscaling(t *testing.T) {
 		hpa := must(sdk.Get[*autoscalingv2.HorizontalPodAutoscaler](t.Context(), c.Client, "default", "web"))
 		hpa.ResourceVersion = "" // Its status changes all the time.
 		hpa.Spec.Behavior = &autoscalingv2.HorizontalPodAutoscalerBehavior{
-			ScaleDown: &autoscalingv2.HPAScalingRules{StabilizationWindowSeconds: ptr.To(int32(30))},
+			ScaleDown: &autoscalingv2.HPAScalingRules{StabilizationWindowSeconds: new(int32(30))},
 		}
 		must(sdk.Update(t.Context(), c.Client, hpa))
 		work.set(0.1)

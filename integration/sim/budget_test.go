@@ -15,7 +15,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
@@ -56,8 +55,7 @@ func allocations(f func()) int {
 func TestBudgetOfAnIdleServer(t *testing.T) {
 	before := runtime.NumGoroutine()
 	simulate(t, 1, 0, func(t *testing.T, _ *sim.Cluster) {
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		checkBudget(t, "idle/goroutines", runtime.NumGoroutine()-before)
 		checkBudget(t, "idle/allocations-per-second", allocations(func() { time.Sleep(time.Second) }))
 	})
@@ -66,8 +64,8 @@ func TestBudgetOfAnIdleServer(t *testing.T) {
 // budgetPod returns a pod that can be created repeatedly.
 func budgetPod() *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "web-", Labels: map[string]string{"app": "web"}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "web:1"}}},
+		Namespace: "default", GenerateName: "web-", Labels: map[string]string{"app": "web"},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "web:1"}}},
 	}
 }
 

@@ -7,8 +7,6 @@ import (
 
 	certificatesv1 "k8s.io/api/certificates/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/sdk"
@@ -18,11 +16,11 @@ import (
 // after a quarter of an hour. The API server does not tell it whose a missing request was.
 func TestPodAsksAgainForItsCertificate(t *testing.T) {
 	simulate(t, 1, 1, func(t *testing.T, c *sim.Cluster) {
-		sim.Create(c, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}, Spec: corev1.PodSpec{
-			AutomountServiceAccountToken: ptr.To(false), Containers: []corev1.Container{{Name: "c", Image: "whoami:1"}},
-			Volumes: []corev1.Volume{{Name: "tls", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
+		sim.Create(c, &corev1.Pod{Namespace: "default", Name: "web", Spec: corev1.PodSpec{
+			AutomountServiceAccountToken: new(false), Containers: []corev1.Container{{Name: "c", Image: "whoami:1"}},
+			Volumes: []corev1.Volume{{Name: "tls", Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
 				{PodCertificate: &corev1.PodCertificateProjection{SignerName: "example.com/s", KeyType: "ED25519", CredentialBundlePath: "tls.pem"}},
-			}}}}},
+			}}}},
 		}})
 		last := ""
 		asked := func(ctx context.Context) error {

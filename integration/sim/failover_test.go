@@ -329,7 +329,7 @@ func TestPodsMoveWhenTheLeadersMachineIsLost(t *testing.T) {
 // successors, although they cannot report that they have ended.
 func TestQuotaHasRoomForTheSuccessorsOfLostPods(t *testing.T) {
 	simulate(t, 1, 3, func(t *testing.T, c *sim.Cluster) {
-		sim.Create(c, &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "q"},
+		sim.Create(c, &corev1.ResourceQuota{Namespace: "default", Name: "q",
 			Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{corev1.ResourcePods: resource.MustParse("6")}}})
 		sim.Create(c, sim.Deployment("web", 6))
 		c.Settled(10 * time.Second)

@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	encryptionv1 "github.com/musterhq/muster/proto/muster/encryption/v1"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
@@ -31,7 +30,7 @@ func TestHistoryOfKilledLeaderIsFilled(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second) // The client reconnects.
 		create := func(name string) {
-			sim.Create(c, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}})
+			sim.Create(c, &corev1.ConfigMap{Namespace: "default", Name: name})
 		}
 		create("before")
 		create("leak")

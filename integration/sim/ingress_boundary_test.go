@@ -64,7 +64,7 @@ func TestUpgradeSharesOnlyTheBackendsInUse(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
 		c := sim.NewReleased(t, 1)
 		for _, name := range []string{"bank", "early", "late"} {
-			sim.Create(c, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}})
+			sim.Create(c, &corev1.Namespace{Name: name})
 		}
 		web := sim.Service("web")
 		web.Namespace = "bank"
@@ -128,7 +128,7 @@ func TestPolicyOfTheProxiesOutlivesThem(t *testing.T) {
 	simulate(t, 1, 1, func(t *testing.T, c *sim.Cluster) {
 		remove := storePiece(t, c, ingressconfig.Frontend{Name: "a"}, 80)
 		proxiesOn(c, c.Nodes[0].Name)
-		sim.Create(c, &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: ingressconfig.Namespace, Name: "office"}})
+		sim.Create(c, &networkingv1.NetworkPolicy{Namespace: ingressconfig.Namespace, Name: "office"})
 		remove()
 		proxiesOn(c)
 		time.Sleep(time.Minute)

@@ -14,7 +14,6 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
@@ -24,9 +23,8 @@ import (
 // storePiece does what a controller does, and returns what deletes the piece.
 func storePiece(t *testing.T, c *sim.Cluster, front ingressconfig.Frontend, port uint16) (remove func()) {
 	t.Helper()
-	_, err := sdk.Create(t.Context(), c.Client, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
-		Name: ingressconfig.Namespace, Labels: map[string]string{"app.kubernetes.io/managed-by": "muster", "pod-security.kubernetes.io/enforce": "restricted"},
-	}})
+	_, err := sdk.Create(t.Context(), c.Client, &corev1.Namespace{
+		Name: ingressconfig.Namespace, Labels: map[string]string{"app.kubernetes.io/managed-by": "muster", "pod-security.kubernetes.io/enforce": "restricted"}})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		t.Fatal(err)
 	}
@@ -178,7 +176,7 @@ func TestOldProxyServesUntilTheNewOneDoes(t *testing.T) {
 // The namespace of the pieces is deleted just after one has come, or just before.
 func TestIngressOutlivesTheProxiesNamespace(t *testing.T) {
 	simulate(t, 1, 1, func(t *testing.T, c *sim.Cluster) {
-		ingress := &networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}, Spec: networkingv1.IngressSpec{
+		ingress := &networkingv1.Ingress{Namespace: "default", Name: "web", Spec: networkingv1.IngressSpec{
 			DefaultBackend: &networkingv1.IngressBackend{Service: &networkingv1.IngressServiceBackend{Name: "web", Port: networkingv1.ServiceBackendPort{Number: 8080}}},
 		}}
 		check := func(errs ...error) {
@@ -206,7 +204,7 @@ func TestIngressOutlivesTheProxiesNamespace(t *testing.T) {
 			t.Error("the proxy was not deleted")
 		}
 
-		sim.Create(c, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ingressconfig.Namespace, Name: "slow", Finalizers: []string{"example.com/slow"}}})
+		sim.Create(c, &corev1.ConfigMap{Namespace: ingressconfig.Namespace, Name: "slow", Finalizers: []string{"example.com/slow"}})
 		check(sdk.Delete[*networkingv1.Ingress](t.Context(), c.Client, "default", "web", sdk.DeleteOptions{}))
 		c.Eventually(time.Minute, func(ctx context.Context) error {
 			if ns, err := sdk.Get[*corev1.Namespace](ctx, c.Client, "", ingressconfig.Namespace); err != nil || ns.DeletionTimestamp == nil {

@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
@@ -23,14 +22,14 @@ func TestIngressControllersTakeTurns(t *testing.T) {
 	simulate(t, 1, 1, func(t *testing.T, c *sim.Cluster) {
 		for name, class := range map[string]*string{"none": nil, "ours": new("muster"), "old": new("nginx"), "typo": new("ngnix")} {
 			sim.Create(c, &networkingv1.Ingress{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
-				Spec:       networkingv1.IngressSpec{IngressClassName: class, Rules: []networkingv1.IngressRule{{Host: name}}},
+				Namespace: "default", Name: name,
+				Spec: networkingv1.IngressSpec{IngressClassName: class, Rules: []networkingv1.IngressRule{{Host: name}}},
 			})
 		}
 		ingressesBecome(c, "none: routes address, old: routes address, ours: routes address, typo:")
 		sim.Create(c, &networkingv1.IngressClass{
-			ObjectMeta: metav1.ObjectMeta{Name: "nginx", Annotations: map[string]string{networkingv1.AnnotationIsDefaultIngressClass: "true"}},
-			Spec:       networkingv1.IngressClassSpec{Controller: "k8s.io/ingress-nginx"},
+			Name: "nginx", Annotations: map[string]string{networkingv1.AnnotationIsDefaultIngressClass: "true"},
+			Spec: networkingv1.IngressClassSpec{Controller: "k8s.io/ingress-nginx"},
 		})
 		ingressesBecome(c, "none:, old:, ours: routes address, typo:")
 		for _, name := range []string{"none", "old"} {
@@ -46,8 +45,8 @@ func TestIngressControllersTakeTurns(t *testing.T) {
 		time.Sleep(time.Minute)
 		ingressesBecome(c, "none: theirs, old: theirs, ours: routes address, typo:")
 		sim.Create(c, &networkingv1.IngressClass{
-			ObjectMeta: metav1.ObjectMeta{Name: "nginx", Annotations: map[string]string{networkingv1.AnnotationIsDefaultIngressClass: "true"}},
-			Spec:       networkingv1.IngressClassSpec{Controller: "muster.io/ingress"},
+			Name: "nginx", Annotations: map[string]string{networkingv1.AnnotationIsDefaultIngressClass: "true"},
+			Spec: networkingv1.IngressClassSpec{Controller: "muster.io/ingress"},
 		})
 		ingressesBecome(c, "none: routes theirs, old: routes address, ours: routes address, typo:")
 		time.Sleep(3 * time.Second) // Events come in rounds, a second apart.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/sdk"
@@ -19,7 +18,7 @@ import (
 func TestLoadBalancersTakeTurns(t *testing.T) {
 	simulate(t, 1, 2, func(t *testing.T, c *sim.Cluster) {
 		service := sim.Service("web")
-		service.Spec.Type, service.Spec.LoadBalancerClass = corev1.ServiceTypeLoadBalancer, ptr.To("muster.io/nodes")
+		service.Spec.Type, service.Spec.LoadBalancerClass = corev1.ServiceTypeLoadBalancer, new("muster.io/nodes")
 		sim.Create(c, service)
 		nodes := []string{c.Nodes[0].Host, c.Nodes[1].Host}
 		check := func(ctx context.Context, want []string) error {

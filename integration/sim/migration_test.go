@@ -23,7 +23,7 @@ func ships() *apiextensionsv1.CustomResourceDefinition {
 		return apiextensionsv1.CustomResourceDefinitionVersion{Name: name, Served: true, Storage: name == "v1",
 			Schema: &apiextensionsv1.CustomResourceValidation{OpenAPIV3Schema: &apiextensionsv1.JSONSchemaProps{Type: "object"}}}
 	}
-	return &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: "ships.example.com"}, Spec: apiextensionsv1.CustomResourceDefinitionSpec{
+	return &apiextensionsv1.CustomResourceDefinition{Name: "ships.example.com", Spec: apiextensionsv1.CustomResourceDefinitionSpec{
 		Group: "example.com", Scope: apiextensionsv1.NamespaceScoped, Names: apiextensionsv1.CustomResourceDefinitionNames{Plural: "ships", Kind: "Ship"},
 		Versions: []apiextensionsv1.CustomResourceDefinitionVersion{version("v1"), version("v2")},
 	}}
@@ -31,7 +31,7 @@ func ships() *apiextensionsv1.CustomResourceDefinition {
 
 // migrated has a migration become what conditions says: "Running=False Succeeded=True".
 func migrated(c *sim.Cluster, within time.Duration, name, group, resource, conditions string) {
-	sim.Create(c, &storagemigrationv1.StorageVersionMigration{ObjectMeta: metav1.ObjectMeta{Name: name},
+	sim.Create(c, &storagemigrationv1.StorageVersionMigration{Name: name,
 		Spec: storagemigrationv1.StorageVersionMigrationSpec{Resource: metav1.GroupResource{Group: group, Resource: resource}}})
 	c.Eventually(within, func(ctx context.Context) error {
 		m, err := sdk.Get[*storagemigrationv1.StorageVersionMigration](ctx, c.Client, "", name)
@@ -92,7 +92,7 @@ func TestStorageVersionMigration(t *testing.T) {
 func TestMigrationsOfOtherResources(t *testing.T) {
 	simulate(t, 1, 0, func(t *testing.T, c *sim.Cluster) {
 		secret := func() *corev1.Secret { return must(sdk.Get[*corev1.Secret](t.Context(), c.Client, "default", "a")) }
-		sim.Create(c, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}})
+		sim.Create(c, &corev1.Secret{Namespace: "default", Name: "a"})
 		before := secret().ResourceVersion
 		migrated(c, 10*time.Second, "built-in", "", "secrets", succeeded)
 		if got := secret().ResourceVersion; got != before {

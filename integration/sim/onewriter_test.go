@@ -7,7 +7,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/sdk"
@@ -49,15 +48,15 @@ func sharedVolume(t *testing.T, c *sim.Cluster) corev1.Volume {
 	size := corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
 	source := corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: t.TempDir()}}
 	sim.Create(c, &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: "shared"},
-		Spec:       corev1.PersistentVolumeSpec{AccessModes: modes, Capacity: size, PersistentVolumeSource: source},
+		Name: "shared",
+		Spec: corev1.PersistentVolumeSpec{AccessModes: modes, Capacity: size, PersistentVolumeSource: source},
 	})
 	sim.Create(c, &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "shared"},
+		Namespace: "default", Name: "shared",
 		Spec: corev1.PersistentVolumeClaimSpec{
 			AccessModes: modes, StorageClassName: new(""), VolumeName: "shared", Resources: corev1.VolumeResourceRequirements{Requests: size},
 		},
 	})
 	claim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "shared"}
-	return corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: claim}}
+	return corev1.Volume{Name: "data", PersistentVolumeClaim: claim}
 }

@@ -25,6 +25,6 @@ func (s *Server) REST(host string, id pki.Identity) *rest.Config {
 			defer cancel()
 			return dial(ctx, address)
 		},
-		TLSClientConfig: rest.TLSClientConfig{CAData: pair.CAPEM(), CertData: pair.CertificatePEM(), KeyData: pair.KeyPEM()},
+		CAData: pair.CAPEM(), CertData: pair.CertificatePEM(), KeyData: pair.KeyPEM(),
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/sdk"
@@ -38,7 +37,7 @@ func TestLeaderKilledWhileWritersRun(t *testing.T) {
 
 func TestLeaderCutOffAndHealed(t *testing.T) {
 	simulate(t, 3, 0, func(t *testing.T, c *sim.Cluster) {
-		sim.Create(c, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "m"}, Data: map[string]string{"v": "old"}})
+		sim.Create(c, &corev1.ConfigMap{Namespace: "default", Name: "m", Data: map[string]string{"v": "old"}})
 		w := c.Write(8, 20*time.Millisecond)
 		w.Await(200)
 		leader := c.Leader()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/model/settings"
@@ -17,7 +16,7 @@ import (
 func TestSettingKeepsADeadServer(t *testing.T) {
 	simulate(t, 3, 0, func(t *testing.T, c *sim.Cluster) {
 		stored := &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: settings.Namespace, Name: settings.Name}, Data: settings.Values{"remove-dead-after": "0s"},
+			Namespace: settings.Namespace, Name: settings.Name, Data: settings.Values{"remove-dead-after": "0s"},
 		}
 		if _, err := sdk.Create(t.Context(), c.Client, stored); err != nil {
 			t.Fatal(err)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -46,7 +45,7 @@ func (s *Strict) run(ctx context.Context, c *Cluster, writer int, pause time.Dur
 	for n := 0; ctx.Err() == nil; n++ {
 		name := fmt.Sprintf("strict-%d-%d", writer, n)
 		began := time.Now()
-		_, err := sdk.Create(context.WithoutCancel(ctx), client, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}})
+		_, err := sdk.Create(context.WithoutCancel(ctx), client, &corev1.ConfigMap{Namespace: "default", Name: name})
 		s.note(name, err, time.Since(began))
 		wait.Sleep(ctx, pause)
 	}

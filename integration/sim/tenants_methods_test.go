@@ -353,7 +353,7 @@ func methodSet(table string) map[string]bool {
 	set := map[string]bool{}
 	for line := range strings.Lines(table) {
 		service, methods, _ := strings.Cut(line, ":")
-		for _, method := range strings.Fields(methods) {
+		for method := range strings.FieldsSeq(methods) {
 			set[service+"/"+method] = true
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/membership/upgrading"
@@ -21,8 +20,8 @@ func TestUnfinishedUpgradeHoldsTheLevel(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
 		c := sim.NewReleased(t, 1)
 		board, err := sdk.Create(t.Context(), c.Client, &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: upgrading.Namespace, Name: upgrading.Name},
-			Data:       map[string]string{upgrading.Unfinished: "the upgrade is stopped"}})
+			Namespace: upgrading.Namespace, Name: upgrading.Name,
+			Data: map[string]string{upgrading.Unfinished: "the upgrade is stopped"}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
@@ -57,7 +56,7 @@ func (w *Writers) run(ctx context.Context) error {
 // write tries a name until it is known to be stored: one that exists after an
 // unknown outcome was stored by the try before.
 func (w *Writers) write(ctx context.Context, client *sdk.Client, name string) {
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Data: map[string]string{"k": name}}
+	object := &corev1.ConfigMap{Namespace: "default", Name: name, Data: map[string]string{"k": name}}
 	for ctx.Err() == nil {
 		_, err := sdk.Create(ctx, client, object)
 		if err == nil || apierrors.IsAlreadyExists(err) {

@@ -153,12 +153,12 @@ func (w *world) populate(failover string) {
 	for _, name := range nodeNames() {
 		w.hosts[name].machine = replicatest.NewMachine()
 		labels := map[string]string{corev1.LabelHostname: name}
-		create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}, Status: nodeStatus(true)})
-		create(&storagev1.CSIStorageCapacity{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: name},
+		create(&corev1.Node{Name: name, Labels: labels, Status: nodeStatus(true)})
+		create(&storagev1.CSIStorageCapacity{Namespace: metav1.NamespaceSystem, Name: name,
 			StorageClassName: volumebinding.LocalClass, NodeTopology: &metav1.LabelSelector{MatchLabels: labels}, Capacity: new(resource.MustParse("1Gi"))})
 	}
 	for _, name := range []string{"data", "log"} {
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		claim := &corev1.PersistentVolumeClaim{Namespace: namespace, Name: name}
 		claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Mi")}
 		create(claim)
 		pv := volumebinding.NewLocal(claim, &storagev1.StorageClass{}, "n1")
@@ -195,7 +195,7 @@ func (w *world) monitor() func() {
 			if now := h.left(&h.down) > 0 || h.left(&h.suspected) > 0 || w.net.stalled(name, api) > 0; now != failed[name] {
 				failed[name] = now
 				w.logf("%s is Ready: %v", name, !now)
-				_, _ = sdk.UpdateStatus(w.ctx, w.admin, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: nodeStatus(!now)})
+				_, _ = sdk.UpdateStatus(w.ctx, w.admin, &corev1.Node{Name: name, Status: nodeStatus(!now)})
 			}
 		}
 	}
@@ -206,9 +206,9 @@ func (w *world) schedule() {
 	primary, p := w.placement()
 	pod, exists := w.pods.Get(namespace, podName)
 	if !exists {
-		pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: podName, OwnerReferences: []metav1.OwnerReference{{Controller: new(true)}}}}
+		pod = &corev1.Pod{Namespace: namespace, Name: podName, OwnerReferences: []metav1.OwnerReference{{Controller: new(true)}}}
 		for _, claim := range []string{"data", "log"} {
-			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}})
+			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}})
 		}
 		_, _ = sdk.Create(w.ctx, w.admin, pod)
 	} else if pod.Spec.NodeName == "" && (p.Move == nil || !p.Move.Stopping || w.between(0, 4) == 0) {

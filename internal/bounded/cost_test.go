@@ -47,8 +47,8 @@ func TestLimitsAreTheSameInEachEncoding(t *testing.T) {
 	}{
 		"the most objects":    {corev1.Pod{Spec: corev1.PodSpec{Tolerations: make([]corev1.Toleration, 25_000)}}, ""},
 		"too many objects":    {corev1.Pod{Spec: corev1.PodSpec{Tolerations: make([]corev1.Toleration, 25_001)}}, "25000 list items"},
-		"the most items":      {corev1.Pod{ObjectMeta: metav1.ObjectMeta{Finalizers: make([]string, 50_000)}}, ""},
-		"too many items":      {corev1.Pod{ObjectMeta: metav1.ObjectMeta{Finalizers: make([]string, 50_001)}}, "50000 list items"},
+		"the most items":      {corev1.Pod{Finalizers: make([]string, 50_000)}, ""},
+		"too many items":      {corev1.Pod{Finalizers: make([]string, 50_001)}, "50000 list items"},
 		"one large map":       {corev1.Pod{ObjectMeta: labels}, ""},
 		"two large maps":      {corev1.Pod{ObjectMeta: labels, Spec: corev1.PodSpec{NodeSelector: labels.Labels}}, "lists and maps are too long"},
 		"deep managed fields": {corev1.Pod{ObjectMeta: managed(nested(257))}, ""},
@@ -89,7 +89,7 @@ func TestJSONThatHidesItsCost(t *testing.T) {
 
 func TestStoredObjectPastALimitCanShrinkButNotGrow(t *testing.T) {
 	withLabels := func(n int) []byte {
-		return protobufOf(t, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: numbered(n)}})
+		return protobufOf(t, &corev1.Pod{Labels: numbered(n)})
 	}
 	stored := withLabels(70_000)
 	for labels, allowed := range map[int]bool{69_000: true, 70_000: true, 70_001: false} {

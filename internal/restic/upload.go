@@ -41,7 +41,7 @@ func (u *Upload) Close() { u.reader.memory.Close() }
 // Round calls pass with a receiver. If Round returns nil, the receiver's parts are stored and indexed. Otherwise the Upload
 // must not be used again.
 func (u *Upload) Round(ctx context.Context, pass func(context.Context, filetree.Receiver) error) error {
-	r := &receiver{backup: backup{reader: u.reader, zeros: zeroIDs{}, done: u.done, progress: u.progress}}
+	r := &receiver{reader: u.reader, zeros: zeroIDs{}, done: u.done, progress: u.progress}
 	_, err := u.reader.repo.write(ctx, u.reader.memory, u.reader.index, func(ctx context.Context, w *writer) error {
 		w.seen = u.seen
 		r.writer = w

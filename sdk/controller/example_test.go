@@ -8,7 +8,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -60,7 +59,7 @@ func Example() {
 	group.Go(func() error { return caches.Run(groupCtx) })
 	group.Go(func() error { return runner.Run(groupCtx) })
 
-	_, err = sdk.Create(ctx, client, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "greeted"}, Data: map[string]string{"name": "Ada"}})
+	_, err = sdk.Create(ctx, client, &corev1.ConfigMap{Namespace: "default", Name: "greeted", Data: map[string]string{"name": "Ada"}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	coordinationv1 "k8s.io/api/coordination/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -149,8 +148,8 @@ func TestCutOffLeaderStopsBeforeItsSuccessorBegins(t *testing.T) {
 func TestLeaseIsTakenWhenItRunsOut(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
-		died := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "l"},
-			Spec: coordinationv1.LeaseSpec{HolderIdentity: ptr.To("dead"), LeaseDurationSeconds: ptr.To[int32](5)}}
+		died := &coordinationv1.Lease{Namespace: "kube-system", Name: "l",
+			Spec: coordinationv1.LeaseSpec{HolderIdentity: new("dead"), LeaseDurationSeconds: ptr.To[int32](5)}}
 		if _, err := sdk.Create(t.Context(), client, died); err != nil {
 			t.Fatal(err)
 		}

@@ -69,7 +69,7 @@ func (e *elector) claim(was *coordinationv1.Lease, now time.Time, seconds int32)
 	micro := metav1.NewMicroTime(now)
 	if was == nil {
 		return &coordinationv1.Lease{
-			ObjectMeta: metav1.ObjectMeta{Namespace: e.Namespace, Name: e.Name},
+			Namespace: e.Namespace, Name: e.Name,
 			Spec: coordinationv1.LeaseSpec{HolderIdentity: &e.Identity, LeaseDurationSeconds: &seconds,
 				AcquireTime: &micro, RenewTime: &micro, LeaseTransitions: new(int32)},
 		}

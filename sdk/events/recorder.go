@@ -136,7 +136,7 @@ func (r *Recorder) entry(obj sdk.AnyObject, eventType, reason, message string) (
 	at := time.Now()
 	seconds := metav1.NewTime(at.Truncate(time.Second))
 	return &entry{key: key(ref, eventType, reason, message), at: at, event: &corev1.Event{
-		ObjectMeta:          metav1.ObjectMeta{Namespace: namespace},
+		Namespace:           namespace,
 		InvolvedObject:      *ref,
 		Type:                eventType,
 		Reason:              reason,

@@ -49,8 +49,8 @@ func list(t *testing.T, c *sdk.Client) []*corev1.Event {
 }
 
 var (
-	pod  = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: "p", UID: "u"}}
-	node = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", UID: "v"}}
+	pod  = &corev1.Pod{Namespace: "web", Name: "p", UID: "u"}
+	node = &corev1.Node{Name: "n1", UID: "v"}
 )
 
 func TestRepeatsRaiseTheCount(t *testing.T) {
@@ -166,7 +166,7 @@ func TestDeletedEventIsMadeAgain(t *testing.T) {
 func TestTerminatingNamespaceLogsNoWarning(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
 		c := sdktest.New(t).Client(t)
-		if _, err := sdk.Create(t.Context(), c, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "web", Finalizers: []string{"example.com/keep"}}}); err != nil {
+		if _, err := sdk.Create(t.Context(), c, &corev1.Namespace{Name: "web", Finalizers: []string{"example.com/keep"}}); err != nil {
 			t.Fatal(err)
 		}
 		if err := sdk.Delete[*corev1.Namespace](t.Context(), c, "", "web", sdk.DeleteOptions{}); err != nil {

@@ -6,7 +6,6 @@ import (
 	"log"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
@@ -37,7 +36,7 @@ func Example() {
 	}
 
 	_, err := sdk.Create(ctx, client, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "key", Labels: map[string]string{"example": "informer"}}, Type: "example.com/key"})
+		Namespace: "default", Name: "key", Labels: map[string]string{"example": "informer"}, Type: "example.com/key"})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -14,7 +14,6 @@ import (
 	"go.uber.org/goleak"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
@@ -25,7 +24,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func configMap(name, app string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"app": app}}}
+	return &corev1.ConfigMap{Namespace: "default", Name: name, Labels: map[string]string{"app": app}}
 }
 
 func create(t *testing.T, c *sdk.Client, name, app string) *corev1.ConfigMap {
@@ -173,8 +172,7 @@ func TestTellsWhatHappenedWhileAway(t *testing.T) {
 			t.Errorf("the cache changed while no server answered: %d objects", in.Len())
 		}
 		cluster.Start("s1")
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 		slices.Sort(j.lines)
 		j.expect(t, "+new", "+remade", "-gone", "-remade")
 	})
@@ -246,14 +244,12 @@ func TestWaitsForATypeThatIsNotServed(t *testing.T) {
 		cluster.Unserve(sdk.TypeNameOf[*corev1.ConfigMap]())
 		var said strings.Builder
 		in := run(t, c, informer.Options{Logger: slog.New(slog.NewTextHandler(&said, nil))})
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		if in.HasSynced() || strings.Count(said.String(), "\n") != 1 {
 			t.Errorf("synced %v, and said %q, want one line", in.HasSynced(), said.String())
 		}
 		cluster.Unserve()
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 		if !in.HasSynced() || in.Len() != 1 {
 			t.Errorf("5 s after the upgrade: synced %v, %d objects", in.HasSynced(), in.Len())
 		}
@@ -269,8 +265,7 @@ func TestRemovedTypeIsNotAWarning(t *testing.T) {
 		cluster.Unserve(sdk.TypeNameOf[*corev1.ConfigMap]())
 		cluster.Stop("a") // ends the watch
 		cluster.Start("a")
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if got := log.String(); strings.Contains(got, "upgrade them") || strings.Count(got, `level=INFO msg="the servers no longer serve`) != 1 {
 			t.Errorf("the log is %q, want one line about a removed type", got)
 		}

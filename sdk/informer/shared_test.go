@@ -33,10 +33,9 @@ func TestShared(t *testing.T) {
 			follow(t, c)
 		}
 		client := cluster.Client(t)
-		pod, err := sdk.Create(t.Context(), client, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+		pod, err := sdk.Create(t.Context(), client, &corev1.Pod{
 			Namespace: "default", Name: "p", Labels: map[string]string{"app": "a"},
-			ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "m", Operation: metav1.ManagedFieldsOperationUpdate}},
-		}})
+			ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "m", Operation: metav1.ManagedFieldsOperationUpdate}}})
 		for _, app := range []string{"a", "b"} {
 			if err != nil {
 				t.Fatal(err)
@@ -68,7 +67,7 @@ func TestShared(t *testing.T) {
 // TestSharedObjectsAreCollected shares a pod that nobody keeps.
 func TestSharedObjectsAreCollected(t *testing.T) {
 	shared, collected := new(sdk.Shared), make(chan struct{})
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "u", ResourceVersion: "1"}}
+	pod := &corev1.Pod{UID: "u", ResourceVersion: "1"}
 	runtime.AddCleanup(pod, func(c chan struct{}) { close(c) }, collected)
 	if shared.Object(pod) != sdk.AnyObject(pod) || shared.Object(pod.DeepCopy()) != sdk.AnyObject(pod) {
 		t.Error("the first is not the one that all get")
@@ -84,7 +83,7 @@ func TestSharedObjectsAreCollected(t *testing.T) {
 			return false
 		}
 	})
-	if next := (&corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "u", ResourceVersion: "1"}}); shared.Object(next) != sdk.AnyObject(next) {
+	if next := (&corev1.Pod{UID: "u", ResourceVersion: "1"}); shared.Object(next) != sdk.AnyObject(next) {
 		t.Error("another one after it was collected")
 	}
 }
@@ -101,7 +100,7 @@ func TestWithoutClient(t *testing.T) {
 func TestSharedIgnoresDeletedEvents(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t, func(c *sdk.Config) { c.Shared = new(sdk.Shared) })
-		pod, err := sdk.Create(t.Context(), client, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p", Labels: map[string]string{"app": "a"}}})
+		pod, err := sdk.Create(t.Context(), client, &corev1.Pod{Namespace: "default", Name: "p", Labels: map[string]string{"app": "a"}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,7 +2,6 @@ package sdktest
 
 import (
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
@@ -40,8 +39,8 @@ func forNetwork(obj sdk.Object) sdk.Object {
 		return out
 	}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID, ResourceVersion: pod.ResourceVersion,
-			CreationTimestamp: pod.CreationTimestamp, Labels: pod.Labels},
+		Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID, ResourceVersion: pod.ResourceVersion,
+		CreationTimestamp: pod.CreationTimestamp, Labels: pod.Labels,
 		Spec:   corev1.PodSpec{HostNetwork: pod.Spec.HostNetwork, Containers: ports(pod.Spec.Containers), InitContainers: ports(pod.Spec.InitContainers)},
 		Status: corev1.PodStatus{Phase: pod.Status.Phase, PodIPs: pod.Status.PodIPs},
 	}

@@ -29,7 +29,7 @@ func as(user string, groups ...string) func(*rest.Config) {
 func bindRole(t *testing.T, admin *kubernetes.Clientset, namespace, role string, subject rbacv1.Subject) {
 	t.Helper()
 	_, err := admin.RbacV1().RoleBindings(namespace).Create(t.Context(), &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: role + ":" + subject.Name}, Subjects: []rbacv1.Subject{subject},
+		Name: role + ":" + subject.Name, Subjects: []rbacv1.Subject{subject},
 		RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: role},
 	}, metav1.CreateOptions{})
 	if err != nil {
@@ -54,7 +54,7 @@ func TestRoles(t *testing.T) {
 	if _, err := ann.CoreV1().Pods("default").List(ctx, metav1.ListOptions{}); err != nil {
 		t.Errorf("with a role: %v", err)
 	}
-	if _, err := ann.CoreV1().ConfigMaps("default").Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "c"}}, metav1.CreateOptions{}); err != nil {
+	if _, err := ann.CoreV1().ConfigMaps("default").Create(ctx, &corev1.ConfigMap{Name: "c"}, metav1.CreateOptions{}); err != nil {
 		t.Errorf("create: %v", err)
 	}
 	if _, err := ann.CoreV1().Pods("kube-system").List(ctx, metav1.ListOptions{}); !apierrors.IsForbidden(err) {
@@ -65,7 +65,7 @@ func TestRoles(t *testing.T) {
 		t.Errorf("nodes: %v", err)
 	}
 	lost := &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "lost"}, Subjects: []rbacv1.Subject{{Kind: "Group", Name: "dev"}},
+		Name: "lost", Subjects: []rbacv1.Subject{{Kind: "Group", Name: "dev"}},
 		RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "gone"},
 	}
 	if _, err := admin.RbacV1().ClusterRoleBindings().Create(ctx, lost, metav1.CreateOptions{}); err != nil {
@@ -87,7 +87,7 @@ func TestEscalation(t *testing.T) {
 	bindRole(t, admin, "default", "admin", rbacv1.Subject{Kind: "User", Name: "ann"})
 	ann := server.client(t, pki.AdminIdentity(), as("ann"))
 	role := func(name, verb, resource string) *rbacv1.Role {
-		return &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: name}, Rules: []rbacv1.PolicyRule{
+		return &rbacv1.Role{Name: name, Rules: []rbacv1.PolicyRule{
 			{Verbs: []string{verb}, APIGroups: []string{""}, Resources: []string{resource}},
 		}}
 	}
@@ -107,7 +107,7 @@ func TestEscalation(t *testing.T) {
 	}
 	bindings := ann.RbacV1().RoleBindings("default")
 	binding := &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "b"}, Subjects: []rbacv1.Subject{{Kind: "User", Name: "bob"}},
+		Name: "b", Subjects: []rbacv1.Subject{{Kind: "User", Name: "bob"}},
 		RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "cluster-admin"},
 	}
 	if _, err := bindings.Create(ctx, binding, metav1.CreateOptions{}); !apierrors.IsForbidden(err) ||
@@ -119,7 +119,7 @@ func TestEscalation(t *testing.T) {
 		t.Errorf("bind to no role: %v", err)
 	}
 	many := slices.Repeat([]string{"a"}, 1000)
-	wide := &rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: "wide"}, Rules: []rbacv1.PolicyRule{{Verbs: many, APIGroups: []string{""}, Resources: many}}}
+	wide := &rbacv1.ClusterRole{Name: "wide", Rules: []rbacv1.PolicyRule{{Verbs: many, APIGroups: []string{""}, Resources: many}}}
 	if _, err := admin.RbacV1().ClusterRoles().Create(ctx, wide, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -146,17 +146,17 @@ func TestServiceAccountTokens(t *testing.T) {
 	defer cancel()
 	admin := server.client(t, pki.AdminIdentity())
 	accounts := admin.CoreV1().ServiceAccounts("default")
-	if _, err := accounts.Create(ctx, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "robot"}}, metav1.CreateOptions{}); err != nil {
+	if _, err := accounts.Create(ctx, &corev1.ServiceAccount{Name: "robot"}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := accounts.CreateToken(ctx, "robot", &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: ptr(int64(60))}}, metav1.CreateOptions{}); !apierrors.IsInvalid(err) ||
+	if _, err := accounts.CreateToken(ctx, "robot", &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: new(int64(60))}}, metav1.CreateOptions{}); !apierrors.IsInvalid(err) ||
 		err.Error() != `TokenRequest.authentication.k8s.io "" is invalid: spec.expirationSeconds: Invalid value: 60: may not specify a duration less than 10 minutes` {
 		t.Errorf("a minute: %v", err)
 	}
 	if _, err := accounts.CreateToken(ctx, "nobody", &authenticationv1.TokenRequest{}, metav1.CreateOptions{}); !apierrors.IsNotFound(err) || err.Error() != `serviceaccounts "nobody" not found` {
 		t.Errorf("no account: %v", err)
 	}
-	secret, err := admin.CoreV1().Secrets("default").Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "bound"}}, metav1.CreateOptions{})
+	secret, err := admin.CoreV1().Secrets("default").Create(ctx, &corev1.Secret{Name: "bound"}, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -263,7 +263,7 @@ func TestReviews(t *testing.T) {
 			t.Errorf("accepting %s: %d, %v", accept, code, err)
 		}
 	}
-	local := &authorizationv1.LocalSubjectAccessReview{ObjectMeta: metav1.ObjectMeta{Namespace: "default"}, Spec: authorizationv1.SubjectAccessReviewSpec{
+	local := &authorizationv1.LocalSubjectAccessReview{Namespace: "default", Spec: authorizationv1.SubjectAccessReviewSpec{
 		User: "ann", ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: "default", Verb: "get", Resource: "pods", Subresource: "log"},
 	}}
 	if got, err := reviews.LocalSubjectAccessReviews("default").Create(ctx, local, metav1.CreateOptions{}); err != nil || !got.Status.Allowed {
@@ -314,13 +314,13 @@ func TestImpersonation(t *testing.T) {
 	if _, err := whoami(eve); !apierrors.IsForbidden(err) || err.Error() != `users "ann" is forbidden: User "eve" cannot impersonate resource "users" in API group "" at the cluster scope` {
 		t.Errorf("without the right: %v", err)
 	}
-	role := &rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: "be-ann"}, Rules: []rbacv1.PolicyRule{
+	role := &rbacv1.ClusterRole{Name: "be-ann", Rules: []rbacv1.PolicyRule{
 		{Verbs: []string{"impersonate"}, APIGroups: []string{""}, Resources: []string{"users"}, ResourceNames: []string{"ann"}},
 	}}
 	if _, err := admin.RbacV1().ClusterRoles().Create(ctx, role, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	binding := &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "be-ann"}, Subjects: []rbacv1.Subject{{Kind: "User", Name: "eve"}},
+	binding := &rbacv1.ClusterRoleBinding{Name: "be-ann", Subjects: []rbacv1.Subject{{Kind: "User", Name: "eve"}},
 		RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "be-ann"}}
 	if _, err := admin.RbacV1().ClusterRoleBindings().Create(ctx, binding, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
@@ -415,7 +415,7 @@ func TestClusterAdminSeesBackupsAmongRestorePoints(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 	admin := server.client(t, pki.AdminIdentity())
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "operator"}}
+	account := &corev1.ServiceAccount{Name: "operator"}
 	if _, err := admin.CoreV1().ServiceAccounts("default").Create(t.Context(), account, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -440,9 +440,9 @@ func TestClusterAdminSeesBackupsAmongRestorePoints(t *testing.T) {
 		t.Error("the administrator of one namespace may list backups")
 	}
 	binding := &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "operator"},
-		Subjects:   []rbacv1.Subject{subject},
-		RoleRef:    rbacv1.RoleRef{Kind: "ClusterRole", Name: "cluster-admin"},
+		Name:     "operator",
+		Subjects: []rbacv1.Subject{subject},
+		RoleRef:  rbacv1.RoleRef{Kind: "ClusterRole", Name: "cluster-admin"},
 	}
 	if _, err := admin.RbacV1().ClusterRoleBindings().Create(t.Context(), binding, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)

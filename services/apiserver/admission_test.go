@@ -19,12 +19,12 @@ import (
 )
 
 func sleeper(name string) *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "busybox"}}}}
+	return &corev1.Pod{Name: name, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "busybox"}}}}
 }
 
 func newNamespace(ctx context.Context, t *testing.T, client kubernetes.Interface, name string, labels map[string]string) {
 	t.Helper()
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
+	ns := &corev1.Namespace{Name: name, Labels: labels}
 	if _, err := client.CoreV1().Namespaces().Create(ctx, ns, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestAdmission(t *testing.T) {
 		t.Errorf("no namespace: %v", err)
 	}
 
-	limits := &corev1.LimitRange{ObjectMeta: metav1.ObjectMeta{Name: "l"}, Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{{
+	limits := &corev1.LimitRange{Name: "l", Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{{
 		Type: corev1.LimitTypeContainer, Default: corev1.ResourceList{"cpu": resource.MustParse("1")}, DefaultRequest: corev1.ResourceList{"cpu": resource.MustParse("500m")}}}}}
 	if _, err := client.CoreV1().LimitRanges("fresh").Create(ctx, limits, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestQuota(t *testing.T) {
 	client := server.client(t, pki.AdminIdentity(), protobuf, func(c *rest.Config) { c.QPS = -1 })
 	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
-	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: corev1.ResourceQuotaSpec{
+	quota := &corev1.ResourceQuota{Name: "q", Spec: corev1.ResourceQuotaSpec{
 		Hard: corev1.ResourceList{"pods": *resource.NewQuantity(allowed, resource.DecimalSI)}}}
 	if _, err := client.CoreV1().ResourceQuotas("default").Create(ctx, quota, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)

@@ -163,7 +163,7 @@ func TestUpdatesAreTracked(t *testing.T) {
 	defer cancel()
 	api := startServer(t).client(t, pki.AdminIdentity()).CoreV1().ConfigMaps("default")
 	obj, err := api.Create(ctx, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"x": "y"}}, Data: map[string]string{"a": "1", "b": "1"},
+		Name: "a", Labels: map[string]string{"x": "y"}, Data: map[string]string{"a": "1", "b": "1"},
 	}, metav1.CreateOptions{FieldManager: "creator"})
 	if err != nil {
 		t.Fatal(err)
@@ -209,7 +209,7 @@ func TestUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	obj, err := api.Create(ctx, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: "a", Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: string(last)}}, Data: map[string]string{"a": "1"},
+		Name: "a", Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: string(last)}, Data: map[string]string{"a": "1"},
 	}, metav1.CreateOptions{FieldManager: "kubectl-client-side-apply"})
 	if err != nil {
 		t.Fatal(err)

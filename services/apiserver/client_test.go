@@ -22,9 +22,9 @@ import (
 func newDeployment(name string) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels},
+		Name: name, Labels: labels,
 		Spec: appsv1.DeploymentSpec{
-			Replicas: ptr(int32(3)), Selector: &metav1.LabelSelector{MatchLabels: labels},
+			Replicas: new(int32(3)), Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: labels},
 				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "jwilder/whoami"}}},
@@ -53,7 +53,7 @@ func TestVerbs(t *testing.T) {
 				t.Errorf("second create: %v", err)
 			}
 			stale := created.DeepCopy()
-			created.Spec.Replicas = ptr(int32(5))
+			created.Spec.Replicas = new(int32(5))
 			updated, err := api.Update(ctx, created, metav1.UpdateOptions{})
 			if err != nil || updated.Generation != 2 {
 				t.Fatalf("update: generation %d, %v", updated.Generation, err)
@@ -109,14 +109,14 @@ func TestPodLife(t *testing.T) {
 	}
 	defer seen.Stop()
 	pod, err := pods.Create(ctx, &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "web-"},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "busybox"}}},
+		GenerateName: "web-",
+		Spec:         corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "busybox"}}},
 	}, metav1.CreateOptions{})
 	if err != nil || len(pod.Name) != len("web-")+5 {
 		t.Fatalf("create: %q, %v", pod.Name, err)
 	}
 	bind := func(node string) error {
-		return pods.Bind(ctx, &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name}, Target: corev1.ObjectReference{Kind: "Node", Name: node}}, metav1.CreateOptions{})
+		return pods.Bind(ctx, &corev1.Binding{Name: pod.Name, Target: corev1.ObjectReference{Kind: "Node", Name: node}}, metav1.CreateOptions{})
 	}
 	if err := bind("n1"); err != nil {
 		t.Fatalf("bind: %v", err)
@@ -133,7 +133,7 @@ func TestPodLife(t *testing.T) {
 	if e := next(t, seen); e.Type != watch.Modified || e.Object.(*corev1.Pod).DeletionTimestamp == nil {
 		t.Errorf("event: %s", describe(e))
 	}
-	if err := pods.Delete(ctx, pod.Name, metav1.DeleteOptions{GracePeriodSeconds: ptr(int64(0))}); err != nil {
+	if err := pods.Delete(ctx, pod.Name, metav1.DeleteOptions{GracePeriodSeconds: new(int64(0))}); err != nil {
 		t.Fatal(err)
 	}
 	if e := next(t, seen); e.Type != watch.Deleted {
@@ -163,7 +163,7 @@ func TestServiceAddresses(t *testing.T) {
 		t.Fatalf("kubernetes: %q, %v", api.Spec.ClusterIP, err)
 	}
 	service := func(name string, port int32) *corev1.Service {
-		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.ServiceSpec{
+		return &corev1.Service{Name: name, Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeNodePort, Ports: []corev1.ServicePort{{Port: 80, TargetPort: intstr.FromInt32(8000), NodePort: port}},
 		}}
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 func settingsWith(key, value string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: settings.Name}, Data: map[string]string{key: value}}
+	return &corev1.ConfigMap{Name: settings.Name, Data: map[string]string{key: value}}
 }
 
 func TestOnlyAdministratorsStoreValidSettings(t *testing.T) {

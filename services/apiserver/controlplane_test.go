@@ -66,7 +66,7 @@ func TestControlPlaneReportsUpgrade(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 	boards, client := server.client(t, pki.AdminIdentity()).CoreV1().ConfigMaps(upgrading.Namespace), server.controlPlaneAs(t, "")
-	board := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: upgrading.Name}}
+	board := &corev1.ConfigMap{Name: upgrading.Name}
 	if _, err := boards.Create(t.Context(), board, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func TestExplainPodFollowsPermissions(t *testing.T) {
 		t.Errorf("without a scheduler: %v", err)
 	}
 	if _, err := admin.CoordinationV1().Leases("kube-system").Create(t.Context(), &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Name: "kube-scheduler"}, Spec: coordinationv1.LeaseSpec{HolderIdentity: ptr("a@" + listener.Addr().String())},
+		Name: "kube-scheduler", Spec: coordinationv1.LeaseSpec{HolderIdentity: new("a@" + listener.Addr().String())},
 	}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}

@@ -116,7 +116,7 @@ func TestSDKCustomTypes(t *testing.T) {
 	if _, err = sdk.MergePatch[*Toy](ctx, c, "default", "bear", "", map[string]any{"spec": ToySpec{Size: 10}}); !apierrors.IsInvalid(err) {
 		t.Errorf("a bad patch: %v", err)
 	}
-	if bear, err = sdk.Apply[*Toy](ctx, c, "shop", &Toy{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "bear", Labels: map[string]string{"a": "b"}}, Spec: ToySpec{Size: 5}}, sdk.Force()); err != nil || bear.Labels["a"] != "b" || bear.Spec.Size != 5 {
+	if bear, err = sdk.Apply[*Toy](ctx, c, "shop", &Toy{Namespace: "default", Name: "bear", Labels: map[string]string{"a": "b"}, Spec: ToySpec{Size: 5}}, sdk.Force()); err != nil || bear.Labels["a"] != "b" || bear.Spec.Size != 5 {
 		t.Errorf("applied: %+v, %v", bear, err)
 	}
 	got, err := sdk.Get[*Toy](ctx, c, "default", "bear")

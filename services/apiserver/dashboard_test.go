@@ -148,13 +148,13 @@ func TestBrowserSockets(t *testing.T) {
 	agentv1.RegisterAgentServiceServer(agent, greetingAgent{})
 	go func() { _ = agent.Serve(listener) }()
 	defer agent.Stop()
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	node := &corev1.Node{Name: "n1"}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(listener.Addr().(*net.TCPAddr).Port)
 	core := s.client(t, pki.AdminIdentity()).CoreV1()
 	_, errNode := core.Nodes().Create(t.Context(), node, metav1.CreateOptions{})
 	_, errPod := core.Pods("default").Create(t.Context(), &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "main", Image: "web"}}},
+		Name: "web", Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "main", Image: "web"}}},
 	}, metav1.CreateOptions{})
 	if err := errors.Join(errNode, errPod); err != nil {
 		t.Fatal(err)
@@ -230,7 +230,7 @@ func TestDashboardYieldsToWorkloads(t *testing.T) {
 	dir, port := t.TempDir(), listen(t) // The port stays in use, so that no other test takes it.
 	defer port.Close()
 	number := int32(port.Addr().(*net.TCPAddr).Port)
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: corev1.PodSpec{
+	pod := &corev1.Pod{Name: "web", Spec: corev1.PodSpec{
 		Containers: []corev1.Container{{Name: "c", Image: "i", Ports: []corev1.ContainerPort{{ContainerPort: 80, HostPort: number}}}},
 	}}
 	t.Run("before the upgrade", func(t *testing.T) {

@@ -76,9 +76,8 @@ func databaseObjects(password string) (*appsv1.StatefulSet, *corev1.Secret) {
 		Selector: &metav1.LabelSelector{MatchLabels: labels},
 		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{
 			Containers: []corev1.Container{{Name: "db", Image: "db"}},
-			Volumes: []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{
-				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"},
-			}}},
+			Volumes: []corev1.Volume{{Name: "data",
+				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}},
 		}},
 	}}
 	secret := &corev1.Secret{ObjectMeta: defaultMeta("db"), Data: map[string][]byte{"password": []byte(password)}}

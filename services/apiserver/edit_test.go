@@ -114,7 +114,7 @@ func TestEditUsesCallersPermissions(t *testing.T) {
 	if _, err := editor.Apply(ann, applying(configMapJSON("a", "new"))); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("without a role: %v", err)
 	}
-	role := &rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: "patcher"},
+	role := &rbacv1.ClusterRole{Name: "patcher",
 		Rules: []rbacv1.PolicyRule{{Verbs: []string{"patch"}, APIGroups: []string{""}, Resources: []string{"configmaps"}}}}
 	if _, err := admin.RbacV1().ClusterRoles().Create(ctx, role, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)

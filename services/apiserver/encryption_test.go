@@ -38,7 +38,7 @@ func filesWithSecret(t *testing.T, level uint32) (kinds []string) {
 		c.SnapshotEntries, c.SnapshotInterval = 4, 20*time.Millisecond
 	})
 	secrets := server.client(t, pki.AdminIdentity()).CoreV1().Secrets("default")
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "db-"}, Data: map[string][]byte{"password": []byte(value)}}
+	secret := &corev1.Secret{GenerateName: "db-", Data: map[string][]byte{"password": []byte(value)}}
 	seen := map[string]bool{}
 	poll.True(t, "five snapshots were taken", func() bool {
 		if _, err := secrets.Create(t.Context(), secret, metav1.CreateOptions{}); err != nil {

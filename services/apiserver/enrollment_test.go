@@ -77,7 +77,7 @@ func (e enrolling) register(token join.Token) *pki.KeyPair {
 	e.t.Helper()
 	pair, err := e.join(token, nil)
 	e.check(err)
-	_, err = e.client(e.t, pki.AdminIdentity()).CoreV1().Nodes().Create(e.t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, metav1.CreateOptions{})
+	_, err = e.client(e.t, pki.AdminIdentity()).CoreV1().Nodes().Create(e.t.Context(), &corev1.Node{Name: "n1"}, metav1.CreateOptions{})
 	e.check(err)
 	return pair
 }
@@ -216,7 +216,7 @@ func TestNodeCreatedAfterRevocationDoesNotBlockRejoin(t *testing.T) {
 	}
 
 	e.deleteNode()
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	node := &corev1.Node{Name: "n1"}
 	_, err := e.client(t, pki.AdminIdentity()).CoreV1().Nodes().Create(t.Context(), node, metav1.CreateOptions{})
 	e.check(err)
 	rejoined, err := e.join(e.token(), nil)

@@ -81,7 +81,7 @@ func (s *Server) backupPeers(ctx context.Context) (peers []autobackup.Peer, err 
 func (s *Server) recordBackupEvent(ctx context.Context, reason, message string) error {
 	now := metav1.Now()
 	event := &corev1.Event{
-		ObjectMeta:     metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, GenerateName: "backup-"},
+		Namespace: metav1.NamespaceDefault, GenerateName: "backup-",
 		InvolvedObject: corev1.ObjectReference{Kind: "Server", Name: s.config.Name},
 		Type:           corev1.EventTypeWarning, Reason: reason, Message: message,
 		Source: corev1.EventSource{Component: "backup", Host: s.config.Name}, FirstTimestamp: now, LastTimestamp: now, Count: 1,

@@ -19,7 +19,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	encryptionv1 "github.com/musterhq/muster/proto/muster/encryption/v1"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
@@ -154,7 +153,7 @@ func benchmarkRound(b *testing.B, change func(*apiserver.Config)) func() roundRe
 func benchmarkConfigMap(n int64) *corev1.ConfigMap {
 	value := make([]byte, 1024)
 	_, _ = rand.NewChaCha8([32]byte{byte(n), byte(n >> 8), byte(n >> 16)}).Read(value[:256]) // never fails
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint("c-", n)}, BinaryData: map[string][]byte{"key": value}}
+	return &corev1.ConfigMap{Namespace: "default", Name: fmt.Sprint("c-", n), BinaryData: map[string][]byte{"key": value}}
 }
 
 func cpuTime(b *testing.B) time.Duration {

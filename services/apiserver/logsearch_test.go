@@ -52,13 +52,13 @@ func TestLogSearchIsAuthorizedAndAudited(t *testing.T) {
 	logsv1.RegisterNodeLogServiceServer(agent, scopeReporter{})
 	go func() { _ = agent.Serve(listener) }()
 	defer agent.Stop()
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	node := &corev1.Node{Name: "n1"}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(listener.Addr().(*net.TCPAddr).Port)
 	_, errNode := admin.CoreV1().Nodes().Create(t.Context(), node, metav1.CreateOptions{})
 	_, errRole := admin.RbacV1().ClusterRoles().Create(t.Context(), &rbacv1.ClusterRole{
-		ObjectMeta: metav1.ObjectMeta{Name: "one-pod"},
-		Rules:      []rbacv1.PolicyRule{{Verbs: []string{"get"}, APIGroups: []string{""}, Resources: []string{"pods/log"}, ResourceNames: []string{"web-0"}}},
+		Name:  "one-pod",
+		Rules: []rbacv1.PolicyRule{{Verbs: []string{"get"}, APIGroups: []string{""}, Resources: []string{"pods/log"}, ResourceNames: []string{"web-0"}}},
 	}, metav1.CreateOptions{})
 	if err := errors.Join(errNode, errRole); err != nil {
 		t.Fatal(err)

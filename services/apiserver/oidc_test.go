@@ -75,7 +75,7 @@ func TestOIDCOnEveryListener(t *testing.T) {
 		t.Errorf("over gRPC, without a role: %v", err)
 	}
 	if _, err := admin.RbacV1().ClusterRoleBindings().Create(ctx, &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "dev"}, Subjects: []rbacv1.Subject{{Kind: "Group", Name: "team:dev"}}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "cluster-admin"},
+		Name: "dev", Subjects: []rbacv1.Subject{{Kind: "Group", Name: "team:dev"}}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "cluster-admin"},
 	}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ func TestReportedStatusKeepsMetadata(t *testing.T) {
 	ctx, server := sdkContext(t), startServer(t)
 	users := server.client(t, pki.AdminIdentity()).CoreV1().Pods("default")
 	nodes := server.client(t, pki.NodeIdentity("n1")).CoreV1().Pods("default")
-	known, err := users.Create(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: corev1.PodSpec{
+	known, err := users.Create(ctx, &corev1.Pod{Name: "web", Spec: corev1.PodSpec{
 		NodeName: "n1", Containers: []corev1.Container{{Name: "a", Image: "a"}}}}, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)

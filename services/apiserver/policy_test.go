@@ -21,14 +21,12 @@ func TestPolicies(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), poll.Limit)
 	defer cancel()
 	match := &admissionregistrationv1.MatchResources{ResourceRules: []admissionregistrationv1.NamedRuleWithOperations{{
-		RuleWithOperations: admissionregistrationv1.RuleWithOperations{
-			Operations: []admissionregistrationv1.OperationType{admissionregistrationv1.Create, admissionregistrationv1.Update},
-			Rule:       admissionregistrationv1.Rule{APIGroups: []string{""}, APIVersions: []string{"v1"}, Resources: []string{"configmaps"}},
-		},
+		Operations: []admissionregistrationv1.OperationType{admissionregistrationv1.Create, admissionregistrationv1.Update},
+		APIGroups:  []string{""}, APIVersions: []string{"v1"}, Resources: []string{"configmaps"},
 	}}}
 	policies := client.AdmissionregistrationV1()
 	if _, err := policies.MutatingAdmissionPolicies().Create(ctx, &admissionregistrationv1.MutatingAdmissionPolicy{
-		ObjectMeta: metav1.ObjectMeta{Name: "label"},
+		Name: "label",
 		Spec: admissionregistrationv1.MutatingAdmissionPolicySpec{
 			MatchConstraints: match, ReinvocationPolicy: admissionregistrationv1.NeverReinvocationPolicy,
 			Mutations: []admissionregistrationv1.Mutation{{
@@ -40,13 +38,13 @@ func TestPolicies(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := policies.MutatingAdmissionPolicyBindings().Create(ctx, &admissionregistrationv1.MutatingAdmissionPolicyBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "label"}, Spec: admissionregistrationv1.MutatingAdmissionPolicyBindingSpec{PolicyName: "label"},
+		Name: "label", Spec: admissionregistrationv1.MutatingAdmissionPolicyBindingSpec{PolicyName: "label"},
 	}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	forbidden := metav1.StatusReasonForbidden
 	if _, err := policies.ValidatingAdmissionPolicies().Create(ctx, &admissionregistrationv1.ValidatingAdmissionPolicy{
-		ObjectMeta: metav1.ObjectMeta{Name: "small"},
+		Name: "small",
 		Spec: admissionregistrationv1.ValidatingAdmissionPolicySpec{
 			MatchConstraints: match, Validations: []admissionregistrationv1.Validation{{Expression: "object.?data.orValue({}).size() < 2", Reason: &forbidden}},
 		},
@@ -54,7 +52,7 @@ func TestPolicies(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := policies.ValidatingAdmissionPolicyBindings().Create(ctx, &admissionregistrationv1.ValidatingAdmissionPolicyBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "small"},
+		Name: "small",
 		Spec: admissionregistrationv1.ValidatingAdmissionPolicyBindingSpec{
 			PolicyName: "small", ValidationActions: []admissionregistrationv1.ValidationAction{admissionregistrationv1.Deny},
 		},
@@ -71,7 +69,7 @@ func TestPolicies(t *testing.T) {
 	})
 
 	maps := client.CoreV1().ConfigMaps("default")
-	cm, err := maps.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "c"}, Data: map[string]string{"a": "1"}}, metav1.CreateOptions{})
+	cm, err := maps.Create(ctx, &corev1.ConfigMap{Name: "c", Data: map[string]string{"a": "1"}}, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

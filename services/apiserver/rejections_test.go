@@ -23,7 +23,7 @@ func TestRejectedPodsHaveFindingsOnlyOverGRPC(t *testing.T) {
 	newNamespace(t.Context(), t, rest, "restricted", map[string]string{"pod-security.kubernetes.io/enforce": "restricted"})
 	for namespace, limited := range map[string]corev1.ResourceName{"full": "pods", "metered": "requests.cpu"} {
 		newNamespace(t.Context(), t, rest, namespace, nil)
-		quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "q"}}
+		quota := &corev1.ResourceQuota{Namespace: namespace, Name: "q"}
 		quota.Spec.Hard = corev1.ResourceList{limited: resource.MustParse("0")}
 		if _, err := sdk.Create(t.Context(), client, quota); err != nil {
 			t.Fatal(err)
@@ -45,7 +45,7 @@ func TestRejectedPodsHaveFindingsOnlyOverGRPC(t *testing.T) {
 			t.Fatalf("%+v: REST returned %#v", test, restErr)
 		}
 		want := []finding.Finding{cause.OfFailedCreate(restErr.Error())}
-		other := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "other"}}
+		other := &corev1.ConfigMap{Namespace: "default", Name: "other"}
 		for _, ops := range [][]sdk.Operation{{sdk.CreateOp(pod)}, {sdk.CreateOp(other), sdk.CreateOp(pod)}} {
 			_, err := client.Transact(t.Context(), ops...)
 			if got := finding.OfRejection(err); !reflect.DeepEqual(got, want) {

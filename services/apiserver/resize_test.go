@@ -20,7 +20,7 @@ import (
 // addResizable makes a pod of a node with four cores, which is limited to 500m.
 func addResizable(ctx context.Context, t *testing.T, client kubernetes.Interface) *corev1.Pod {
 	t.Helper()
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: corev1.NodeStatus{
+	node := &corev1.Node{Name: "n1", Status: corev1.NodeStatus{
 		Allocatable: corev1.ResourceList{"cpu": resource.MustParse("4"), "memory": resource.MustParse("4Gi")}}}
 	if _, err := client.CoreV1().Nodes().Create(ctx, node, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
@@ -111,11 +111,11 @@ func TestResizeIsHeldToTheRules(t *testing.T) {
 	defer cancel()
 	client := server.client(t, pki.AdminIdentity(), protobuf)
 	addResizable(ctx, t, client)
-	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{"limits.cpu": resource.MustParse("2")}}}
+	quota := &corev1.ResourceQuota{Name: "q", Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{"limits.cpu": resource.MustParse("2")}}}
 	if _, err := client.CoreV1().ResourceQuotas("sizes").Create(ctx, quota, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	limits := &corev1.LimitRange{ObjectMeta: metav1.ObjectMeta{Name: "l"}, Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{{
+	limits := &corev1.LimitRange{Name: "l", Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{{
 		Type: corev1.LimitTypeContainer, Max: corev1.ResourceList{"cpu": resource.MustParse("6")}}}}}
 	if _, err := client.CoreV1().LimitRanges("sizes").Create(ctx, limits, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)

@@ -107,7 +107,7 @@ func TestSDKWrites(t *testing.T) {
 		t.Errorf("created: %v, %v", made.ManagedFields, err)
 	}
 	_, err = sdk.Apply[*corev1.ConfigMap](ctx, c, "other", &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}, Data: map[string]string{"k": "2"}})
+		Namespace: "default", Name: "a", Data: map[string]string{"k": "2"}})
 	var status apierrors.APIStatus
 	if !apierrors.IsConflict(err) || !errors.As(err, &status) || len(status.Status().Details.Causes) != 1 {
 		t.Errorf("apply what another manages: %v", err)

@@ -103,9 +103,7 @@ func (s *testServer) restConfig(t testing.TB, id pki.Identity) *rest.Config {
 	t.Cleanup(dialer.CloseAll)
 	return &rest.Config{
 		Host: "https://" + s.rest, QPS: -1, Dial: dialer.DialContext,
-		TLSClientConfig: rest.TLSClientConfig{
-			CAData: s.authority.CertificatePEM(), CertData: pair.CertificatePEM(), KeyData: pair.KeyPEM(),
-		},
+		CAData: s.authority.CertificatePEM(), CertData: pair.CertificatePEM(), KeyData: pair.KeyPEM(),
 	}
 }
 
@@ -126,7 +124,5 @@ func protobuf(c *rest.Config) {
 	c.ContentType = "application/vnd.kubernetes.protobuf"
 	c.AcceptContentTypes = "application/vnd.kubernetes.protobuf,application/json"
 }
-
-func ptr[T any](v T) *T { return &v }
 
 func describe(v any) string { return fmt.Sprintf("%+v", v) }

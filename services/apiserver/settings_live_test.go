@@ -41,7 +41,7 @@ func startLiveServer(t *testing.T, change ...func(*apiserver.Config)) *liveServe
 // store replaces all settings.
 func (s *liveServer) store(values settings.Values) error {
 	configMaps := s.admin.CoreV1().ConfigMaps(settings.Namespace)
-	configMap := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: settings.Name}, Data: values}
+	configMap := &corev1.ConfigMap{Name: settings.Name, Data: values}
 	_, err := configMaps.Update(s.t.Context(), configMap, metav1.UpdateOptions{})
 	if apierrors.IsNotFound(err) {
 		_, err = configMaps.Create(s.t.Context(), configMap, metav1.CreateOptions{})
@@ -102,7 +102,7 @@ func TestUnusableSettingsAreRejected(t *testing.T) {
 			}
 		}
 	}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: settings.Name}, Data: map[string][]byte{"dashboard-oidc-secrets": []byte("hunter2")}}
+	secret := &corev1.Secret{Name: settings.Name, Data: map[string][]byte{"dashboard-oidc-secrets": []byte("hunter2")}}
 	_, err := s.admin.CoreV1().Secrets(settings.Namespace).Create(t.Context(), secret, metav1.CreateOptions{})
 	if !apierrors.IsInvalid(err) || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("client secrets without an issuer: %v", err)
@@ -115,7 +115,7 @@ func TestPodDefaultsFollowSettings(t *testing.T) {
 	members := clusterv1.NewClusterServiceClient(s.grpcBy(t, "").Conn())
 	expect := func(want string) {
 		t.Helper()
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{GenerateName: "a"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}}}
+		pod := &corev1.Pod{GenerateName: "a", Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}}}
 		pod, err := s.admin.CoreV1().Pods("default").Create(t.Context(), pod, metav1.CreateOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -136,7 +136,7 @@ func TestTokensOutliveTheirIssuerSetting(t *testing.T) {
 	t.Parallel()
 	s := startLiveServer(t)
 	accounts := s.admin.CoreV1().ServiceAccounts("default")
-	if _, err := accounts.Create(t.Context(), &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "app"}}, metav1.CreateOptions{}); err != nil {
+	if _, err := accounts.Create(t.Context(), &corev1.ServiceAccount{Name: "app"}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	var tokens []string
@@ -232,7 +232,7 @@ func TestDashboardFollowsSettings(t *testing.T) {
 	}
 	for _, lis := range []net.Listener{first, second} {
 		port := corev1.ServicePort{Port: int32(lis.Addr().(*net.TCPAddr).Port)}
-		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: corev1.ServiceSpec{Type: "LoadBalancer", Ports: []corev1.ServicePort{port}}}
+		service := &corev1.Service{Name: "web", Spec: corev1.ServiceSpec{Type: "LoadBalancer", Ports: []corev1.ServicePort{port}}}
 		if _, err := s.admin.CoreV1().Services("default").Create(t.Context(), service, metav1.CreateOptions{}); err == nil {
 			t.Errorf("port %d is not reserved", port.Port)
 		}

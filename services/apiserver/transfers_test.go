@@ -16,7 +16,6 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -32,10 +31,10 @@ func addLocalVolume(t *testing.T, admin *sdk.Client, nodeKeys *pki.KeyPair) {
 	agent := grpc.NewServer(grpc.Creds(credentials.NewTLS(nodeKeys.ServerTLS(tls.RequireAndVerifyClientCert, "h2"))))
 	go func() { _ = agent.Serve(listener) }()
 	t.Cleanup(agent.Stop)
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}}
+	node := &corev1.Node{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(listener.Addr().(*net.TCPAddr).Port)
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "data"}}
+	claim := &corev1.PersistentVolumeClaim{Namespace: "default", Name: "data"}
 	claim.Spec.AccessModes, claim.Spec.VolumeName = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, "volume"
 	claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Mi")}
 	claim, err := sdk.Create(t.Context(), admin, claim)
@@ -91,8 +90,8 @@ func TestTransfersAreAuthorizedAndAudited(t *testing.T) {
 func TestFailedImportKeepsThePVCOfAnExistingVolume(t *testing.T) {
 	t.Parallel()
 	admin := startServer(t).sdkClient(t)
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "class"}, Provisioner: volumebinding.LocalProvisioner}
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "existing"}}
+	class := &storagev1.StorageClass{Name: "class", Provisioner: volumebinding.LocalProvisioner}
+	pv := &corev1.PersistentVolume{Name: "existing"}
 	pv.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 	pv.Spec.Capacity = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Mi")}
 	pv.Spec.NFS = &corev1.NFSVolumeSource{Server: "nfs.invalid", Path: "/"}

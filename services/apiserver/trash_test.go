@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/security/pki"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
@@ -42,7 +41,7 @@ func addTrashNode(t *testing.T, admin *sdk.Client, nodeKeys *pki.KeyPair, entrie
 	trashv1.RegisterNodeTrashServiceServer(agent, fixedTrash{entries: entries})
 	go func() { _ = agent.Serve(listener) }()
 	t.Cleanup(agent.Stop)
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	node := &corev1.Node{Name: "n1"}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(listener.Addr().(*net.TCPAddr).Port)
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
@@ -55,7 +54,7 @@ func TestANamespaceOwnsOnlyItsOwnTrash(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 	admin := server.sdkClient(t)
-	shop, err := sdk.Create(t.Context(), admin, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
+	shop, err := sdk.Create(t.Context(), admin, &corev1.Namespace{Name: "shop"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -177,8 +177,8 @@ func TestNobodyGrantsMoreThanRBACAllows(t *testing.T) {
 func TestFinalizerKeepsNoRole(t *testing.T) {
 	s := startForUsers(t)
 	s.check(sdk.Create(t.Context(), s.objects, &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "ada", Finalizers: []string{"example.test/keep"}},
-		Subjects:   []rbacv1.Subject{{Kind: "User", Name: "ada"}}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "admin"},
+		Name: "ada", Finalizers: []string{"example.test/keep"},
+		Subjects: []rbacv1.Subject{{Kind: "User", Name: "ada"}}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "admin"},
 	}))
 	s.check(s.admin.SetRoles(t.Context(), &sessionv1.SetRolesRequest{Name: "ada", Roles: grantsOf("view")}))
 	s.expectUsers(s.admin, "ada NO_PASSWORD view")
@@ -189,7 +189,7 @@ func TestChangeAndRemoveAUser(t *testing.T) {
 	password, session := s.join("ada", "cluster-admin")
 	s.letImpersonate("ada")
 	s.check(sdk.Create(ctx, s.objects, &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "team"}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "edit"},
+		Namespace: "default", Name: "team", RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "edit"},
 		Subjects: []rbacv1.Subject{{Kind: "User", Name: "ada"}, {Kind: "Group", Name: "ada"}, {Kind: "User", Name: "oidc:eve"}},
 	}))
 	ada := s.as(session)

@@ -41,7 +41,7 @@ func TestIdleObjectsAreWarnedOf(t *testing.T) {
 	defer cancel()
 	const idle = "stores NetworkPolicy objects and does not act on them"
 	policy := func(name string) *networkingv1.NetworkPolicy {
-		return &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
+		return &networkingv1.NetworkPolicy{Namespace: "default", Name: name}
 	}
 	var told hearing
 	client := server.client(t, pki.AdminIdentity(), func(c *rest.Config) { c.WarningHandler = &told })
@@ -57,12 +57,12 @@ func TestIdleObjectsAreWarnedOf(t *testing.T) {
 	}
 	told.check(t, "an update")
 	if _, err := client.FlowcontrolV1().FlowSchemas().Create(ctx, &flowcontrolv1.FlowSchema{
-		ObjectMeta: metav1.ObjectMeta{Name: "a"}, Spec: flowcontrolv1.FlowSchemaSpec{PriorityLevelConfiguration: flowcontrolv1.PriorityLevelConfigurationReference{Name: "a"}},
+		Name: "a", Spec: flowcontrolv1.FlowSchemaSpec{PriorityLevelConfiguration: flowcontrolv1.PriorityLevelConfigurationReference{Name: "a"}},
 	}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := client.FlowcontrolV1().PriorityLevelConfigurations().Create(ctx, &flowcontrolv1.PriorityLevelConfiguration{
-		ObjectMeta: metav1.ObjectMeta{Name: "a"}, Spec: flowcontrolv1.PriorityLevelConfigurationSpec{
+		Name: "a", Spec: flowcontrolv1.PriorityLevelConfigurationSpec{
 			Type: flowcontrolv1.PriorityLevelEnablementLimited, Limited: &flowcontrolv1.LimitedPriorityLevelConfiguration{
 				LimitResponse: flowcontrolv1.LimitResponse{Type: flowcontrolv1.LimitResponseTypeReject},
 			},
@@ -85,7 +85,7 @@ func TestIdleObjectsAreWarnedOf(t *testing.T) {
 	told = done.Warnings
 	told.check(t, "a transaction", idle)
 	// Annotations of old are warned of at each write.
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "c", Annotations: map[string]string{corev1.BetaStorageClassAnnotation: "a"}},
+	claim := &corev1.PersistentVolumeClaim{Namespace: "default", Name: "c", Annotations: map[string]string{corev1.BetaStorageClassAnnotation: "a"},
 		Spec: corev1.PersistentVolumeClaimSpec{AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}}}}
 	if claim, err = sdk.Create(ctx, rpc, claim); err != nil {

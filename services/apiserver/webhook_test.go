@@ -88,7 +88,7 @@ func newReviewer(t testing.TB) *reviewer {
 
 func (r *reviewer) client(path string) admissionregistrationv1.WebhookClientConfig {
 	return admissionregistrationv1.WebhookClientConfig{
-		URL: ptr(r.URL + path), CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.Certificate().Raw}),
+		URL: new(r.URL + path), CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.Certificate().Raw}),
 	}
 }
 
@@ -103,20 +103,20 @@ func (r *reviewer) take() string {
 
 var aboutMaps = []admissionregistrationv1.RuleWithOperations{{
 	Operations: []admissionregistrationv1.OperationType{"*"},
-	Rule:       admissionregistrationv1.Rule{APIGroups: []string{""}, APIVersions: []string{"v1"}, Resources: []string{"configmaps"}},
+	APIGroups:  []string{""}, APIVersions: []string{"v1"}, Resources: []string{"configmaps"},
 }}
 
 func judge(t testing.TB, client *kubernetes.Clientset, name string, with admissionregistrationv1.WebhookClientConfig, change func(*admissionregistrationv1.ValidatingWebhook)) {
 	t.Helper()
 	w := admissionregistrationv1.ValidatingWebhook{
-		Name: name + ".example.com", ClientConfig: with, Rules: aboutMaps, TimeoutSeconds: ptr(int32(1)),
-		SideEffects: ptr(admissionregistrationv1.SideEffectClassNone), AdmissionReviewVersions: []string{"v1"},
+		Name: name + ".example.com", ClientConfig: with, Rules: aboutMaps, TimeoutSeconds: new(int32(1)),
+		SideEffects: new(admissionregistrationv1.SideEffectClassNone), AdmissionReviewVersions: []string{"v1"},
 	}
 	if change != nil {
 		change(&w)
 	}
 	_, err := client.AdmissionregistrationV1().ValidatingWebhookConfigurations().Create(t.Context(), &admissionregistrationv1.ValidatingWebhookConfiguration{
-		ObjectMeta: metav1.ObjectMeta{Name: name}, Webhooks: []admissionregistrationv1.ValidatingWebhook{w},
+		Name: name, Webhooks: []admissionregistrationv1.ValidatingWebhook{w},
 	}, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -134,19 +134,19 @@ func TestWebhooks(t *testing.T) {
 	mutating := func(name, path string, again admissionregistrationv1.ReinvocationPolicyType) admissionregistrationv1.MutatingWebhook {
 		return admissionregistrationv1.MutatingWebhook{
 			Name: name + ".example.com", ClientConfig: program.client(path), Rules: aboutMaps, ReinvocationPolicy: &again,
-			SideEffects: ptr(admissionregistrationv1.SideEffectClassNone), AdmissionReviewVersions: []string{"v1"},
+			SideEffects: new(admissionregistrationv1.SideEffectClassNone), AdmissionReviewVersions: []string{"v1"},
 			MatchConditions: []admissionregistrationv1.MatchCondition{{Name: "new", Expression: "request.operation == 'CREATE' && request.name != 'bad'"}},
 		}
 	}
 	if _, err := client.AdmissionregistrationV1().MutatingWebhookConfigurations().Create(ctx, &admissionregistrationv1.MutatingWebhookConfiguration{
-		ObjectMeta: metav1.ObjectMeta{Name: "mutating"},
-		Webhooks:   []admissionregistrationv1.MutatingWebhook{mutating("count", "/count", "IfNeeded"), mutating("label", "/label", "Never")},
+		Name:     "mutating",
+		Webhooks: []admissionregistrationv1.MutatingWebhook{mutating("count", "/count", "IfNeeded"), mutating("label", "/label", "Never")},
 	}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	judge(t, client, "refuse", program.client("/refuse"), nil)
 
-	made, err := maps.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "good"}}, metav1.CreateOptions{})
+	made, err := maps.Create(ctx, &corev1.ConfigMap{Name: "good"}, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func TestWebhooks(t *testing.T) {
 	if got, want := program.take(), "/count CREATE good, /label CREATE good, /count CREATE good, /refuse CREATE good"; got != want {
 		t.Errorf("asked %s\nwant %s", got, want)
 	}
-	_, err = maps.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "bad"}}, metav1.CreateOptions{})
+	_, err = maps.Create(ctx, &corev1.ConfigMap{Name: "bad"}, metav1.CreateOptions{})
 	if want := `admission webhook "refuse.example.com" denied the request: it is bad`; err == nil || err.Error() != want {
 		t.Errorf("refused with %v, want %s", err, want)
 	}
@@ -176,14 +176,14 @@ func TestWebhooks(t *testing.T) {
 	judge(t, client, "pods", program.client("/refuse"), func(w *admissionregistrationv1.ValidatingWebhook) {
 		w.Rules = []admissionregistrationv1.RuleWithOperations{{
 			Operations: []admissionregistrationv1.OperationType{admissionregistrationv1.Create},
-			Rule:       admissionregistrationv1.Rule{APIGroups: []string{""}, APIVersions: []string{"v1"}, Resources: []string{"pods", "services"}},
+			APIGroups:  []string{""}, APIVersions: []string{"v1"}, Resources: []string{"pods", "services"},
 		}}
 	})
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{GenerateName: "p-"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}}}
+	pod := &corev1.Pod{GenerateName: "p-", Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}}}
 	if pod, err = client.CoreV1().Pods("default").Create(ctx, pod, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "s"}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeNodePort, Ports: []corev1.ServicePort{{Port: 1}}}}
+	service := &corev1.Service{Name: "s", Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeNodePort, Ports: []corev1.ServicePort{{Port: 1}}}}
 	if _, err = client.CoreV1().Services("default").Create(ctx, service, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func TestWebhooks(t *testing.T) {
 	judge(t, client, "exec", program.client("/refuse"), func(w *admissionregistrationv1.ValidatingWebhook) {
 		w.Rules = []admissionregistrationv1.RuleWithOperations{{
 			Operations: []admissionregistrationv1.OperationType{admissionregistrationv1.Connect},
-			Rule:       admissionregistrationv1.Rule{APIGroups: []string{""}, APIVersions: []string{"v1"}, Resources: []string{"services/proxy"}},
+			APIGroups:  []string{""}, APIVersions: []string{"v1"}, Resources: []string{"services/proxy"},
 		}}
 	})
 	if _, err := client.CoreV1().Services("default").ProxyGet("", "kubernetes", "", "bad", nil).DoRaw(ctx); !apierrors.IsForbidden(err) {
@@ -218,10 +218,10 @@ func TestWebhooksThatFail(t *testing.T) {
 		name := path[1:]
 		judge(t, client, name, program.client(path), func(w *admissionregistrationv1.ValidatingWebhook) {
 			if path != "/hang" { // The others are found out without the time.
-				w.TimeoutSeconds = ptr(int32(30))
+				w.TimeoutSeconds = new(int32(30))
 			}
 		})
-		_, err := maps.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
+		_, err := maps.Create(t.Context(), &corev1.ConfigMap{Name: name}, metav1.CreateOptions{})
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), `failed calling webhook "`+name+`.example.com"`) {
 			t.Errorf("%s: refused with %v, want one about %q", path, err, want)
 		}
@@ -230,9 +230,9 @@ func TestWebhooksThatFail(t *testing.T) {
 		}
 	}
 	judge(t, client, "lenient", program.client("/nothing"), func(w *admissionregistrationv1.ValidatingWebhook) {
-		w.FailurePolicy = ptr(admissionregistrationv1.Ignore)
+		w.FailurePolicy = new(admissionregistrationv1.Ignore)
 	})
-	if _, err := maps.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, metav1.CreateOptions{}); err != nil {
+	if _, err := maps.Create(t.Context(), &corev1.ConfigMap{Name: "a"}, metav1.CreateOptions{}); err != nil {
 		t.Errorf("with failurePolicy Ignore: %v", err)
 	}
 }

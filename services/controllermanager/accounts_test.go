@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/stats"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/controllermanager"
@@ -38,7 +37,7 @@ func TestControllersActAsTheirServiceAccounts(t *testing.T) {
 		_, stop := w.manageWith("a", func(c *controllermanager.Config) { c.Client = client })
 		defer stop()
 		w.node(1)
-		create(w, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default"}})
+		create(w, &corev1.Namespace{Name: "default"})
 		create(w, web(1, "v1"))
 		create(w, webService())
 		w.within(5*time.Second, "a pod", w.rolledOut(1))

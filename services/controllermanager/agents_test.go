@@ -18,7 +18,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/version"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
@@ -96,7 +95,7 @@ func (w *world) node(n int) *agent {
 	w.mu.Lock()
 	w.agents[net.JoinHostPort(ip, "10250")] = a
 	w.mu.Unlock()
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: a.name}}
+	node := &corev1.Node{Name: a.name}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: ip}}
 	node.Status.NodeInfo.KubeletVersion = version.Kubernetes(version.Version)
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionFalse, Reason: "Starting"}}
@@ -157,7 +156,7 @@ func (w *world) handle(ctx context.Context, pod *corev1.Pod, nodes []*corev1.Nod
 		if len(pod.Finalizers) > 0 && !ended {
 			end(ctx, w.client, pod, corev1.PodFailed) // whoever waits for it wants to know how it ended
 		}
-		_ = sdk.Delete[*corev1.Pod](ctx, w.client, pod.Namespace, pod.Name, sdk.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0))})
+		_ = sdk.Delete[*corev1.Pod](ctx, w.client, pod.Namespace, pod.Name, sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))})
 		return
 	}
 	if ended {

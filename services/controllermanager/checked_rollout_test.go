@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/musterhq/muster/internal/model/rollout"
@@ -111,8 +110,8 @@ func TestBlueGreenSwitchesEndpointsAndBudgetCountsOneSide(t *testing.T) {
 		_, stop := w.manage("a")
 		defer stop()
 		create(w, &policyv1.PodDisruptionBudget{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
-			Spec:       policyv1.PodDisruptionBudgetSpec{Selector: web(4, "v1").Spec.Selector, MaxUnavailable: new(intstr.FromInt32(1))},
+			Namespace: "default", Name: "web",
+			Spec: policyv1.PodDisruptionBudgetSpec{Selector: web(4, "v1").Spec.Selector, MaxUnavailable: new(intstr.FromInt32(1))},
 		})
 		w.startChecked("v2", map[string]string{rollout.StrategyAnnotation: "blue-green", rollout.ObserveAnnotation: "manual"})
 		w.within(5*time.Second, "awaiting approval", w.inPhase(rollout.AwaitingApproval))

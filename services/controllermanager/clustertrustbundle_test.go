@@ -12,7 +12,7 @@ import (
 func TestCABundleIsPublished(t *testing.T) {
 	inWorld(t, func(w *world) {
 		bundle := func(name, signer, text string) {
-			create(w, &certificatesv1.ClusterTrustBundle{ObjectMeta: metav1.ObjectMeta{Name: name},
+			create(w, &certificatesv1.ClusterTrustBundle{Name: name,
 				Spec: certificatesv1.ClusterTrustBundleSpec{SignerName: signer, TrustBundle: text}})
 		}
 		const signer = "kubernetes.io/kube-apiserver-serving"
@@ -20,7 +20,7 @@ func TestCABundleIsPublished(t *testing.T) {
 		bundle("own", "", "a user's")
 		_, stop := w.manage("a")
 		defer stop()
-		create(w, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem}})
+		create(w, &corev1.Namespace{Name: metav1.NamespaceSystem})
 		w.within(time.Second, "one bundle of the signer beside the user's", func() bool {
 			all := list[*certificatesv1.ClusterTrustBundle](w)
 			return len(all) == 2 && all[0].Name == "kubernetes.io:kube-apiserver-serving:81acd762140fa692a142822d" &&

@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -23,12 +22,12 @@ func nightly(schedule string, policy batchv1.ConcurrencyPolicy) *batchv1.CronJob
 	template := web(0, "v1").Spec.Template
 	template.Spec.RestartPolicy = corev1.RestartPolicyNever
 	return &batchv1.CronJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "nightly"},
+		Namespace: "default", Name: "nightly",
 		Spec: batchv1.CronJobSpec{
-			Schedule: schedule, ConcurrencyPolicy: policy, SuccessfulJobsHistoryLimit: ptr.To(int32(100)), FailedJobsHistoryLimit: ptr.To(int32(1)),
+			Schedule: schedule, ConcurrencyPolicy: policy, SuccessfulJobsHistoryLimit: new(int32(100)), FailedJobsHistoryLimit: new(int32(1)),
 			JobTemplate: batchv1.JobTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "nightly"}},
-				Spec:       batchv1.JobSpec{ManagedBy: ptr.To("example.com/test"), Template: template},
+				Spec:       batchv1.JobSpec{ManagedBy: new("example.com/test"), Template: template},
 			},
 		},
 	}
@@ -38,7 +37,7 @@ func nightly(schedule string, policy batchv1.ConcurrencyPolicy) *batchv1.CronJob
 func finish(w *world, name string) {
 	w.t.Helper()
 	job := get[*batchv1.Job](w, name)
-	job.Status.StartTime, job.Status.CompletionTime = &job.CreationTimestamp, ptr.To(metav1.Now())
+	job.Status.StartTime, job.Status.CompletionTime = &job.CreationTimestamp, new(metav1.Now())
 	job.Status.Conditions = []batchv1.JobCondition{{Type: batchv1.JobComplete, Status: corev1.ConditionTrue}}
 	if _, err := sdk.UpdateStatus(w.ctx, w.client, job); err != nil {
 		w.t.Fatal(err)
@@ -115,7 +114,7 @@ func TestCronJobReplacesAndCleansUp(t *testing.T) {
 		_, stop := w.manage("a")
 		defer stop()
 		cron := nightly("* * * * *", batchv1.ReplaceConcurrent)
-		cron.Spec.SuccessfulJobsHistoryLimit = ptr.To(int32(1))
+		cron.Spec.SuccessfulJobsHistoryLimit = new(int32(1))
 		create(w, cron)
 		// At the full minute, the test would race with the creation of the next Job.
 		time.Sleep(10 * time.Second)

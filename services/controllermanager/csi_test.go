@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
@@ -28,9 +27,9 @@ func (w *world) claim(name string) *corev1.PersistentVolumeClaim {
 }
 
 func podWithClaim(name, node, claim string) *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: corev1.PodSpec{NodeName: node,
+	return &corev1.Pod{Namespace: "default", Name: name, Spec: corev1.PodSpec{NodeName: node,
 		Containers: []corev1.Container{{Name: "c", Image: "v1"}},
-		Volumes:    []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}}}}}
+		Volumes:    []corev1.Volume{{Name: "v", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}}}}
 }
 
 func TestInTreeVolumesAreHandedToTheirCSIDriver(t *testing.T) {
@@ -38,7 +37,7 @@ func TestInTreeVolumesAreHandedToTheirCSIDriver(t *testing.T) {
 		const driver = "ebs.csi.aws.com"
 		_, stop := w.manage("a")
 		defer stop()
-		create(w, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "ebs"}, Provisioner: "kubernetes.io/aws-ebs"})
+		create(w, &storagev1.StorageClass{Name: "ebs", Provisioner: "kubernetes.io/aws-ebs"})
 		claim := create(w, claimFor("data", "ebs", "1Gi"))
 		w.within(5*time.Second, "the event", w.told("data", "ExternalProvisioning", driver))
 		if got := w.claim("data").Annotations["volume.kubernetes.io/storage-provisioner"]; got != driver {
@@ -117,7 +116,7 @@ func TestAttributesClassInUseStays(t *testing.T) {
 		_, stop := w.manage("a")
 		defer stop()
 		classes := func() []*storagev1.VolumeAttributesClass { return list[*storagev1.VolumeAttributesClass](w) }
-		create(w, &storagev1.VolumeAttributesClass{ObjectMeta: metav1.ObjectMeta{Name: "gold"}})
+		create(w, &storagev1.VolumeAttributesClass{Name: "gold"})
 		claim := claimFor("data", "csi", "1Gi")
 		claim.Spec.VolumeAttributesClassName = new("gold")
 		create(w, claim)
@@ -138,8 +137,8 @@ func TestOutOfServiceTaintFreesAVolume(t *testing.T) {
 		defer stop()
 		attached := func() bool { return len(list[*storagev1.VolumeAttachment](w)) == 1 }
 		create(w, &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: "off", Annotations: map[string]string{"volumes.kubernetes.io/controller-managed-attach-detach": "true"}},
-			Status:     corev1.NodeStatus{VolumesInUse: []corev1.UniqueVolumeName{"kubernetes.io/csi/disk.example.com^pv-data"}},
+			Name: "off", Annotations: map[string]string{"volumes.kubernetes.io/controller-managed-attach-detach": "true"},
+			Status: corev1.NodeStatus{VolumesInUse: []corev1.UniqueVolumeName{"kubernetes.io/csi/disk.example.com^pv-data"}},
 		})
 		create(w, provisioned(create(w, claimFor("data", "csi", "1Gi"))))
 		pod := podWithClaim("p", "off", "data")

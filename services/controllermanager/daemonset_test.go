@@ -24,11 +24,11 @@ func logging(image string) *appsv1.DaemonSet {
 	template := web(0, image).Spec.Template
 	template.Labels = map[string]string{"app": "log"}
 	return &appsv1.DaemonSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "log"},
+		Namespace: "default", Name: "log",
 		Spec: appsv1.DaemonSetSpec{
-			Selector: &metav1.LabelSelector{MatchLabels: template.Labels}, Template: template, RevisionHistoryLimit: ptr.To(int32(2)),
+			Selector: &metav1.LabelSelector{MatchLabels: template.Labels}, Template: template, RevisionHistoryLimit: new(int32(2)),
 			UpdateStrategy: appsv1.DaemonSetUpdateStrategy{Type: appsv1.RollingUpdateDaemonSetStrategyType, RollingUpdate: &appsv1.RollingUpdateDaemonSet{
-				MaxUnavailable: ptr.To(intstr.FromInt32(1)), MaxSurge: ptr.To(intstr.FromInt32(0))}},
+				MaxUnavailable: new(intstr.FromInt32(1)), MaxSurge: new(intstr.FromInt32(0))}},
 		},
 	}
 }
@@ -264,7 +264,7 @@ func TestDaemonSetRevisionsCollide(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			stranger := &appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Namespace: r.Namespace, Name: r.Name}}
+			stranger := &appsv1.ControllerRevision{Namespace: r.Namespace, Name: r.Name}
 			stranger.Data.Raw = []byte("{}")
 			if _, err := sdk.Create(w.ctx, w.client, stranger); err != nil {
 				return err
@@ -290,7 +290,7 @@ func TestFailedDaemonsAreReplacedWithBackoff(t *testing.T) {
 		for begin := time.Now(); time.Since(begin) < time.Minute; time.Sleep(100 * time.Millisecond) {
 			for _, pod := range list[*corev1.Pod](w) {
 				if pod.Spec.NodeName != "" && pod.DeletionTimestamp != nil {
-					_ = sdk.Delete[*corev1.Pod](w.ctx, w.client, pod.Namespace, pod.Name, sdk.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0))})
+					_ = sdk.Delete[*corev1.Pod](w.ctx, w.client, pod.Namespace, pod.Name, sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))})
 				} else if pod.Spec.NodeName != "" && pod.Status.Phase != corev1.PodFailed {
 					pod.Status.Phase = corev1.PodFailed
 					_, _ = sdk.UpdateStatus(w.ctx, w.client, pod)

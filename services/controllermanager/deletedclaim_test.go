@@ -7,7 +7,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -25,7 +24,7 @@ func deleteClaimInUse[T sdk.Object](w *world, workload T, template *corev1.PodTe
 	template.Spec.Volumes = make([]corev1.Volume, 1)
 	template.Spec.Volumes[0].PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "shared"}
 	create(w, appSettings("one"))
-	create(w, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "password"}})
+	create(w, &corev1.Secret{Namespace: "default", Name: "password"})
 	create(w, workload)
 	time.Sleep(20 * time.Second)
 	prepare()

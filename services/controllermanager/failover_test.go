@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/controllermanager"
 )
@@ -44,8 +43,8 @@ func createClaims(w *world) {
 		if strings.HasSuffix(name, "rwx") {
 			modes[0] = corev1.ReadWriteMany
 		}
-		create(w, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{AccessModes: modes, PersistentVolumeSource: source}})
-		create(w, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: corev1.PersistentVolumeClaimSpec{AccessModes: modes, VolumeName: name}})
+		create(w, &corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{AccessModes: modes, PersistentVolumeSource: source}})
+		create(w, &corev1.PersistentVolumeClaim{Namespace: "default", Name: name, Spec: corev1.PersistentVolumeClaimSpec{AccessModes: modes, VolumeName: name}})
 	}
 }
 
@@ -95,7 +94,7 @@ func ineligibleWorkloads(admitted int64) map[string]workload {
 		"recreate": func(d *appsv1.Deployment) {
 			d.Spec.Strategy = appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType}
 		},
-		"no-surge":    func(d *appsv1.Deployment) { d.Spec.Strategy.RollingUpdate.MaxSurge = ptr.To(intstr.FromString("0%")) },
+		"no-surge":    func(d *appsv1.Deployment) { d.Spec.Strategy.RollingUpdate.MaxSurge = new(intstr.FromString("0%")) },
 		"hostpath":    withVolume(corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{}}),
 		"emptydir":    withVolume(corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}),
 		"ephemeral":   withVolume(corev1.VolumeSource{Ephemeral: &corev1.EphemeralVolumeSource{VolumeClaimTemplate: &corev1.PersistentVolumeClaimTemplate{}}}),
@@ -212,7 +211,7 @@ func TestFailoverOfOtherOwners(t *testing.T) {
 		defer stop()
 		n1 := w.node(1)
 		template := func(app string) *corev1.PodTemplateSpec {
-			return &corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": app}}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "v1"}}}}
+			return &corev1.PodTemplateSpec{Labels: map[string]string{"app": app}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "v1"}}}}
 		}
 		meta := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "default", Name: name} }
 		set := func(app string) *appsv1.ReplicaSet {
@@ -225,7 +224,7 @@ func TestFailoverOfOtherOwners(t *testing.T) {
 		create(w, set("rs"))
 		create(w, &corev1.ReplicationController{ObjectMeta: meta("rc"), Spec: corev1.ReplicationControllerSpec{Selector: template("rc").Labels, Template: template("rc")}})
 		for app, generateName := range map[string]string{"bare": "", "orphan": "orphan-"} {
-			create(w, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: app, GenerateName: generateName, Labels: template(app).Labels}, Spec: template(app).Spec})
+			create(w, &corev1.Pod{Namespace: "default", Name: app, GenerateName: generateName, Labels: template(app).Labels, Spec: template(app).Spec})
 		}
 		time.Sleep(5 * time.Second)
 		pods := list[*corev1.Pod](w)

@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/sdk"
 )
@@ -34,8 +33,8 @@ func TestUnservedTypeDoesNotBlockOtherControllers(t *testing.T) {
 		w.within(5*time.Second, "the garbage is collected", func() bool { return !exists[*corev1.ConfigMap](w, "orphan") })
 
 		w.cluster.Unserve()
-		create(w, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
-			Spec: policyv1.PodDisruptionBudgetSpec{MinAvailable: ptr.To(intstr.FromInt32(1)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}}})
+		create(w, &policyv1.PodDisruptionBudget{Namespace: "default", Name: "web",
+			Spec: policyv1.PodDisruptionBudgetSpec{MinAvailable: new(intstr.FromInt32(1)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}}})
 		w.within(time.Minute, "the budget is kept", func() bool {
 			return get[*policyv1.PodDisruptionBudget](w, "web").Status.ExpectedPods == 2
 		})
@@ -57,9 +56,9 @@ func TestOwnerInAnotherNamespace(t *testing.T) {
 	inWorld(t, func(w *world) {
 		_, stop := w.manage("a")
 		defer stop()
-		owner := create(w, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "elsewhere", Name: "owner"}})
-		volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "wide",
-			OwnerReferences: ownedBy("", "v1", "ConfigMap", "owner", string(owner.UID)).OwnerReferences}}
+		owner := create(w, &corev1.ConfigMap{Namespace: "elsewhere", Name: "owner"})
+		volume := &corev1.PersistentVolume{Name: "wide",
+			OwnerReferences: ownedBy("", "v1", "ConfigMap", "owner", string(owner.UID)).OwnerReferences}
 		create(w, volume)
 		create(w, ownedBy("owned", "v1", "ConfigMap", "owner", string(owner.UID)))
 		w.within(5*time.Second, "the object is collected", func() bool { return !exists[*corev1.ConfigMap](w, "owned") })
@@ -110,11 +109,11 @@ func TestForegroundDeletionWaitsForOtherGroups(t *testing.T) {
 	inWorld(t, func(w *world) {
 		_, stop := w.manage("a")
 		defer stop()
-		owner := create(w, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "owner"}})
-		slice := &discoveryv1.EndpointSlice{AddressType: discoveryv1.AddressTypeIPv4, ObjectMeta: metav1.ObjectMeta{
+		owner := create(w, &corev1.ConfigMap{Namespace: "default", Name: "owner"})
+		slice := &discoveryv1.EndpointSlice{AddressType: discoveryv1.AddressTypeIPv4,
 			Namespace: "default", Name: "held", Finalizers: []string{"example.com/hold"},
-			OwnerReferences: ownedBy("", "v1", "ConfigMap", "owner", string(owner.UID)).OwnerReferences}}
-		slice.OwnerReferences[0].BlockOwnerDeletion = ptr.To(true)
+			OwnerReferences: ownedBy("", "v1", "ConfigMap", "owner", string(owner.UID)).OwnerReferences}
+		slice.OwnerReferences[0].BlockOwnerDeletion = new(true)
 		create(w, slice)
 		time.Sleep(time.Second)
 		change(w, "owner", func(m *corev1.ConfigMap) { m.Finalizers = []string{metav1.FinalizerDeleteDependents} })
@@ -144,9 +143,9 @@ func TestOwnersAreComparedByGroupToo(t *testing.T) {
 		create(w, web(1, "v1"))
 		w.within(5*time.Second, "a pod", w.rolledOut(1))
 		set := list[*appsv1.ReplicaSet](w)[0]
-		foreign := create(w, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "foreign", Labels: set.Spec.Selector.MatchLabels,
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "example.com/v1", Kind: "ReplicaSet", Name: set.Name, UID: "foreign", Controller: ptr.To(true)}}},
-			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "v1"}}}})
+		foreign := create(w, &corev1.Pod{Namespace: "default", Name: "foreign", Labels: set.Spec.Selector.MatchLabels,
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "example.com/v1", Kind: "ReplicaSet", Name: set.Name, UID: "foreign", Controller: new(true)}},
+			Spec:            corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "v1"}}}})
 		time.Sleep(time.Minute)
 		if now := get[*corev1.Pod](w, "foreign"); now.DeletionTimestamp != nil || len(now.OwnerReferences) != 1 || now.UID != foreign.UID {
 			t.Errorf("the pod of another group's ReplicaSet: %+v", now.ObjectMeta)
@@ -155,8 +154,8 @@ func TestOwnersAreComparedByGroupToo(t *testing.T) {
 }
 
 func ownedBy(name, apiVersion, kind, owner, uid string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name,
-		OwnerReferences: []metav1.OwnerReference{{APIVersion: apiVersion, Kind: kind, Name: owner, UID: types.UID(uid)}}}}
+	return &corev1.ConfigMap{Namespace: "default", Name: name,
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: apiVersion, Kind: kind, Name: owner, UID: types.UID(uid)}}}
 }
 
 func exists[T sdk.Object](w *world, name string) bool {

@@ -9,8 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/model/settings"
@@ -22,12 +20,12 @@ const nginxPrefix = "nginx.ingress.kubernetes.io/"
 
 // ingressFor leads a host to the Service web; an empty class is none.
 func ingressFor(name, host, class string) *networkingv1.Ingress {
-	ing := &networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: networkingv1.IngressSpec{
+	ing := &networkingv1.Ingress{Namespace: "default", Name: name, Spec: networkingv1.IngressSpec{
 		DefaultBackend: &networkingv1.IngressBackend{Service: &networkingv1.IngressServiceBackend{Name: "web", Port: networkingv1.ServiceBackendPort{Number: 80}}},
 		Rules:          []networkingv1.IngressRule{{Host: host}},
 	}}
 	if class != "" {
-		ing.Spec.IngressClassName = ptr.To(class)
+		ing.Spec.IngressClassName = new(class)
 	}
 	return ing
 }
@@ -53,7 +51,7 @@ func (w *world) ingressTold(name, reason, words string) func() bool {
 func TestDisabledIngressTakesBackWhatItMade(t *testing.T) {
 	inWorld(t, func(w *world) {
 		_, stop := w.manage("a")
-		create(w, &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: "inner"}, Spec: networkingv1.IngressClassSpec{Controller: "muster.io/ingress"}})
+		create(w, &networkingv1.IngressClass{Name: "inner", Spec: networkingv1.IngressClassSpec{Controller: "muster.io/ingress"}})
 		create(w, ingressFor("shop", "shop", "inner"))
 		there := func(pieces, classes int) func() bool {
 			return func() bool {
@@ -85,11 +83,11 @@ func TestIngressFollowsWhatItNames(t *testing.T) {
 		closed := route(func(r ingressconfig.Route) bool { return r.Status == 503 })
 		w.within(10*time.Second, "a closed route", closed)
 		w.within(5*time.Second, "a word about the Secret", w.ingressTold("shop", "InvalidAnnotation", `"users" does not exist`))
-		create(w, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "users"}, Data: map[string][]byte{"auth": []byte("ann:{PLAIN}x")}})
+		create(w, &corev1.Secret{Namespace: "default", Name: "users", Data: map[string][]byte{"auth": []byte("ann:{PLAIN}x")}})
 		w.within(5*time.Second, "the user", route(func(r ingressconfig.Route) bool { return r.Access != nil && r.Access.Basic.Users["ann"] != "" }))
-		create(w, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Name: "http", Port: 80}}}})
+		create(w, &corev1.Service{Namespace: "default", Name: "web", Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Name: "http", Port: 80}}}})
 		w.within(5*time.Second, "the Service's port", route(func(r ingressconfig.Route) bool { return r.Backends[0].PortName == "http" }))
-		create(w, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "headers"}, Data: map[string]string{"X-Shop": "1"}})
+		create(w, &corev1.ConfigMap{Namespace: "default", Name: "headers", Data: map[string]string{"X-Shop": "1"}})
 		w.within(5*time.Second, "the header", route(func(r ingressconfig.Route) bool { return len(r.Filters.ResponseHeaders.Set) == 1 }))
 		change(w, "headers", func(m *corev1.ConfigMap) { m.Data["X-Second"] = "2" })
 		w.within(5*time.Second, "the second header", route(func(r ingressconfig.Route) bool { return len(r.Filters.ResponseHeaders.Set) == 2 }))

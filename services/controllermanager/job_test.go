@@ -22,9 +22,9 @@ import (
 func work(image string, parallelism, completions int32) *batchv1.Job {
 	labels := map[string]string{"job": "work"}
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "work"},
+		Namespace: "default", Name: "work",
 		Spec: batchv1.JobSpec{
-			Parallelism: &parallelism, Completions: &completions, BackoffLimit: ptr.To(int32(6)), CompletionMode: ptr.To(batchv1.NonIndexedCompletion),
+			Parallelism: &parallelism, Completions: &completions, BackoffLimit: new(int32(6)), CompletionMode: ptr.To(batchv1.NonIndexedCompletion),
 			Selector: &metav1.LabelSelector{MatchLabels: labels}, PodReplacementPolicy: ptr.To(batchv1.TerminatingOrFailed),
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{
 				RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "c", Image: image}},
@@ -118,7 +118,7 @@ func TestFailingJobWaitsLongerEachTime(t *testing.T) {
 		defer stop()
 		w.node(1)
 		job := work("fails", 1, 1)
-		job.Spec.BackoffLimit = ptr.To(int32(3))
+		job.Spec.BackoffLimit = new(int32(3))
 		create(w, job)
 		// 10, 20 and 40 seconds lie between four pods.
 		if took := w.within(2*time.Minute, "failed", w.ended(batchv1.JobFailed)); took < 70*time.Second || took > 80*time.Second {
@@ -165,8 +165,8 @@ func TestAFailedJobLeavesAnEventWhenItExpires(t *testing.T) {
 		_, stop := w.manage("a")
 		defer stop()
 		job := work("succeeds", 1, 1) // No node runs the pod.
-		job.Spec.ActiveDeadlineSeconds = ptr.To(int64(5))
-		job.Spec.TTLSecondsAfterFinished = ptr.To(int32(0))
+		job.Spec.ActiveDeadlineSeconds = new(int64(5))
+		job.Spec.TTLSecondsAfterFinished = new(int32(0))
 		create(w, job)
 		w.within(time.Minute, "no job", func() bool { return len(list[*batchv1.Job](w)) == 0 })
 		if !slices.ContainsFunc(list[*corev1.Event](w), func(e *corev1.Event) bool { return e.Reason == expiredjob.Reason }) {
@@ -181,7 +181,7 @@ func TestFinishedJobIsDeletedInTime(t *testing.T) {
 		defer stop()
 		w.node(1)
 		job := work("succeeds", 1, 1)
-		job.Spec.TTLSecondsAfterFinished = ptr.To(int32(60))
+		job.Spec.TTLSecondsAfterFinished = new(int32(60))
 		create(w, job)
 		w.within(time.Minute, "complete", w.ended(batchv1.JobComplete))
 		if took := w.within(2*time.Minute, "no job", func() bool { return len(list[*batchv1.Job](w)) == 0 }); took < 58*time.Second || took > 65*time.Second {

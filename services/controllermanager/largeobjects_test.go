@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/musterhq/muster/internal/process/batch"
@@ -141,7 +140,7 @@ func TestPortsOfAServiceAreNotRepeatedForEachPod(t *testing.T) {
 			svc.Spec.Ports = append(svc.Spec.Ports, corev1.ServicePort{Name: "p" + strconv.Itoa(int(port)), Port: port + 1, TargetPort: intstr.FromInt32(80)})
 		}
 		for i := range pods {
-			pod := create(w, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p" + strconv.Itoa(i), Labels: svc.Spec.Selector}})
+			pod := create(w, &corev1.Pod{Namespace: "default", Name: "p" + strconv.Itoa(i), Labels: svc.Spec.Selector})
 			pod.Status.PodIP = "10.244." + strconv.Itoa(i/200) + "." + strconv.Itoa(1+i%200)
 			if _, err := sdk.UpdateStatus(w.ctx, w.client, pod); err != nil {
 				t.Fatal(err)
@@ -167,7 +166,7 @@ func TestEndpointsAreNotMirroredIntoManyLargeSlices(t *testing.T) {
 		svc := webService()
 		svc.Spec.Selector = nil
 		create(w, svc)
-		ep := &corev1.Endpoints{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: svc.Name, Annotations: map[string]string{"a": strings.Repeat("x", 200<<10)}}}
+		ep := &corev1.Endpoints{Namespace: "default", Name: svc.Name, Annotations: map[string]string{"a": strings.Repeat("x", 200<<10)}}
 		for port := range int32(30) {
 			ep.Subsets = append(ep.Subsets, corev1.EndpointSubset{
 				Addresses: []corev1.EndpointAddress{{IP: "192.0.2.1"}}, Ports: []corev1.EndpointPort{{Port: port + 1}},

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func TestUnreferencedConfigMapsAreNotCached(t *testing.T) {
@@ -23,8 +22,8 @@ func TestUnreferencedConfigMapsAreNotCached(t *testing.T) {
 	inWorld(t, func(w *world) {
 		for i := range count {
 			create(w, &corev1.ConfigMap{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "c" + strconv.Itoa(i)},
-				Data:       map[string]string{"large": strings.Repeat("x", size)},
+				Namespace: "default", Name: "c" + strconv.Itoa(i),
+				Data: map[string]string{"large": strings.Repeat("x", size)},
 			})
 		}
 		ing := ingressFor("shop", "shop", "")

@@ -6,7 +6,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/controllermanager"
 )
@@ -15,7 +14,7 @@ func TestMetrics(t *testing.T) {
 	inWorld(t, func(w *world) {
 		registry := prometheus.NewRegistry()
 		w.manageWith("a", func(c *controllermanager.Config) { c.Metrics = registry })
-		create(w, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
+		create(w, &corev1.Namespace{Name: "shop"})
 		time.Sleep(10 * time.Second)
 		families, err := registry.Gather()
 		if err != nil {

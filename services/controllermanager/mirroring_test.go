@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/sdk"
 )
@@ -34,7 +33,7 @@ func TestEndpointsAreMirrored(t *testing.T) {
 		svc := webService()
 		svc.Spec.Selector = nil
 		create(w, svc)
-		ep := &corev1.Endpoints{ObjectMeta: metav1.ObjectMeta{Namespace: svc.Namespace, Name: svc.Name}, Subsets: []corev1.EndpointSubset{{
+		ep := &corev1.Endpoints{Namespace: svc.Namespace, Name: svc.Name, Subsets: []corev1.EndpointSubset{{
 			Addresses: []corev1.EndpointAddress{{IP: "10.1.2.3"}}, Ports: []corev1.EndpointPort{{Port: 80, Protocol: corev1.ProtocolTCP}},
 		}}}
 		create(w, ep)
@@ -82,13 +81,13 @@ func TestCopiedEndpointsStay(t *testing.T) {
 		svc.Spec.Selector = nil
 		create(w, svc)
 		create(w, &discoveryv1.EndpointSlice{
-			ObjectMeta: metav1.ObjectMeta{Namespace: svc.Namespace, Name: "copy", Labels: map[string]string{
-				discoveryv1.LabelServiceName: svc.Name, discoveryv1.LabelManagedBy: "endpointslice-controller.k8s.io"}},
+			Namespace: svc.Namespace, Name: "copy", Labels: map[string]string{
+				discoveryv1.LabelServiceName: svc.Name, discoveryv1.LabelManagedBy: "endpointslice-controller.k8s.io"},
 			AddressType: discoveryv1.AddressTypeIPv4, Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.1.2.3"}}},
 		})
 		create(w, &corev1.Endpoints{
-			ObjectMeta: metav1.ObjectMeta{Namespace: svc.Namespace, Name: svc.Name, Labels: map[string]string{"endpoints.kubernetes.io/managed-by": "endpoint-controller"}},
-			Subsets:    []corev1.EndpointSubset{{Addresses: []corev1.EndpointAddress{{IP: "10.1.2.3"}}}},
+			Namespace: svc.Namespace, Name: svc.Name, Labels: map[string]string{"endpoints.kubernetes.io/managed-by": "endpoint-controller"},
+			Subsets: []corev1.EndpointSubset{{Addresses: []corev1.EndpointAddress{{IP: "10.1.2.3"}}}},
 		})
 		time.Sleep(time.Minute)
 		if !exists[*discoveryv1.EndpointSlice](w, "copy") || !exists[*corev1.Endpoints](w, svc.Name) {
@@ -105,7 +104,7 @@ func TestManualEndpointsAreDeletedWithTheirService(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		svc := webService()
 		svc.Spec.Selector = nil
-		ep := &corev1.Endpoints{ObjectMeta: metav1.ObjectMeta{Namespace: svc.Namespace, Name: svc.Name}, Subsets: []corev1.EndpointSubset{{
+		ep := &corev1.Endpoints{Namespace: svc.Namespace, Name: svc.Name, Subsets: []corev1.EndpointSubset{{
 			Addresses: []corev1.EndpointAddress{{IP: "10.1.2.3"}}, Ports: []corev1.EndpointPort{{Port: 80, Protocol: corev1.ProtocolTCP}},
 		}}}
 		create(w, ep)

@@ -21,7 +21,7 @@ func TestNamespaceIsPopulatedAndEmptied(t *testing.T) {
 		w.node(1)
 		// The finalizer stands for the server, which keeps a namespace until its
 		// spec has none.
-		create(w, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default", Finalizers: []string{"test/hold"}},
+		create(w, &corev1.Namespace{Name: "default", Finalizers: []string{"test/hold"},
 			Spec: corev1.NamespaceSpec{Finalizers: []corev1.FinalizerName{corev1.FinalizerKubernetes}}})
 		w.within(time.Second, "account and root certificate", func() bool {
 			maps, accounts := list[*corev1.ConfigMap](w), list[*corev1.ServiceAccount](w)
@@ -53,7 +53,7 @@ func TestDefaultObjectsDoNotWaitForDeletedNamespaces(t *testing.T) {
 	inWorld(t, func(w *world) {
 		_, stop := w.manage("a")
 		defer stop()
-		create(w, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default"}})
+		create(w, &corev1.Namespace{Name: "default"})
 		hasCertificate := func() bool {
 			_, err := sdk.Get[*corev1.ConfigMap](w.ctx, w.client, "default", "kube-root-ca.crt")
 			return err == nil

@@ -112,9 +112,9 @@ func TestRejectedPodsOfAReplicaSetExpire(t *testing.T) {
 		_, stop := w.manage("a")
 		defer stop()
 		w.node(1)
-		set := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
+		set := &appsv1.ReplicaSet{Namespace: "default", Name: "web"}
 		set.Spec = appsv1.ReplicaSetSpec{Replicas: new(int32(0)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "replica"}}}
-		set.Spec.Template = corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: set.Spec.Selector.MatchLabels}, Spec: tolerant("", "k", 0).Spec}
+		set.Spec.Template = corev1.PodTemplateSpec{Labels: set.Spec.Selector.MatchLabels, Spec: tolerant("", "k", 0).Spec}
 		owner := metav1.NewControllerRef(create(w, set), appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
 		for name, owners := range map[string][]metav1.OwnerReference{"replica": {*owner}, "bare": nil} {
 			pod := create(w, tolerant(name, "k", 0))

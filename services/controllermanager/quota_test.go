@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/sdk"
 )
@@ -18,9 +17,9 @@ func TestQuotaIsCounted(t *testing.T) {
 		_, stop := w.manage("a")
 		defer stop()
 		for _, name := range []string{"a", "b"} {
-			create(w, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}})
+			create(w, &corev1.Secret{Namespace: "default", Name: name})
 		}
-		create(w, &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "q"}, Spec: corev1.ResourceQuotaSpec{
+		create(w, &corev1.ResourceQuota{Namespace: "default", Name: "q", Spec: corev1.ResourceQuotaSpec{
 			Hard: corev1.ResourceList{"secrets": resource.MustParse("5")}}})
 		used := func(name corev1.ResourceName, want string) func() bool {
 			return func() bool {

@@ -16,10 +16,10 @@ import (
 // devicePod creates a pod on the node "gpu". The pod tolerates that the node has no agent.
 func (w *world) devicePod(name string, claim corev1.PodResourceClaim) *corev1.Pod {
 	if len(list[*corev1.Node](w)) == 0 {
-		create(w, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "gpu"}})
+		create(w, &corev1.Node{Name: "gpu"})
 	}
 	claim.Name = "gpu"
-	return create(w, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: corev1.PodSpec{
+	return create(w, &corev1.Pod{Namespace: "default", Name: name, Spec: corev1.PodSpec{
 		NodeName: "gpu", ResourceClaims: []corev1.PodResourceClaim{claim}, Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}}}})
 }
 
@@ -36,7 +36,7 @@ func (w *world) allocate(name string, tolerations ...resourcev1.DeviceToleration
 
 // allocatedPod creates a pod, an allocated claim and a device of one name.
 func (w *world) allocatedPod(name string, tolerations ...resourcev1.DeviceToleration) {
-	create(w, &resourcev1.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}})
+	create(w, &resourcev1.ResourceClaim{Namespace: "default", Name: name})
 	w.allocate(name, tolerations...)
 	w.devicePod(name, corev1.PodResourceClaim{ResourceClaimName: &name})
 	w.within(5*time.Second, "a reservation", w.reserved(name, 1))
@@ -60,7 +60,7 @@ func TestGeneratedResourceClaimLivesAsLongAsItsPodRuns(t *testing.T) {
 		defer stop()
 		w.devicePod("p", corev1.PodResourceClaim{ResourceClaimTemplateName: new("t")})
 		w.within(5*time.Second, "the event", w.told("p", "FailedResourceClaimCreation", `PodResourceClaim gpu: resource claim template "t"`))
-		create(w, &resourcev1.ResourceClaimTemplate{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "t"},
+		create(w, &resourcev1.ResourceClaimTemplate{Namespace: "default", Name: "t",
 			Spec: resourcev1.ResourceClaimTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"a": "b"}}}})
 		generated := func() string {
 			time.Sleep(time.Second)
@@ -129,7 +129,7 @@ func TestResourceSliceTaintsEvictPods(t *testing.T) {
 		w.allocatedPod("patient", tolerateDevice(new(int64(30))))
 		taints := []resourcev1.DeviceTaint{{Key: "broken", Effect: resourcev1.DeviceTaintEffectNoExecute, TimeAdded: new(metav1.Now())}}
 		publish := func(name string, generation int64, devices ...resourcev1.Device) {
-			create(w, &resourcev1.ResourceSlice{ObjectMeta: metav1.ObjectMeta{Name: name},
+			create(w, &resourcev1.ResourceSlice{Name: name,
 				Spec: resourcev1.ResourceSliceSpec{Driver: "d", Pool: resourcev1.ResourcePool{Name: "p", Generation: generation}, Devices: devices}})
 		}
 		publish("old", 1, resourcev1.Device{Name: "healthy"}, resourcev1.Device{Name: "intolerant", Taints: taints}, resourcev1.Device{Name: "patient", Taints: taints})
@@ -149,7 +149,7 @@ func TestDeviceTaintRuleReportsItsEvictions(t *testing.T) {
 		w.allocatedPod("intolerant")
 		w.allocatedPod("patient", tolerateDevice(new(int64(30))), tolerateDevice(new(int64(300))))
 		w.allocatedPod("tolerant", tolerateDevice(nil))
-		create(w, &resourcev1.DeviceTaintRule{ObjectMeta: metav1.ObjectMeta{Name: "r"}, Spec: resourcev1.DeviceTaintRuleSpec{
+		create(w, &resourcev1.DeviceTaintRule{Name: "r", Spec: resourcev1.DeviceTaintRuleSpec{
 			DeviceSelector: &resourcev1.DeviceTaintSelector{Driver: new("d")},
 			Taint:          resourcev1.DeviceTaint{Key: "k", Effect: resourcev1.DeviceTaintEffectNone, TimeAdded: new(metav1.Now())}}})
 		expect := func(after time.Duration, want string) *resourcev1.DeviceTaintRule {

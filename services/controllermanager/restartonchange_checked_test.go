@@ -93,8 +93,8 @@ func TestRestartOnChangeHonoursADisruptionBudget(t *testing.T) {
 			inWorld(t, func(w *world) {
 				w.manage("a")
 				create(w, &policyv1.PodDisruptionBudget{
-					ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "all"},
-					Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}, MinAvailable: new(intstr.FromString("100%"))},
+					Namespace: "default", Name: "all",
+					Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}, MinAvailable: new(intstr.FromString("100%"))},
 				})
 				c.start(w)
 				history := w.followPods(0)
@@ -119,7 +119,7 @@ func TestRestartOnChangeWaitsForTheVerdict(t *testing.T) {
 				d.Annotations[rollout.StrategyAnnotation] = strategy
 				maps.Copy(d.Annotations, options)
 				configured(w, d, 4)
-				create(w, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "extra"}})
+				create(w, &corev1.ConfigMap{Namespace: "default", Name: "extra"})
 				history := w.followPods(0)
 				upgrade := func(image string, from ...corev1.EnvFromSource) {
 					change(w, "web", func(d *appsv1.Deployment) {
@@ -127,7 +127,7 @@ func TestRestartOnChangeWaitsForTheVerdict(t *testing.T) {
 					})
 					w.within(time.Minute, "awaiting approval", w.inPhase(rollout.AwaitingApproval))
 				}
-				upgrade("v2", corev1.EnvFromSource{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "extra"}}})
+				upgrade("v2", corev1.EnvFromSource{ConfigMapRef: &corev1.ConfigMapEnvSource{Name: "extra"}})
 				before := len(history().created)
 				w.setMode("two")
 				if w.awaitEvent("RestartWaiting", "rollout"); len(history().created) > before {

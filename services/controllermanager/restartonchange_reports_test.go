@@ -7,7 +7,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
 )
@@ -70,9 +69,8 @@ func TestRestartOnChangeLeavesAnotherSecretAlone(t *testing.T) {
 		d := restartingWeb(1)
 		d.Annotations = nil
 		configured(w, d, 1)
-		other := create(w, &corev1.Secret{Type: corev1.SecretTypeOpaque, ObjectMeta: metav1.ObjectMeta{
-			Namespace: "default", Name: configrestart.SecretPrefix + string(get[*appsv1.Deployment](w, "web").UID),
-		}})
+		other := create(w, &corev1.Secret{Type: corev1.SecretTypeOpaque,
+			Namespace: "default", Name: configrestart.SecretPrefix + string(get[*appsv1.Deployment](w, "web").UID)})
 		for _, value := range []string{"true", "false"} {
 			change(w, "web", func(d *appsv1.Deployment) { d.Annotations[configrestart.Annotation] = value })
 			if time.Sleep(quiet); get[*corev1.Secret](w, other.Name).ResourceVersion != other.ResourceVersion {

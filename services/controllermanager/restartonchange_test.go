@@ -8,7 +8,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
 	"github.com/musterhq/muster/sdk"
@@ -31,7 +30,7 @@ func TestRestartOnChangeKeepsTheLimits(t *testing.T) {
 		return func(w *world) {
 			d := restartingWeb(replicas)
 			d.Spec.MinReadySeconds = 3
-			d.Spec.Strategy.RollingUpdate = &appsv1.RollingUpdateDeployment{MaxSurge: ptr.To(intstr.FromInt32(surge)), MaxUnavailable: ptr.To(intstr.FromInt32(unavailable))}
+			d.Spec.Strategy.RollingUpdate = &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromInt32(surge)), MaxUnavailable: new(intstr.FromInt32(unavailable))}
 			configured(w, d, int(replicas))
 		}
 	}
@@ -40,7 +39,7 @@ func TestRestartOnChangeKeepsTheLimits(t *testing.T) {
 			set := logging("v1")
 			restarts(&set.ObjectMeta, &set.Spec.Template)
 			set.Spec.MinReadySeconds = 3
-			set.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateDaemonSet{MaxSurge: ptr.To(intstr.FromInt32(surge)), MaxUnavailable: ptr.To(intstr.FromInt32(1 - surge))}
+			set.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateDaemonSet{MaxSurge: new(intstr.FromInt32(surge)), MaxUnavailable: new(intstr.FromInt32(1 - surge))}
 			configured(w, set, 3)
 		}
 	}
@@ -48,7 +47,7 @@ func TestRestartOnChangeKeepsTheLimits(t *testing.T) {
 		return func(w *world) {
 			set := restartingDatabase()
 			set.Spec.MinReadySeconds, set.Spec.PodManagementPolicy = 3, policy
-			set.Spec.UpdateStrategy.RollingUpdate.MaxUnavailable = ptr.To(intstr.FromInt32(unavailable))
+			set.Spec.UpdateStrategy.RollingUpdate.MaxUnavailable = new(intstr.FromInt32(unavailable))
 			configured(w, set, 3)
 		}
 	}

@@ -42,13 +42,13 @@ func restarts(meta *metav1.ObjectMeta, template *corev1.PodTemplateSpec) {
 	metav1.SetMetaDataAnnotation(meta, configrestart.Annotation, "true")
 	c := &template.Spec.Containers[0]
 	c.Env = []corev1.EnvVar{{Name: "MODE", ValueFrom: &corev1.EnvVarSource{
-		ConfigMapKeyRef: &corev1.ConfigMapKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: "settings"}, Key: "mode"},
+		ConfigMapKeyRef: &corev1.ConfigMapKeySelector{Name: "settings", Key: "mode"},
 	}}}
-	c.EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "password"}}}}
+	c.EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{Name: "password"}}}
 }
 
 func appSettings(mode string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "settings"}, Data: map[string]string{"mode": mode}}
+	return &corev1.ConfigMap{Namespace: "default", Name: "settings", Data: map[string]string{"mode": mode}}
 }
 
 // configured creates three nodes, the configuration and the workload, and waits for the pods.
@@ -58,7 +58,7 @@ func configured[T sdk.Object](w *world, workload T, pods int) {
 		w.node(n + 1)
 	}
 	create(w, appSettings("one"))
-	create(w, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "password"}, Data: map[string][]byte{"p": []byte("1")}})
+	create(w, &corev1.Secret{Namespace: "default", Name: "password", Data: map[string][]byte{"p": []byte("1")}})
 	create(w, workload)
 	w.runs("one", pods)
 	time.Sleep(11 * time.Second) // longer than any minReadySeconds

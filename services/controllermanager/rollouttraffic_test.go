@@ -22,16 +22,14 @@ func TestServicesFollowTheTrafficOfAReplicaSet(t *testing.T) {
 		_, stop := w.manage("a")
 		defer stop()
 		create(w, webService())
-		owner := create(w, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "owner"}})
+		owner := create(w, &corev1.ConfigMap{Namespace: "default", Name: "owner"})
 		state := func(weight int) string { return (&rollout.State{Traffic: &rollout.Traffic{Weight: weight}}).String() }
 		for _, n := range []int32{1, 2} {
 			spec := web(n, "image").Spec
 			create(w, &appsv1.ReplicaSet{
-				ObjectMeta: metav1.ObjectMeta{
-					Namespace: "default", Name: fmt.Sprint("web-", n), Annotations: map[string]string{"deployment.kubernetes.io/revision": fmt.Sprint(n)},
-					OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))},
-				},
-				Spec: appsv1.ReplicaSetSpec{Replicas: spec.Replicas, Selector: spec.Selector, Template: spec.Template},
+				Namespace: "default", Name: fmt.Sprint("web-", n), Annotations: map[string]string{"deployment.kubernetes.io/revision": fmt.Sprint(n)},
+				OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))},
+				Spec:            appsv1.ReplicaSetSpec{Replicas: spec.Replicas, Selector: spec.Selector, Template: spec.Template},
 			})
 		}
 		// is takes the side and the number of ready endpoints of each slice, and the ready addresses in Endpoints.
@@ -58,7 +56,7 @@ func TestServicesFollowTheTrafficOfAReplicaSet(t *testing.T) {
 		forged := get[*appsv1.ReplicaSet](w, "web-2")
 		forged.Spec.Replicas = new(int32(0))
 		forged.ObjectMeta = metav1.ObjectMeta{
-			Namespace: create(w, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "other"}}).Name, Name: "web-3",
+			Namespace: create(w, &corev1.Namespace{Name: "other"}).Name, Name: "web-3",
 			Annotations:     map[string]string{"deployment.kubernetes.io/revision": "3", rollout.StateAnnotation: state(0)},
 			OwnerReferences: forged.OwnerReferences, Finalizers: []string{"example.com/keep"},
 		}

@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
@@ -24,14 +23,14 @@ func database(replicas int32, image string) *appsv1.StatefulSet {
 	template := web(0, image).Spec.Template
 	template.Labels = map[string]string{"app": "db"}
 	return &appsv1.StatefulSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db"},
+		Namespace: "default", Name: "db",
 		Spec: appsv1.StatefulSetSpec{
-			Replicas: &replicas, ServiceName: "dbs", RevisionHistoryLimit: ptr.To(int32(2)),
+			Replicas: &replicas, ServiceName: "dbs", RevisionHistoryLimit: new(int32(2)),
 			Selector: &metav1.LabelSelector{MatchLabels: template.Labels}, Template: template,
 			PodManagementPolicy: appsv1.OrderedReadyPodManagement,
 			UpdateStrategy: appsv1.StatefulSetUpdateStrategy{Type: appsv1.RollingUpdateStatefulSetStrategyType,
-				RollingUpdate: &appsv1.RollingUpdateStatefulSetStrategy{Partition: ptr.To(int32(0))}},
-			VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data", Labels: map[string]string{"tier": "data"}}}},
+				RollingUpdate: &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(0))}},
+			VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{Name: "data", Labels: map[string]string{"tier": "data"}}},
 		},
 	}
 }
@@ -162,7 +161,7 @@ func TestStatefulSetAdoptsExistingObjects(t *testing.T) {
 		}
 		orphan()
 		set := database(2, "v1")
-		set.Spec.VolumeClaimTemplates = append(set.Spec.VolumeClaimTemplates, corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "log"}})
+		set.Spec.VolumeClaimTemplates = append(set.Spec.VolumeClaimTemplates, corev1.PersistentVolumeClaim{Name: "log"})
 		set.Spec.Template.Spec.Containers[0].Image = "v2"
 		create(w, set)
 		time.Sleep(time.Minute)
@@ -214,8 +213,8 @@ func TestStatefulSetReleasesNonMembers(t *testing.T) {
 		w.node(1)
 		set := create(w, database(1, "v1"))
 		w.within(time.Minute, "one pod", w.stateful("v1", "db-0"))
-		stranger := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db-copy", Labels: map[string]string{"app": "db"},
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}}, Spec: web(0, "v1").Spec.Template.Spec}
+		stranger := &corev1.Pod{Namespace: "default", Name: "db-copy", Labels: map[string]string{"app": "db"},
+			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}, Spec: web(0, "v1").Spec.Template.Spec}
 		create(w, stranger)
 		w.within(time.Minute, "a pod without an owner", func() bool { return metav1.GetControllerOf(get[*corev1.Pod](w, "db-copy")) == nil })
 	})
@@ -271,7 +270,7 @@ func TestStatefulSetWaitsForANameThatIsTaken(t *testing.T) {
 		_, stop := w.manage("a")
 		defer stop()
 		w.node(1)
-		other := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db-1"}, Spec: web(0, "v1").Spec.Template.Spec}
+		other := &corev1.Pod{Namespace: "default", Name: "db-1", Spec: web(0, "v1").Spec.Template.Spec}
 		create(w, other)
 		set := database(3, "v1")
 		set.Spec.PodManagementPolicy = appsv1.ParallelPodManagement

@@ -19,7 +19,7 @@ import (
 
 func claimFor(name, class, size string) *corev1.PersistentVolumeClaim {
 	c := &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Finalizers: []string{volumebinding.ClaimProtection}},
+		Namespace: "default", Name: name, Finalizers: []string{volumebinding.ClaimProtection},
 		Spec: corev1.PersistentVolumeClaimSpec{AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}}},
 	}
@@ -31,7 +31,7 @@ func claimFor(name, class, size string) *corev1.PersistentVolumeClaim {
 
 func volumeOf(name, class, size string, policy corev1.PersistentVolumeReclaimPolicy) *corev1.PersistentVolume {
 	return &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Finalizers: []string{volumebinding.VolumeProtection}},
+		Name: name, Finalizers: []string{volumebinding.VolumeProtection},
 		Spec: corev1.PersistentVolumeSpec{AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: class,
 			Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}, PersistentVolumeReclaimPolicy: policy,
 			PersistentVolumeSource: corev1.PersistentVolumeSource{NFS: &corev1.NFSVolumeSource{Server: "nas", Path: "/" + name}}},
@@ -39,8 +39,8 @@ func volumeOf(name, class, size string, policy corev1.PersistentVolumeReclaimPol
 }
 
 func localClass(name string, mode storagev1.VolumeBindingMode, policy corev1.PersistentVolumeReclaimPolicy) *storagev1.StorageClass {
-	return &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: volumebinding.LocalProvisioner,
-		VolumeBindingMode: &mode, ReclaimPolicy: &policy, AllowVolumeExpansion: ptr.To(true)}
+	return &storagev1.StorageClass{Name: name, Provisioner: volumebinding.LocalProvisioner,
+		VolumeBindingMode: &mode, ReclaimPolicy: &policy, AllowVolumeExpansion: new(true)}
 }
 
 // volume reads one; nil if it is gone.
@@ -68,8 +68,8 @@ func (w *world) disk(size string) {
 	topology := map[string]string{corev1.LabelHostname: "n1"}
 	change(w, "n1", func(n *corev1.Node) { n.Labels = topology })
 	create(w, &storagev1.CSIStorageCapacity{
-		ObjectMeta:       metav1.ObjectMeta{Namespace: "kube-system", Name: "n1", Annotations: map[string]string{volumebinding.AnnotationPromised: "0"}},
-		StorageClassName: volumebinding.LocalClass, Capacity: ptr.To(resource.MustParse(size)), NodeTopology: &metav1.LabelSelector{MatchLabels: topology}})
+		Namespace: "kube-system", Name: "n1", Annotations: map[string]string{volumebinding.AnnotationPromised: "0"},
+		StorageClassName: volumebinding.LocalClass, Capacity: new(resource.MustParse(size)), NodeTopology: &metav1.LabelSelector{MatchLabels: topology}})
 }
 
 // told says whether an event of the claim or volume has the text.
@@ -146,9 +146,9 @@ func TestClaimsInUseStay(t *testing.T) {
 		create(w, claimFor("data", "now", "1Gi"))
 		w.within(30*time.Second, "a volume made at once", w.bound("data"))
 		name := get[*corev1.PersistentVolumeClaim](w, "data").Spec.VolumeName
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p"}, Spec: corev1.PodSpec{
+		pod := &corev1.Pod{Namespace: "default", Name: "p", Spec: corev1.PodSpec{
 			Containers: []corev1.Container{{Name: "c", Image: "v1"}},
-			Volumes:    []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}}}
+			Volumes:    []corev1.Volume{{Name: "v", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}}
 		create(w, pod)
 		w.within(10*time.Second, "the pod on its node", func() bool { return get[*corev1.Pod](w, "p").Spec.NodeName != "" })
 		remove[*corev1.PersistentVolumeClaim](w, "default", "data")
@@ -254,10 +254,10 @@ func TestEphemeralVolumes(t *testing.T) {
 		defer stop()
 		create(w, claimFor("p-theirs", "-", "1Gi"))
 		volume := func(name string) corev1.Volume {
-			return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{Ephemeral: &corev1.EphemeralVolumeSource{
-				VolumeClaimTemplate: &corev1.PersistentVolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"a": "b"}}, Spec: claimFor("", "-", "1Gi").Spec}}}}
+			return corev1.Volume{Name: name, Ephemeral: &corev1.EphemeralVolumeSource{
+				VolumeClaimTemplate: &corev1.PersistentVolumeClaimTemplate{Labels: map[string]string{"a": "b"}, Spec: claimFor("", "-", "1Gi").Spec}}}
 		}
-		create(w, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p"},
+		create(w, &corev1.Pod{Namespace: "default", Name: "p",
 			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "v1"}}, Volumes: []corev1.Volume{volume("own"), volume("theirs")}}})
 		w.within(5*time.Second, "the refusal", w.told("p", "FailedBinding", "ephemeral volume theirs: PVC default/p-theirs was not created for pod default/p"))
 		own := get[*corev1.PersistentVolumeClaim](w, "p-own")

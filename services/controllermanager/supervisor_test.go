@@ -7,7 +7,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/internal/model/settings"
@@ -107,7 +106,7 @@ func TestRejectedPoolKeepsThePreviousPool(t *testing.T) {
 func TestStandaloneInstanceWatchesSettings(t *testing.T) {
 	inWorld(t, func(w *world) {
 		store := func(name string, values settings.Values) *corev1.ConfigMap {
-			return create(w, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: settings.Namespace, Name: name}, Data: values})
+			return create(w, &corev1.ConfigMap{Namespace: settings.Namespace, Name: name, Data: values})
 		}
 		// The instance's own flag, which disables nothing, wins over the copy of the servers' flags.
 		store(settings.FilesName, settings.Values{lbpool.PoolFlag: "192.0.2.200", "disable": settings.LoadBalancer})

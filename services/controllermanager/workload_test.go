@@ -11,7 +11,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/sdk"
 )
@@ -19,22 +18,22 @@ import (
 // web is a deployment as the server's defaults complete it.
 func web(replicas int32, image string) *appsv1.Deployment {
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+		Namespace: "default", Name: "web",
 		Spec: appsv1.DeploymentSpec{
 			Replicas:                &replicas,
-			RevisionHistoryLimit:    ptr.To(int32(10)),
-			ProgressDeadlineSeconds: ptr.To(int32(600)),
+			RevisionHistoryLimit:    new(int32(10)),
+			ProgressDeadlineSeconds: new(int32(600)),
 			Selector:                &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}},
 			Strategy: appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{
-				MaxSurge: ptr.To(intstr.FromString("25%")), MaxUnavailable: ptr.To(intstr.FromString("25%"))}},
+				MaxSurge: new(intstr.FromString("25%")), MaxUnavailable: new(intstr.FromString("25%"))}},
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "web"}},
 				Spec: corev1.PodSpec{
 					Containers:                    []corev1.Container{{Name: "c", Image: image, Ports: []corev1.ContainerPort{{Name: "http", ContainerPort: 8000}}}},
-					TerminationGracePeriodSeconds: ptr.To(int64(30)),
+					TerminationGracePeriodSeconds: new(int64(30)),
 					Tolerations: []corev1.Toleration{
-						{Key: corev1.TaintNodeNotReady, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: ptr.To(int64(300))},
-						{Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: ptr.To(int64(300))},
+						{Key: corev1.TaintNodeNotReady, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(int64(300))},
+						{Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(int64(300))},
 					},
 				},
 			},
@@ -44,7 +43,7 @@ func web(replicas int32, image string) *appsv1.Deployment {
 
 func webService() *corev1.Service {
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+		Namespace: "default", Name: "web",
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeClusterIP, ClusterIP: "10.96.0.9", Selector: map[string]string{"app": "web"},
 			Ports: []corev1.ServicePort{{Port: 80, Protocol: corev1.ProtocolTCP, TargetPort: intstr.FromString("http")}},
@@ -108,9 +107,9 @@ func TestDeploymentRollsOutAndBack(t *testing.T) {
 		if got := get[*appsv1.ReplicaSet](w, sets[0].Name).Annotations["deployment.kubernetes.io/revision"]; got != "3" {
 			t.Errorf("the first set has revision %q after going back", got)
 		}
-		change(w, "web", func(d *appsv1.Deployment) { d.Spec.Replicas = ptr.To(int32(12)) })
+		change(w, "web", func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(12)) })
 		w.within(5*time.Second, "twelve pods", w.rolledOut(12))
-		change(w, "web", func(d *appsv1.Deployment) { d.Spec.Replicas = ptr.To(int32(1)) })
+		change(w, "web", func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(1)) })
 		w.within(5*time.Second, "one pod", w.rolledOut(1))
 		w.within(time.Second, "the others gone", func() bool { return len(list[*corev1.Pod](w)) == 1 })
 		w.within(5*time.Second, "events", func() bool {
@@ -178,8 +177,8 @@ func TestReplicationController(t *testing.T) {
 		w.node(1)
 		pods := web(0, "v1").Spec.Template
 		create(w, &corev1.ReplicationController{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
-			Spec:       corev1.ReplicationControllerSpec{Replicas: ptr.To(int32(3)), Selector: pods.Labels, Template: &pods},
+			Namespace: "default", Name: "web",
+			Spec: corev1.ReplicationControllerSpec{Replicas: new(int32(3)), Selector: pods.Labels, Template: &pods},
 		})
 		w.within(10*time.Second, "three pods", func() bool {
 			rc := get[*corev1.ReplicationController](w, "web")
@@ -195,7 +194,7 @@ func TestReplicationController(t *testing.T) {
 		if now := get[*corev1.ReplicationController](w, "web").ResourceVersion; now != settled {
 			t.Error("it was written although nothing changed")
 		}
-		change(w, "web", func(rc *corev1.ReplicationController) { rc.Spec.Replicas = ptr.To(int32(1)) })
+		change(w, "web", func(rc *corev1.ReplicationController) { rc.Spec.Replicas = new(int32(1)) })
 		w.within(time.Minute, "one pod", func() bool { return len(list[*corev1.Pod](w)) == 1 })
 		if err := sdk.Delete[*corev1.ReplicationController](w.ctx, w.client, "default", "web", sdk.DeleteOptions{}); err != nil {
 			t.Fatal(err)
@@ -259,9 +258,9 @@ func TestBudgetFollowsItsPods(t *testing.T) {
 		w.node(1)
 		create(w, web(4, "image:1"))
 		create(w, &policyv1.PodDisruptionBudget{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+			Namespace: "default", Name: "web",
 			Spec: policyv1.PodDisruptionBudgetSpec{
-				MinAvailable: ptr.To(intstr.FromString("50%")), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}},
+				MinAvailable: new(intstr.FromString("50%")), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}},
 		})
 		counts := func(expected, desired, healthy, allowed int32) func() bool {
 			return func() bool {
@@ -270,7 +269,7 @@ func TestBudgetFollowsItsPods(t *testing.T) {
 			}
 		}
 		w.within(time.Minute, "four pods are counted", counts(4, 2, 4, 2))
-		change(w, "web", func(d *appsv1.Deployment) { d.Spec.Replicas = ptr.To(int32(2)) })
+		change(w, "web", func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(2)) })
 		w.within(time.Minute, "two pods are counted", counts(2, 1, 2, 1))
 	})
 }

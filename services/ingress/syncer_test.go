@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
@@ -119,19 +118,19 @@ func remove[T sdk.Object](r *rig, obj T) {
 }
 
 func shard(text string) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ingressconfig.Namespace, Name: "piece"}, Type: ingressconfig.SecretType, Data: map[string][]byte{"piece.json": []byte(text)}}
+	return &corev1.Secret{Namespace: ingressconfig.Namespace, Name: "piece", Type: ingressconfig.SecretType, Data: map[string][]byte{"piece.json": []byte(text)}}
 }
 
 // slice has endpoints that are ready, or end in ~ (ending) or ! (not ready).
 func slice(name, service string, endpoints ...string) *discoveryv1.EndpointSlice {
 	s := &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: service}},
-		Ports:      []discoveryv1.EndpointPort{{Name: ptr.To("p"), Port: ptr.To[int32](80)}, {Name: ptr.To("numberless")}},
+		Namespace: "default", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: service},
+		Ports: []discoveryv1.EndpointPort{{Name: new("p"), Port: ptr.To[int32](80)}, {Name: new("numberless")}},
 	}
 	for _, e := range endpoints {
 		address := strings.TrimRight(e, "~!")
 		s.Endpoints = append(s.Endpoints, discoveryv1.Endpoint{Addresses: []string{address}, Conditions: discoveryv1.EndpointConditions{
-			Ready: ptr.To(address == e), Serving: ptr.To(!strings.Contains(e, "!")), Terminating: ptr.To(strings.Contains(e, "~")),
+			Ready: new(address == e), Serving: new(!strings.Contains(e, "!")), Terminating: new(strings.Contains(e, "~")),
 		}})
 	}
 	return s
@@ -163,9 +162,9 @@ func TestEndpoints(t *testing.T) {
 func TestWithdrawnEndpointsRemainForPreviews(t *testing.T) {
 	inRig(t, func(r *rig) {
 		r.start()
-		side := rollout.SliceSide{Revision: "web-2", New: true, Traffic: rollout.Traffic{Trial: "t"}}
+		side := rollout.SliceSide{Revision: "web-2", New: true, Trial: "t"}
 		s := slice("new", "web", "10.0.0.1", "10.0.0.2!", "10.0.0.3~")
-		s.Endpoints[0].Conditions.Ready, s.Labels[podsleep.SliceLabel] = ptr.To(false), "true"
+		s.Endpoints[0].Conditions.Ready, s.Labels[podsleep.SliceLabel] = new(false), "true"
 		side.Mark(&s.ObjectMeta)
 		put(r, s)
 		r.wants("web", "map[p:[10.0.0.1:80]]")
@@ -207,8 +206,8 @@ func TestInvalidShardKeepsItsHostClosed(t *testing.T) {
 func TestPortsOpenLastAndStayWithoutTheAPI(t *testing.T) {
 	inRig(t, func(r *rig) {
 		frontend := &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Namespace: ingressconfig.Namespace, Name: "front", Labels: map[string]string{ingressconfig.FrontendLabel: "front"}},
-			Spec:       corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 53, TargetPort: intstr.FromInt32(20000)}, {Port: 53, Protocol: "UDP", TargetPort: intstr.FromInt32(20001)}}},
+			Namespace: ingressconfig.Namespace, Name: "front", Labels: map[string]string{ingressconfig.FrontendLabel: "front"},
+			Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 53, TargetPort: intstr.FromInt32(20000)}, {Port: 53, Protocol: "UDP", TargetPort: intstr.FromInt32(20001)}}},
 		}
 		const ports = "map[{53 false}:20000 {53 true}:20001]"
 		put(r, frontend)
@@ -241,8 +240,8 @@ func TestAPortThatCannotBeOpenedIsTriedAgain(t *testing.T) {
 		r.taken.Store(true)
 		r.start()
 		put(r, &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Namespace: ingressconfig.Namespace, Name: "front", Labels: map[string]string{ingressconfig.FrontendLabel: "front"}},
-			Spec:       corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80, TargetPort: intstr.FromInt32(20000)}}},
+			Namespace: ingressconfig.Namespace, Name: "front", Labels: map[string]string{ingressconfig.FrontendLabel: "front"},
+			Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80, TargetPort: intstr.FromInt32(20000)}}},
 		})
 		time.Sleep(time.Minute)
 		r.wants("front", nil)
@@ -258,7 +257,7 @@ func TestAPortThatCannotBeOpenedIsTriedAgain(t *testing.T) {
 func TestDefaultCertificateFollowsItsSecret(t *testing.T) {
 	inRig(t, func(r *rig) {
 		secret := func(name, chain string) *corev1.Secret {
-			return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ingressconfig.Namespace, Name: name}, Data: map[string][]byte{"tls.crt": []byte(chain), "tls.key": []byte("key")}}
+			return &corev1.Secret{Namespace: ingressconfig.Namespace, Name: name, Data: map[string][]byte{"tls.crt": []byte(chain), "tls.key": []byte("key")}}
 		}
 		put(r, secret(ingressconfig.DefaultCertificate, "first"))
 		r.start()

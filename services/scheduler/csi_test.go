@@ -6,15 +6,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	volumehelper "k8s.io/component-helpers/storage/volume"
-	"k8s.io/utils/ptr"
 )
 
 const csiDriver = "ebs.csi.aws.com"
 
 func csiNode(name string, limit int32) *storagev1.CSINode {
-	return &storagev1.CSINode{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: storagev1.CSINodeSpec{Drivers: []storagev1.CSINodeDriver{{
+	return &storagev1.CSINode{Name: name, Spec: storagev1.CSINodeSpec{Drivers: []storagev1.CSINodeDriver{{
 		Name: csiDriver, NodeID: name, Allocatable: &storagev1.VolumeNodeResources{Count: &limit}}}}}
 }
 
@@ -25,13 +23,13 @@ func (f *fixture) provision(name string, labels map[string]string) {
 	time.Sleep(time.Second)
 	updateStatus(f, "default", name, func(c *corev1.PersistentVolumeClaim) { c.Status.Phase = corev1.ClaimBound })
 	time.Sleep(time.Second)
-	create(f, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}, Spec: corev1.PersistentVolumeSpec{
+	create(f, &corev1.PersistentVolume{Name: name, Labels: labels, Spec: corev1.PersistentVolumeSpec{
 		ClaimRef:               &corev1.ObjectReference{Namespace: "default", Name: name},
 		PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: csiDriver, VolumeHandle: name}}}})
 }
 
 func attachment(volume, node string) *storagev1.VolumeAttachment {
-	return &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: volume}, Spec: storagev1.VolumeAttachmentSpec{
+	return &storagev1.VolumeAttachment{Name: volume, Spec: storagev1.VolumeAttachmentSpec{
 		Attacher: csiDriver, NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &volume}}}
 }
 
@@ -47,7 +45,7 @@ func TestAttachLimit(t *testing.T) {
 		s, _ := f.start("s")
 		inline := func(name string) *corev1.Pod {
 			p := pod(name, "1")
-			p.Spec.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{AWSElasticBlockStore: &corev1.AWSElasticBlockStoreVolumeSource{VolumeID: "vol-1"}}}}
+			p.Spec.Volumes = []corev1.Volume{{Name: "v", AWSElasticBlockStore: &corev1.AWSElasticBlockStoreVolumeSource{VolumeID: "vol-1"}}}
 			return p
 		}
 		create(f, inline("inline"), with(pod("p", "1"), "shared"), with(pod("q", "1"), "shared"))
@@ -75,7 +73,7 @@ func TestVolumeNeedsItsDriverAndZone(t *testing.T) {
 		a.Labels[corev1.LabelTopologyZone], b.Labels[corev1.LabelTopologyZone] = "1", "2"
 		create(f, a, b)
 		create(f, csiNode("a", 9))
-		create(f, &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: csiDriver}, Spec: storagev1.CSIDriverSpec{PreventPodSchedulingIfMissing: ptr.To(true)}})
+		create(f, &storagev1.CSIDriver{Name: csiDriver, Spec: storagev1.CSIDriverSpec{PreventPodSchedulingIfMissing: new(true)}})
 		create(f, claim("data", "", "1Gi"))
 		f.provision("data", map[string]string{corev1.LabelFailureDomainBetaZone: "2__3"})
 		s, _ := f.start("s")
@@ -92,7 +90,7 @@ func TestVolumeNeedsItsDriverAndZone(t *testing.T) {
 func TestPodWaitsForItsProvisioner(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		create(f, disk("a"), disk("b"))
-		create(f, &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: csiDriver}, Spec: storagev1.CSIDriverSpec{StorageCapacity: ptr.To(true)}})
+		create(f, &storagev1.CSIDriver{Name: csiDriver, Spec: storagev1.CSIDriverSpec{StorageCapacity: new(true)}})
 		create(f, class("fast", csiDriver, storagev1.VolumeBindingWaitForFirstConsumer))
 		small, large := room("a", "2Gi"), room("b", "100Gi")
 		small.StorageClassName, large.StorageClassName = "fast", "fast"

@@ -8,8 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	resourcev1 "k8s.io/api/resource/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	schedulerv1 "github.com/musterhq/muster/proto/muster/scheduler/v1"
 	"github.com/musterhq/muster/sdk"
@@ -19,8 +17,8 @@ import (
 const gpuDriver = "gpu.example.com"
 
 func gpuClass() *resourcev1.DeviceClass {
-	return &resourcev1.DeviceClass{ObjectMeta: metav1.ObjectMeta{Name: "gpu"}, Spec: resourcev1.DeviceClassSpec{
-		Selectors: selectors(`device.driver == "` + gpuDriver + `"`), ExtendedResourceName: ptr.To("example.com/gpu")}}
+	return &resourcev1.DeviceClass{Name: "gpu", Spec: resourcev1.DeviceClassSpec{
+		Selectors: selectors(`device.driver == "` + gpuDriver + `"`), ExtendedResourceName: new("example.com/gpu")}}
 }
 
 func selectors(expression string) []resourcev1.DeviceSelector {
@@ -29,7 +27,7 @@ func selectors(expression string) []resourcev1.DeviceSelector {
 
 // gpus returns a node's pool, with a device for each model.
 func gpus(node string, models ...string) *resourcev1.ResourceSlice {
-	s := &resourcev1.ResourceSlice{ObjectMeta: metav1.ObjectMeta{Name: node}, Spec: resourcev1.ResourceSliceSpec{
+	s := &resourcev1.ResourceSlice{Name: node, Spec: resourcev1.ResourceSliceSpec{
 		Driver: gpuDriver, NodeName: &node, Pool: resourcev1.ResourcePool{Name: node, ResourceSliceCount: 1}}}
 	for i, model := range models {
 		s.Spec.Devices = append(s.Spec.Devices, resourcev1.Device{Name: fmt.Sprint("gpu", i),
@@ -43,7 +41,7 @@ func gpuClaim(name string, change ...func(*resourcev1.ExactDeviceRequest)) *reso
 	for _, c := range change {
 		c(r)
 	}
-	return &resourcev1.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+	return &resourcev1.ResourceClaim{Namespace: "default", Name: name,
 		Spec: resourcev1.ResourceClaimSpec{Devices: resourcev1.DeviceClaim{Requests: []resourcev1.DeviceRequest{{Name: "r", Exactly: r}}}}}
 }
 

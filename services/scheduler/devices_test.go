@@ -16,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/sdk"
@@ -28,12 +27,12 @@ func TestDevicePodWaitsForEachPrerequisite(t *testing.T) {
 		create(f, node("a", "4"))
 		s, _ := f.start("s")
 		p := pod("p", "1")
-		p.Spec.ResourceClaims = []corev1.PodResourceClaim{{Name: "gpu", ResourceClaimTemplateName: ptr.To("template")}}
+		p.Spec.ResourceClaims = []corev1.PodResourceClaim{{Name: "gpu", ResourceClaimTemplateName: new("template")}}
 		create(f, p)
 		f.wantNode("p", "")
 		f.wantExplained(s, "p", "ResourceClaim not created yet")
 		updateStatus(f, "default", "p", func(p *corev1.Pod) {
-			p.Status.ResourceClaimStatuses = []corev1.PodResourceClaimStatus{{Name: "gpu", ResourceClaimName: ptr.To("c")}}
+			p.Status.ResourceClaimStatuses = []corev1.PodResourceClaimStatus{{Name: "gpu", ResourceClaimName: new("c")}}
 		})
 		f.wantNode("p", "")
 		f.wantExplained(s, "p", `could not find ResourceClaim "default/c"`)
@@ -51,8 +50,8 @@ func TestDevicePodWaitsForEachPrerequisite(t *testing.T) {
 		f.wantPending("p", "0/1 nodes are available: 1 cannot allocate all claims.")
 		f.wantExplained(s, "p", "no DRA driver publishes devices", "run the DRA driver of the DeviceClass gpu on a")
 		create(f, gpus("a", "small"))
-		create(f, &resourcev1.DeviceTaintRule{ObjectMeta: metav1.ObjectMeta{Name: "broken"}, Spec: resourcev1.DeviceTaintRuleSpec{
-			DeviceSelector: &resourcev1.DeviceTaintSelector{Device: ptr.To("gpu1")}, Taint: resourcev1.DeviceTaint{Key: "broken", Effect: resourcev1.DeviceTaintEffectNoSchedule}}})
+		create(f, &resourcev1.DeviceTaintRule{Name: "broken", Spec: resourcev1.DeviceTaintRuleSpec{
+			DeviceSelector: &resourcev1.DeviceTaintSelector{Device: new("gpu1")}, Taint: resourcev1.DeviceTaint{Key: "broken", Effect: resourcev1.DeviceTaintEffectNoSchedule}}})
 		f.wantNode("p", "")
 		f.wantExplained(s, "p", "0 of 1 devices match")
 		update(f, "", "a", func(s *resourcev1.ResourceSlice) { s.Spec = gpus("a", "small", "big").Spec })
@@ -116,7 +115,7 @@ func TestDeallocatedDeviceIsReused(t *testing.T) {
 		create(f, node("a", "4"))
 		create(f, gpuClass())
 		create(f, gpus("a", "x"))
-		create(f, gpuClaim("admin", func(r *resourcev1.ExactDeviceRequest) { r.AdminAccess = ptr.To(true) }), gpuClaim("one"), gpuClaim("two"))
+		create(f, gpuClaim("admin", func(r *resourcev1.ExactDeviceRequest) { r.AdminAccess = new(true) }), gpuClaim("one"), gpuClaim("two"))
 		s, _ := f.start("s")
 		for _, name := range []string{"admin", "one"} {
 			create(f, using(pod(name, "1"), name))
@@ -217,9 +216,9 @@ func TestCapacitiesAndCountersAreNotExceeded(t *testing.T) {
 		return map[string]resourcev1.Counter{"memory": {Value: resource.MustParse(s)}}
 	}
 	shared := gpus("a", "x")
-	shared.Spec.NodeName, shared.Spec.AllNodes, shared.Spec.Devices[0].AllowMultipleAllocations = nil, ptr.To(true), ptr.To(true)
+	shared.Spec.NodeName, shared.Spec.AllNodes, shared.Spec.Devices[0].AllowMultipleAllocations = nil, new(true), new(true)
 	shared.Spec.Devices[0].Capacity = map[resourcev1.QualifiedName]resourcev1.DeviceCapacity{"memory": {Value: resource.MustParse("8"),
-		RequestPolicy: &resourcev1.CapacityRequestPolicy{Default: ptr.To(resource.MustParse("3"))}}}
+		RequestPolicy: &resourcev1.CapacityRequestPolicy{Default: new(resource.MustParse("3"))}}}
 	partitions, counters := gpus("a", "x", "x", "x"), gpus("a")
 	counters.Name, counters.Spec.Pool.ResourceSliceCount, partitions.Spec.Pool.ResourceSliceCount = "counters", 2, 2
 	counters.Spec.SharedCounters = []resourcev1.CounterSet{{Name: "card", Counters: amount("8")}}

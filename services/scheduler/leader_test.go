@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	resourcev1 "k8s.io/api/resource/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/sdk/sdktest"
 	"github.com/musterhq/muster/services/scheduler"
@@ -57,7 +56,7 @@ func TestDeposedLeaderAllocatesNothing(t *testing.T) {
 		var deposed atomic.Bool
 		f.cluster.Fail(func(method string, _ any) error {
 			if strings.HasSuffix(method, "/Transact") && deposed.CompareAndSwap(false, true) {
-				update(f, "kube-system", scheduler.LeaseName, func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = ptr.To("new") })
+				update(f, "kube-system", scheduler.LeaseName, func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = new("new") })
 			}
 			return nil
 		})

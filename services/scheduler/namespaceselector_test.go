@@ -23,7 +23,7 @@ func TestNamespaceSelector(t *testing.T) {
 	} {
 		inBubble(t, func(f *fixture) {
 			create(f, node("a", "4"))
-			create(f, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: c.namespace, Labels: c.before}})
+			create(f, &corev1.Namespace{Name: c.namespace, Labels: c.before})
 			p, other := pod("p", "1"), pod("other", "1")
 			p.Spec.Affinity, other.Spec.Affinity, other.Namespace, other.Spec.NodeName = c.own, c.others, "other", "a"
 			create(f, other, p)

@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/sdk"
 )
@@ -21,7 +20,7 @@ func important(name, cpu string, priority int32) *corev1.Pod {
 // end has a pod go, as the node says that it has ended.
 func (f *fixture) end(name string) {
 	f.Helper()
-	if err := sdk.Delete[*corev1.Pod](f.Context(), f.client, "default", name, sdk.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0))}); err != nil {
+	if err := sdk.Delete[*corev1.Pod](f.Context(), f.client, "default", name, sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))}); err != nil {
 		f.Fatal(err)
 	}
 }

@@ -9,14 +9,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	schedulerv1 "github.com/musterhq/muster/proto/muster/scheduler/v1"
 	"github.com/musterhq/muster/sdk"
 )
 
 func gang(least int32) *schedulingv1beta1.PodGroup {
-	return &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "train"}, Spec: schedulingv1beta1.PodGroupSpec{
+	return &schedulingv1beta1.PodGroup{Namespace: "default", Name: "train", Spec: schedulingv1beta1.PodGroupSpec{
 		SchedulingPolicy: schedulingv1beta1.PodGroupSchedulingPolicy{Gang: &schedulingv1beta1.GangSchedulingPolicy{MinCount: least}},
 	}}
 }

@@ -21,7 +21,7 @@ func TestDefaultSpread(t *testing.T) {
 		}
 		f.start("a")
 		service := func(name, key, value string) *corev1.Service {
-			return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: corev1.ServiceSpec{Selector: map[string]string{key: value}}}
+			return &corev1.Service{Namespace: "default", Name: name, Spec: corev1.ServiceSpec{Selector: map[string]string{key: value}}}
 		}
 		expect := func(p *corev1.Pod, want string) {
 			time.Sleep(time.Second)

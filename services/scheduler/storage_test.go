@@ -14,7 +14,6 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
@@ -30,14 +29,14 @@ func disk(name string) *corev1.Node {
 // room is what a node reports of its disk.
 func room(node, size string) *storagev1.CSIStorageCapacity {
 	return &storagev1.CSIStorageCapacity{
-		ObjectMeta:       metav1.ObjectMeta{Namespace: "kube-system", Name: "local-" + node, Annotations: map[string]string{volumebinding.AnnotationPromised: "0"}},
-		StorageClassName: volumebinding.LocalClass, Capacity: ptr.To(resource.MustParse(size)),
+		Namespace: "kube-system", Name: "local-" + node, Annotations: map[string]string{volumebinding.AnnotationPromised: "0"},
+		StorageClassName: volumebinding.LocalClass, Capacity: new(resource.MustParse(size)),
 		NodeTopology: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelHostname: node}},
 	}
 }
 
 func class(name, provisioner string, mode storagev1.VolumeBindingMode) *storagev1.StorageClass {
-	return &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: provisioner, VolumeBindingMode: &mode}
+	return &storagev1.StorageClass{Name: name, Provisioner: provisioner, VolumeBindingMode: &mode}
 }
 
 func local() *storagev1.StorageClass {
@@ -46,7 +45,7 @@ func local() *storagev1.StorageClass {
 
 func claim(name, class, size string) *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		Namespace: "default", Name: name,
 		Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: &class, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}}},
 	}
@@ -55,8 +54,8 @@ func claim(name, class, size string) *corev1.PersistentVolumeClaim {
 // with makes a pod use claims.
 func with(p *corev1.Pod, claims ...string) *corev1.Pod {
 	for _, name := range claims {
-		p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{
-			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}}})
+		p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: name,
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}})
 	}
 	return p
 }
@@ -95,8 +94,8 @@ func TestClaimsAreWaitedFor(t *testing.T) {
 		expect(`False Unschedulable: 0/1 nodes are available: persistentvolumeclaim "data" not found.`)
 		create(f, claim("data", "", "1Gi"))
 		expect("False Unschedulable: 0/1 nodes are available: pod has unbound immediate PersistentVolumeClaims.")
-		create(f, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v"}})
-		bound, _ := volumebinding.Bind(f.claim("data"), &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v"}})
+		create(f, &corev1.PersistentVolume{Name: "v"})
+		bound, _ := volumebinding.Bind(f.claim("data"), &corev1.PersistentVolume{Name: "v"})
 		bound, err := sdk.Update(f.Context(), f.client, bound)
 		if err != nil {
 			t.Fatal(err)
@@ -147,7 +146,7 @@ func TestExistingVolumesComeFirst(t *testing.T) {
 		create(f, disk("a"))
 		create(f, room("a", "10Gi"))
 		create(f, local())
-		create(f, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "mine"}, Spec: corev1.PersistentVolumeSpec{
+		create(f, &corev1.PersistentVolume{Name: "mine", Spec: corev1.PersistentVolumeSpec{
 			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
 			ClaimRef: &corev1.ObjectReference{Namespace: "default", Name: "data"}}})
 		create(f, claim("data", "local", "1Gi"))
@@ -168,7 +167,7 @@ func TestNothingIsGivenTwice(t *testing.T) {
 		create(f, room("a", "10Gi"))
 		create(f, local(), class("static", "kubernetes.io/no-provisioner", storagev1.VolumeBindingWaitForFirstConsumer))
 		for i, size := range []string{"3Gi", "1Gi", "2Gi"} {
-			v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("v", i)}, Spec: corev1.PersistentVolumeSpec{
+			v := &corev1.PersistentVolume{Name: fmt.Sprint("v", i), Spec: corev1.PersistentVolumeSpec{
 				StorageClassName: "static", AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 				Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}}}
 			create(f, v)
@@ -222,7 +221,7 @@ func TestReadWriteOncePod(t *testing.T) {
 		if got := condition(f.pod(names[1])); got != want {
 			t.Fatalf("the second pod: %s", got)
 		}
-		if err := sdk.Delete[*corev1.Pod](f.Context(), f.client, "default", names[0], sdk.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0))}); err != nil {
+		if err := sdk.Delete[*corev1.Pod](f.Context(), f.client, "default", names[0], sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
@@ -262,7 +261,7 @@ func TestVolumeIsNotWrittenFromTwoNodes(t *testing.T) {
 		create(f, disk("a"), disk("b"))
 		create(f, class("shared", "kubernetes.io/no-provisioner", storagev1.VolumeBindingWaitForFirstConsumer))
 		c := claim("data", "shared", "1Gi")
-		v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "nfs"}, Spec: corev1.PersistentVolumeSpec{StorageClassName: "shared",
+		v := &corev1.PersistentVolume{Name: "nfs", Spec: corev1.PersistentVolumeSpec{StorageClassName: "shared",
 			AccessModes: c.Spec.AccessModes, Capacity: c.Spec.Resources.Requests}, Status: corev1.PersistentVolumeStatus{Phase: corev1.VolumeAvailable}}
 		create(f, v)
 		if _, err := sdk.UpdateStatus(f.Context(), f.client, v); err != nil {
@@ -284,7 +283,7 @@ func TestVolumeIsNotWrittenFromTwoNodes(t *testing.T) {
 		if p := f.pod("new"); p.Spec.NodeName != "" || !strings.Contains(condition(p), "ReadWriteOnce access mode in use on another node") {
 			t.Fatalf("old was on %s; new is on %q: %s", at, p.Spec.NodeName, condition(p))
 		}
-		if err := sdk.Delete[*corev1.Pod](f.Context(), f.client, "default", "old", sdk.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0))}); err != nil {
+		if err := sdk.Delete[*corev1.Pod](f.Context(), f.client, "default", "old", sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
@@ -304,13 +303,13 @@ func TestReadWriteOnceClaimOnSeveralNodes(t *testing.T) {
 		if _, err := sdk.UpdateStatus(f.Context(), f.client, c); err != nil {
 			t.Fatal(err)
 		}
-		create(f, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "nfs"}, Spec: corev1.PersistentVolumeSpec{AccessModes: c.Spec.AccessModes}})
+		create(f, &corev1.PersistentVolume{Name: "nfs", Spec: corev1.PersistentVolumeSpec{AccessModes: c.Spec.AccessModes}})
 		f.start("s")
 		for _, node := range []string{"a", "b", "c"} {
 			p := with(pod(node, "1"), "data")
 			p.Spec.NodeSelector = map[string]string{corev1.LabelHostname: node}
 			if node == "c" {
-				p.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "logs", UID: "logs", Controller: ptr.To(true)}}
+				p.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "logs", UID: "logs", Controller: new(true)}}
 			}
 			create(f, p)
 			time.Sleep(time.Second)
@@ -343,7 +342,7 @@ func TestExternalProvisionersGetTheSelectedNode(t *testing.T) {
 		if c.Annotations["volume.kubernetes.io/selected-node"] != "a" || c.Annotations["volume.kubernetes.io/storage-provisioner"] != "csi.example.com" || f.pod("p").Spec.NodeName != "" {
 			t.Fatalf("annotations %v, pod on %q", c.Annotations, f.pod("p").Spec.NodeName)
 		}
-		spare := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "spare"}, Spec: corev1.PersistentVolumeSpec{StorageClassName: "fast",
+		spare := &corev1.PersistentVolume{Name: "spare", Spec: corev1.PersistentVolumeSpec{StorageClassName: "fast",
 			AccessModes: c.Spec.AccessModes, Capacity: c.Spec.Resources.Requests}, Status: corev1.PersistentVolumeStatus{Phase: corev1.VolumeAvailable}}
 		create(f, spare)
 		if _, err := sdk.UpdateStatus(f.Context(), f.client, spare); err != nil {
@@ -353,7 +352,7 @@ func TestExternalProvisionersGetTheSelectedNode(t *testing.T) {
 		if c = f.claim("data"); c.Spec.VolumeName != "" {
 			t.Fatalf("the claim got volume %s while one is made for it", c.Spec.VolumeName)
 		}
-		v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "made"}}
+		v := &corev1.PersistentVolume{Name: "made"}
 		create(f, v)
 		bound, _ := volumebinding.Bind(c, v)
 		if _, err := sdk.Update(f.Context(), f.client, bound); err != nil {

@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
@@ -239,7 +238,7 @@ func TestSpreadPodsWaitForTheirDomains(t *testing.T) {
 			return sdk.Delete[*corev1.Node](ctx, c, "", "full", sdk.DeleteOptions{})
 		}},
 		{"until the other pod is ending", func(ctx context.Context, c *sdk.Client) error {
-			return sdk.Delete[*corev1.Pod](ctx, c, "default", "first", sdk.DeleteOptions{GracePeriodSeconds: ptr.To(int64(30))})
+			return sdk.Delete[*corev1.Pod](ctx, c, "default", "first", sdk.DeleteOptions{GracePeriodSeconds: new(int64(30))})
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

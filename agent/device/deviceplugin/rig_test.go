@@ -19,7 +19,6 @@ import (
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	pluginapi "k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1"
 
@@ -113,7 +112,7 @@ func container(name string, resourceName corev1.ResourceName, n int64) corev1.Co
 
 // pod assigns a pod that requests GPUs.
 func (r *rig) pod(uid string, n int64) *corev1.Pod {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: types.UID(uid)}, Spec: corev1.PodSpec{Containers: []corev1.Container{container("main", gpu, n)}}}
+	pod := &corev1.Pod{UID: types.UID(uid), Spec: corev1.PodSpec{Containers: []corev1.Container{container("main", gpu, n)}}}
 	r.assign(append(r.assigned(), pod)...)
 	return pod
 }
@@ -213,7 +212,7 @@ func (f *fake) ListAndWatch(_ *pluginapi.Empty, stream pluginapi.DevicePlugin_Li
 			return nil
 		case list := <-f.lists:
 			response := &pluginapi.ListAndWatchResponse{}
-			for _, id := range strings.Split(list, "") {
+			for id := range strings.SplitSeq(list, "") {
 				d := &pluginapi.Device{ID: strings.ToLower(id), Health: pluginapi.Unhealthy, Topology: &pluginapi.TopologyInfo{Nodes: []*pluginapi.NUMANode{{ID: 1}}}}
 				if d.ID == id {
 					d.Health = pluginapi.Healthy

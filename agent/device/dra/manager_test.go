@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	resourcev1 "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	healthv1 "k8s.io/kubelet/pkg/apis/dra-health/v1"
 	drav1 "k8s.io/kubelet/pkg/apis/dra/v1"
 	drav1beta1 "k8s.io/kubelet/pkg/apis/dra/v1beta1"
@@ -150,7 +149,7 @@ func TestTheSlicesOfDriversThatAreGoneAreDeleted(t *testing.T) {
 	r := newRig(t)
 	for name, node := range map[string]string{"absent": "n1", "crashed": "n1", "removed": "n1", "running": "n1", "elsewhere": "n2"} {
 		driver := strings.Replace(name, "elsewhere", "removed", 1)
-		_, err := sdk.Create(t.Context(), r.client, &resourcev1.ResourceSlice{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: resourcev1.ResourceSliceSpec{Driver: driver, NodeName: &node}})
+		_, err := sdk.Create(t.Context(), r.client, &resourcev1.ResourceSlice{Name: name, Spec: resourcev1.ResourceSliceSpec{Driver: driver, NodeName: &node}})
 		r.check(err)
 	}
 	waitFor := func(want ...string) {

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 	resourcev1 "k8s.io/api/resource/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	healthv1 "k8s.io/kubelet/pkg/apis/dra-health/v1"
 	drav1 "k8s.io/kubelet/pkg/apis/dra/v1"
@@ -120,7 +119,7 @@ func (r *rig) wantError(err error, want string) {
 func (r *rig) claim(name string, drivers []string, pods ...string) *resourcev1.ResourceClaim {
 	r.Helper()
 	_ = sdk.Delete[*resourcev1.ResourceClaim](r.Context(), r.client, "default", name, sdk.DeleteOptions{})
-	claim, err := sdk.Create(r.Context(), r.client, &resourcev1.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}})
+	claim, err := sdk.Create(r.Context(), r.client, &resourcev1.ResourceClaim{Namespace: "default", Name: name})
 	r.check(err)
 	claim.Status.Allocation = &resourcev1.AllocationResult{}
 	for _, driver := range drivers {
@@ -136,7 +135,7 @@ func (r *rig) claim(name string, drivers []string, pods ...string) *resourcev1.R
 
 // podWith returns a pod whose container uses all the claims.
 func podWith(uid string, claims ...string) *corev1.Pod {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: uid, UID: types.UID(uid)}}
+	pod := &corev1.Pod{Namespace: "default", Name: uid, UID: types.UID(uid)}
 	c := corev1.Container{Name: "main"}
 	for _, name := range claims {
 		pod.Spec.ResourceClaims = append(pod.Spec.ResourceClaims, corev1.PodResourceClaim{Name: name, ResourceClaimName: &name})

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	podresourcesv1 "k8s.io/kubelet/pkg/apis/podresources/v1"
 
 	"github.com/musterhq/muster/agent/device"
@@ -21,8 +20,8 @@ import (
 
 func newClient(t *testing.T) podresourcesv1.PodResourcesListerClient {
 	pods := []*corev1.Pod{
-		{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "done"}, Status: corev1.PodStatus{Phase: corev1.PodSucceeded}},
-		{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "web"}, Spec: corev1.PodSpec{
+		{Namespace: "ns", Name: "done", Status: corev1.PodStatus{Phase: corev1.PodSucceeded}},
+		{Namespace: "ns", Name: "web", Spec: corev1.PodSpec{
 			InitContainers: []corev1.Container{{Name: "init"}, {Name: "sidecar", RestartPolicy: new(corev1.ContainerRestartPolicyAlways)}},
 			Containers:     []corev1.Container{{Name: "main"}},
 		}},

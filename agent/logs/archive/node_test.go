@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/logs"
 	"github.com/musterhq/muster/agent/logs/archive"
@@ -35,8 +34,8 @@ func newNode(t testing.TB, maxBytes int64) *node {
 	dir := t.TempDir()
 	n := &node{t: t, live: logs.Store{Dir: filepath.Join(dir, "logs"), Public: filepath.Join(dir, "public")}, stop: func() {}}
 	n.cfg = archive.Config{
-		Limits: archive.Limits{MaxBytes: maxBytes, Retention: archive.DefaultRetention},
-		Dir:    filepath.Join(dir, "archive"), Live: n.live, Logger: slog.New(slog.DiscardHandler),
+		MaxBytes: maxBytes, Retention: archive.DefaultRetention,
+		Dir: filepath.Join(dir, "archive"), Live: n.live, Logger: slog.New(slog.DiscardHandler),
 	}
 	n.restart()
 	t.Cleanup(func() { n.stop() })
@@ -67,11 +66,10 @@ func (n *node) check(err error) {
 // pod starts a pod of the Deployment that the name begins with.
 func (n *node) pod(namespace, name string) *corev1.Pod {
 	app, _, _ := strings.Cut(name, "-")
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+	p := &corev1.Pod{
 		Namespace: namespace, Name: name, UID: types.UID(namespace + "-" + name), CreationTimestamp: metav1.Now(),
 		Labels:          map[string]string{"app": app, "pod-template-hash": "h"},
-		OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: app + "-h", Controller: ptr.To(true)}},
-	}}
+		OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: app + "-h", Controller: new(true)}}}
 	n.Observe(nil, p)
 	n.check(n.live.Prepare(key(p)))
 	return p

@@ -36,7 +36,7 @@ type owner struct{ Kind, Name string }
 func describe(p *corev1.Pod) *pod {
 	kind, name := workload.Of(p)
 	out := &pod{
-		Pod:     logs.Pod{Namespace: p.Namespace, Name: p.Name, UID: string(p.UID)},
+		Namespace: p.Namespace, Name: p.Name, UID: string(p.UID),
 		Created: p.CreationTimestamp.Time, Labels: p.Labels, Owners: []owner{{kind, name}},
 	}
 	if ref := metav1.GetControllerOfNoCopy(p); ref != nil {

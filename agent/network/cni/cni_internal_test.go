@@ -13,7 +13,6 @@ import (
 
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func TestFirstConfigurationIsUsed(t *testing.T) {
@@ -65,7 +64,7 @@ func TestFirstConfigurationIsUsed(t *testing.T) {
 }
 
 func TestCapabilities(t *testing.T) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{"kubernetes.io/egress-bandwidth": "10M"}},
+	pod := &corev1.Pod{Annotations: map[string]string{"kubernetes.io/egress-bandwidth": "10M"},
 		Spec: corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{ContainerPort: 53, HostPort: 5353, Protocol: corev1.ProtocolUDP, HostIP: "192.0.2.1"}, {ContainerPort: 80}}}}}}
 	got, err := capabilities(pod, []netip.Prefix{netip.MustParsePrefix("10.244.7.0/24")})
 	if err != nil {

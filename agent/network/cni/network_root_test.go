@@ -16,7 +16,6 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/agent/network/cni"
@@ -92,7 +91,7 @@ func (m *machine) start(plugins string) {
 		Dir: filepath.Join(m.dir, "net.d"), PluginDirs: []string{filepath.Join(m.dir, "bin"), plugins}, StateDir: filepath.Join(m.dir, "state"), Namespaces: filepath.Join(m.dir, "netns"),
 		PodRanges: []netip.Prefix{netip.MustParsePrefix("10.244.7.0/24"), netip.MustParsePrefix("fd00:10:244:7::/64")},
 		Pod: func(uid string) *corev1.Pod {
-			return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: uid, UID: types.UID(uid)}, Spec: corev1.PodSpec{
+			return &corev1.Pod{Namespace: "default", Name: uid, UID: types.UID(uid), Spec: corev1.PodSpec{
 				Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{ContainerPort: 80, HostPort: map[string]int32{"web": 8080}[uid]}}}}}}
 		},
 		Logger: slog.New(slog.DiscardHandler),

@@ -43,7 +43,7 @@ func TestDockerResolver(t *testing.T) {
 		t.Fatal(err)
 	}
 	node.Do(t, func() error {
-		lo := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: "lo"}}
+		lo := &netlink.Device{Name: "lo"}
 		own := &net.IPNet{IP: private.Addr().AsSlice(), Mask: net.CIDRMask(8, 32)}
 		if err := netlink.AddrDel(lo, &netlink.Addr{IPNet: own}); err != nil {
 			return err

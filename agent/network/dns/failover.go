@@ -29,8 +29,8 @@ const (
 
 // Both priorities precede the Service rules.
 var (
-	localPriority    = nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest - 20)
-	failoverPriority = nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest - 19)
+	localPriority    = new(*nftables.ChainPriorityNATDest - 20)
+	failoverPriority = new(*nftables.ChainPriorityNATDest - 19)
 )
 
 // writeFailoverTable replaces the failover table. Without peers, queries remain unanswered while
@@ -53,7 +53,7 @@ func writeFailoverTable(name string, address netip.Addr, peers []netip.Addr, wat
 		icmp, unreachable = unix.IPPROTO_ICMPV6, 1
 	}
 	addChain(conn, &nftables.Chain{Name: "errors", Table: t, Type: nftables.ChainTypeFilter,
-		Hooknum: nftables.ChainHookPostrouting, Priority: nftables.ChainPriorityRef(*nftables.ChainPriorityNATSource + 10),
+		Hooknum: nftables.ChainHookPostrouting, Priority: new(*nftables.ChainPriorityNATSource + 10),
 	}, nft.Exprs(f.SourceAddr(reg), nft.In(reg, self), nft.Protocol(reg), nft.Equal(reg, icmp),
 		[]expr.Any{&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseTransportHeader, Len: 1}}, nft.Equal(reg, unreachable),
 		[]expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}}))

@@ -56,7 +56,7 @@ func ofProject(project, name, ip string) *corev1.Service {
 
 func podOfProject(project, network string) *corev1.Pod {
 	labels := map[string]string{composemeta.ProjectLabel: project, dockercompat.NetworkLabelPrefix + network: "true"}
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "stacks", Labels: labels}}
+	return &corev1.Pod{Namespace: "stacks", Labels: labels}
 }
 
 func serveNetworks(t *testing.T) string {

@@ -32,8 +32,6 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-func ptr[T any](v T) *T { return &v }
-
 // view is an informer that holds what it was made with.
 type view[T metav1.Object] struct {
 	objects []T
@@ -69,14 +67,14 @@ func (v *view[T]) ByIndex(index, value string) []T {
 
 func service(name string, spec corev1.ServiceSpec) *corev1.Service {
 	annotations := map[string]string{dockercompat.DNSAliases: aliases[name]}
-	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Annotations: annotations}, Spec: spec}
+	return &corev1.Service{Namespace: "default", Name: name, Annotations: annotations, Spec: spec}
 }
 
 func endpointSlice(service string, endpoints ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {
 	return &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: service + "-1", Labels: map[string]string{discoveryv1.LabelServiceName: service}},
+		Namespace: "default", Name: service + "-1", Labels: map[string]string{discoveryv1.LabelServiceName: service},
 		AddressType: discoveryv1.AddressTypeIPv4,
-		Ports:       []discoveryv1.EndpointPort{{Name: ptr("http"), Port: ptr(int32(8000)), Protocol: ptr(corev1.ProtocolTCP)}},
+		Ports:       []discoveryv1.EndpointPort{{Name: new("http"), Port: new(int32(8000)), Protocol: new(corev1.ProtocolTCP)}},
 		Endpoints:   endpoints,
 	}
 }

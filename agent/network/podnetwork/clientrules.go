@@ -21,7 +21,7 @@ const (
 )
 
 // afterEncryption lets the tunnel's mark replace nodeMark.
-var afterEncryption = nftables.ChainPriorityRef(*afterDNAT + 1)
+var afterEncryption = new(*afterDNAT + 1)
 
 func clientSets(f nft.Family) []*nftables.Set {
 	return []*nftables.Set{{Name: setGateways, KeyType: f.Address}, f.NetworkSet(setTunnelledPods), {Name: setMembers, KeyType: f.Address}}

@@ -57,7 +57,7 @@ type mesh []*member
 // hasKernelWireGuard is true in the VM (scripts/test-vm).
 func hasKernelWireGuard(t testing.TB) bool {
 	return nettest.New(t, "trial").Try(func() error {
-		return netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: netlink.LinkAttrs{Name: "trial"}})
+		return netlink.LinkAdd(&netlink.Wireguard{Name: "trial"})
 	}) == nil
 }
 

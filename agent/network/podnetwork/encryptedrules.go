@@ -29,7 +29,7 @@ const (
 	serverMSS = 1340
 )
 
-var afterDNAT = nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest + 10)
+var afterDNAT = new(*nftables.ChainPriorityNATDest + 10)
 
 // applyEncryptionRules writes the table of each IP family, and repairs it if another program has changed it.
 func (n *Network) applyEncryptionRules(nodes map[netip.Addr]bool) error {

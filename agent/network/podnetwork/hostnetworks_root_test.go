@@ -24,7 +24,7 @@ func TestReachedOmitsAgentNetworks(t *testing.T) {
 	nodes.attach(t, pod)
 	var found []clusternetwork.Network
 	nodes.Do(t, func() (err error) {
-		vpn := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "vpn0"}}
+		vpn := &netlink.Bridge{Name: "vpn0"}
 		if err := netlink.LinkAdd(vpn); err != nil {
 			return err
 		}

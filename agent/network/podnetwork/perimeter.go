@@ -31,7 +31,7 @@ const (
 )
 
 // beforeServices follows connection tracking, and precedes both service proxies.
-var beforeServices = nftables.ChainPriorityRef(*nftables.ChainPriorityMangle - 10)
+var beforeServices = new(*nftables.ChainPriorityMangle - 10)
 
 // privateNetworks are those in which the load balancers of a site usually are.
 var privateNetworks = []netip.Prefix{

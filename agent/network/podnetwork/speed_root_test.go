@@ -59,7 +59,7 @@ func limit(b *testing.B, node *nettest.Namespace, rate uint64) {
 		if err != nil {
 			return err
 		}
-		return netlink.QdiscReplace(&netlink.Tbf{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: link.Attrs().Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT},
+		return netlink.QdiscReplace(&netlink.Tbf{LinkIndex: link.Attrs().Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT,
 			Rate: rate, Buffer: netlink.Xmittime(rate, 1<<18), Limit: 1 << 20})
 	})
 }

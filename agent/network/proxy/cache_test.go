@@ -103,7 +103,7 @@ func (d dice) service() *corev1.Service {
 		s.Spec.ExternalIPs = []string{d.external(), d.external()}[:d.IntN(3)]
 		s.Spec.LoadBalancerSourceRanges = []string{"198.51.100.0/24"}[:d.IntN(2)]
 		s.Spec.ExternalTrafficPolicy = oneOf(d, corev1.ServiceExternalTrafficPolicyCluster, corev1.ServiceExternalTrafficPolicyLocal)
-		s.Spec.InternalTrafficPolicy = oneOf(d, nil, ptr(corev1.ServiceInternalTrafficPolicyLocal))
+		s.Spec.InternalTrafficPolicy = oneOf(d, nil, new(corev1.ServiceInternalTrafficPolicyLocal))
 		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: d.external()}}
 	})
 }
@@ -116,7 +116,7 @@ func (d dice) slice() *discoveryv1.EndpointSlice {
 		s.Endpoints = append(s.Endpoints, e)
 	}
 	s.Labels[discoveryv1.LabelServiceName] = d.name()
-	s.Ports = append(s.Ports, discoveryv1.EndpointPort{Name: ptr("dns"), Protocol: ptr(corev1.ProtocolUDP), Port: ptr[int32](53)})
+	s.Ports = append(s.Ports, discoveryv1.EndpointPort{Name: new("dns"), Protocol: new(corev1.ProtocolUDP), Port: new(int32(53))})
 	if d.IntN(8) == 0 {
 		s.AddressType = discoveryv1.AddressTypeIPv6
 	}

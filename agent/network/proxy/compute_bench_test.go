@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 )
 
@@ -19,13 +18,13 @@ func BenchmarkCompute(b *testing.B) {
 	at := netip.MustParseAddr("10.96.1.1")
 	for i := range 10_000 {
 		name := fmt.Sprintf("web-%d", i)
-		services = append(services, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		services = append(services, &corev1.Service{Namespace: "default", Name: name,
 			Spec: corev1.ServiceSpec{ClusterIP: at.String(), ClusterIPs: []string{at.String()}, Ports: []corev1.ServicePort{{Port: 80, Protocol: corev1.ProtocolTCP}}}})
 		at = at.Next()
-		slice := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: name}},
-			AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Name: ptr.To(""), Port: ptr.To[int32](8080), Protocol: ptr.To(corev1.ProtocolTCP)}}}
+		slice := &discoveryv1.EndpointSlice{Namespace: "default", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: name},
+			AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Name: new(""), Port: ptr.To[int32](8080), Protocol: ptr.To(corev1.ProtocolTCP)}}}
 		for j := range 3 {
-			slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{NodeName: ptr.To("other"), Addresses: []string{fmt.Sprintf("10.244.%d.%d", i>>6, 4*(i%64)+j)}})
+			slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{NodeName: new("other"), Addresses: []string{fmt.Sprintf("10.244.%d.%d", i>>6, 4*(i%64)+j)}})
 		}
 		endpoints = append(endpoints, slice)
 	}

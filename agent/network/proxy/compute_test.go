@@ -10,15 +10,12 @@ import (
 	"github.com/musterhq/muster/agent/network/proxy"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-func ptr[T any](v T) *T { return &v }
-
 func service(change func(*corev1.Service)) *corev1.Service {
 	s := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "whoami"},
+		Namespace: "default", Name: "whoami",
 		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeClusterIP, ClusterIP: "10.96.7.7", Ports: []corev1.ServicePort{
 			{Name: "http", Protocol: corev1.ProtocolTCP, Port: 80, TargetPort: intstr.FromString("web")},
 		}},
@@ -36,13 +33,13 @@ type endpoint struct {
 
 func slice(endpoints ...endpoint) *discoveryv1.EndpointSlice {
 	s := &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: "whoami-1", Labels: map[string]string{discoveryv1.LabelServiceName: "whoami"}},
+		Namespace: "default", Name: "whoami-1", Labels: map[string]string{discoveryv1.LabelServiceName: "whoami"},
 		AddressType: discoveryv1.AddressTypeIPv4,
-		Ports:       []discoveryv1.EndpointPort{{Name: ptr("http"), Protocol: ptr(corev1.ProtocolTCP), Port: ptr(int32(8000))}},
+		Ports:       []discoveryv1.EndpointPort{{Name: new("http"), Protocol: new(corev1.ProtocolTCP), Port: new(int32(8000))}},
 	}
 	for _, e := range endpoints {
-		s.Endpoints = append(s.Endpoints, discoveryv1.Endpoint{Addresses: []string{e.ip}, NodeName: ptr(e.node),
-			Conditions: discoveryv1.EndpointConditions{Ready: ptr(e.ready), Serving: ptr(e.serving), Terminating: ptr(e.terminating)}})
+		s.Endpoints = append(s.Endpoints, discoveryv1.Endpoint{Addresses: []string{e.ip}, NodeName: new(e.node),
+			Conditions: discoveryv1.EndpointConditions{Ready: new(e.ready), Serving: new(e.serving), Terminating: new(e.terminating)}})
 	}
 	return s
 }
@@ -116,7 +113,7 @@ func TestCompute(t *testing.T) {
 			}},
 		{"local traffic policies without a local endpoint", service(func(s *corev1.Service) {
 			s.Spec.Type, s.Spec.ExternalTrafficPolicy = corev1.ServiceTypeNodePort, corev1.ServiceExternalTrafficPolicyLocal
-			s.Spec.InternalTrafficPolicy, s.Spec.Ports[0].NodePort = ptr(corev1.ServiceInternalTrafficPolicyLocal), 30080
+			s.Spec.InternalTrafficPolicy, s.Spec.Ports[0].NodePort = new(corev1.ServiceInternalTrafficPolicyLocal), 30080
 		}), []*discoveryv1.EndpointSlice{slice(ready("10.244.2.2", "b"), endpoint{"10.244.1.2", "a", false, false, true})},
 			[]proxy.Service{
 				{Name: "default/whoami:http", Protocol: proxy.TCP, NodePort: 30080, PreserveSource: true, Silent: true},
@@ -137,7 +134,7 @@ func TestCompute(t *testing.T) {
 			s.Spec.Ports[0].NodePort = 30080
 		}), nil, []proxy.Service{{Name: "default/whoami:http", Protocol: proxy.TCP, NodePort: 30080, PreserveSource: true}, plain}},
 		{"internal local traffic policy", service(func(s *corev1.Service) {
-			s.Spec.InternalTrafficPolicy = ptr(corev1.ServiceInternalTrafficPolicyLocal)
+			s.Spec.InternalTrafficPolicy = new(corev1.ServiceInternalTrafficPolicyLocal)
 		}), []*discoveryv1.EndpointSlice{slice(ready("10.244.2.2", "b"), ready("10.244.1.2", "a"))},
 			[]proxy.Service{with(func(s *proxy.Service) { s.Endpoints = targets("10.244.1.2:8000") })}},
 		{"affinity", service(func(s *corev1.Service) { s.Spec.SessionAffinity = corev1.ServiceAffinityClientIP }), nil,
@@ -182,7 +179,7 @@ func TestComputeForIPv6(t *testing.T) {
 func TestUDPFlowsStayWithServingEndpoints(t *testing.T) {
 	near, far := ready("10.244.1.2", "a"), ready("10.244.2.2", "b")
 	ending, gone := endpoint{"10.244.1.3", "a", false, true, true}, endpoint{"10.244.1.4", "a", false, false, true}
-	local := func(s *corev1.Service) { s.Spec.InternalTrafficPolicy = ptr(corev1.ServiceInternalTrafficPolicyLocal) }
+	local := func(s *corev1.Service) { s.Spec.InternalTrafficPolicy = new(corev1.ServiceInternalTrafficPolicyLocal) }
 	for _, tc := range []struct {
 		name                string
 		policy              func(*corev1.Service)
@@ -195,7 +192,7 @@ func TestUDPFlowsStayWithServingEndpoints(t *testing.T) {
 		{"all are on others", local, []endpoint{far}, nil, targets("10.244.2.2:8000")},
 	} {
 		s, of := service(tc.policy), slice(tc.endpoints...)
-		s.Spec.Ports[0].Protocol, of.Ports[0].Protocol = corev1.ProtocolUDP, ptr(corev1.ProtocolUDP)
+		s.Spec.Ports[0].Protocol, of.Ports[0].Protocol = corev1.ProtocolUDP, new(corev1.ProtocolUDP)
 		got := proxy.Compute([]*corev1.Service{s}, []*discoveryv1.EndpointSlice{of}, proxy.Options{NodeName: "a"}).Services[0]
 		if !reflect.DeepEqual(got.Endpoints, tc.endpointsOf) || !reflect.DeepEqual(got.Draining, tc.drains) {
 			t.Errorf("%s: leads to %v, and %v drain; want %v and %v", tc.name, got.Endpoints, got.Draining, tc.endpointsOf, tc.drains)

@@ -26,7 +26,7 @@ func balanced(ports []corev1.PortStatus, addresses ...string) *corev1.Service {
 
 // TestLoadBalancerAddresses are looked at by the node 192.0.2.1, beside 192.0.2.2.
 func TestLoadBalancerAddresses(t *testing.T) {
-	http, refused := corev1.PortStatus{Port: 80, Protocol: corev1.ProtocolTCP}, corev1.PortStatus{Port: 80, Protocol: corev1.ProtocolTCP, Error: ptr("muster.io/PortInUse")}
+	http, refused := corev1.PortStatus{Port: 80, Protocol: corev1.ProtocolTCP}, corev1.PortStatus{Port: 80, Protocol: corev1.ProtocolTCP, Error: new("muster.io/PortInUse")}
 	for _, tc := range []struct {
 		name    string
 		service *corev1.Service
@@ -39,7 +39,7 @@ func TestLoadBalancerAddresses(t *testing.T) {
 		{"another balancer's address", balanced(nil, "203.0.113.9", "192.0.2.2"), []string{"203.0.113.9"}},
 		{"one that is a proxy", func() *corev1.Service {
 			s := balanced(nil, "203.0.113.9")
-			s.Status.LoadBalancer.Ingress[0].IPMode = ptr(corev1.LoadBalancerIPModeProxy)
+			s.Status.LoadBalancer.Ingress[0].IPMode = new(corev1.LoadBalancerIPModeProxy)
 			return s
 		}(), nil},
 		{"addresses that nobody balances", balanced(nil, "127.0.0.1", "0.0.0.0", "224.0.0.1", "10.96.0.1", "10.244.1.2", "2001:db8::1", ""), nil},

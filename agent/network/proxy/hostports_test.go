@@ -15,9 +15,9 @@ import (
 // exposed is a pod with port 8080 at a port of its node.
 func exposed(name string, age int, hostIP string, hostPort int32, change func(*corev1.Pod)) *corev1.Pod {
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, CreationTimestamp: metav1.NewTime(time.Unix(int64(age), 0))},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{ContainerPort: 8080, HostPort: hostPort, HostIP: hostIP}, {ContainerPort: 9090}}}}},
-		Status:     corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "10.244.1.2"},
+		Namespace: "default", Name: name, CreationTimestamp: metav1.NewTime(time.Unix(int64(age), 0)),
+		Spec:   corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{ContainerPort: 8080, HostPort: hostPort, HostIP: hostIP}, {ContainerPort: 9090}}}}},
+		Status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "10.244.1.2"},
 	}
 	if change != nil {
 		change(pod)

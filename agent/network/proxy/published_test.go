@@ -66,7 +66,7 @@ func TestPublished(t *testing.T) {
 	}{
 		"a pool address":      {func(*publishing) {}, everywhere},
 		"node addresses":      {func(p *publishing) { p.web.Status = onNodes(nil).Status }, "[127.0.0.1 192.0.2.1]:80, 0 conflicts"},
-		"a denied port":       {func(p *publishing) { p.web.Status = onNodes(ptr("in use")).Status }, ""},
+		"a denied port":       {func(p *publishing) { p.web.Status = onNodes(new("in use")).Status }, ""},
 		"no address":          {func(p *publishing) { p.web.Status = corev1.ServiceStatus{} }, ""},
 		"no annotation":       {func(p *publishing) { p.web.Annotations = nil }, ""},
 		"source ranges":       {func(p *publishing) { p.web.Spec.LoadBalancerSourceRanges = []string{"192.0.2.0/24"} }, ""},

@@ -110,8 +110,7 @@ func TestRunnerRetries(t *testing.T) {
 		r := &recorder{}
 		r.fail.Store(true)
 		run(t, r, func(runner *proxy.Runner) {
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 			select {
 			case <-runner.Synced():
 				t.Error("synced without success")

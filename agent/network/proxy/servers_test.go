@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/internal/model/nodelink"
@@ -12,8 +11,8 @@ import (
 
 func TestPodsReachServersAsTheirNodeDoes(t *testing.T) {
 	stored := &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "kubernetes", Annotations: map[string]string{nodelink.ServersAnnotation: "172.31.0.5=203.0.113.5"}},
-		Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{"172.31.0.5"}}},
+		Namespace: "default", Name: "kubernetes", Annotations: map[string]string{nodelink.ServersAnnotation: "172.31.0.5=203.0.113.5"},
+		Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"172.31.0.5"}}},
 	}
 	for server, want := range map[string]string{"203.0.113.5:6442": "203.0.113.5", "172.31.0.5:6442": "172.31.0.5"} {
 		got := proxy.WithExternalServers([]*discoveryv1.EndpointSlice{stored}, []string{server})[0].Endpoints[0].Addresses[0]

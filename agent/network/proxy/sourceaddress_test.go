@@ -40,7 +40,7 @@ func TestSourceAddresses(t *testing.T) {
 			front.slice.Endpoints = slice(endpoint{ip: "10.244.3.2"}, endpoint{ip: "10.244.2.2", terminating: true}).Endpoints
 			return nil
 		}, app + " " + front + " {10.244.3.2 10.96.0.3 false}"},
-		"no local pod":       {func(app, _ named) []named { app.slice.Endpoints[0].NodeName = ptr("b"); return nil }, ""},
+		"no local pod":       {func(app, _ named) []named { app.slice.Endpoints[0].NodeName = new("b"); return nil }, ""},
 		"no annotation":      {func(_, front named) []named { front.service.Annotations = nil; return nil }, app},
 		"no selector":        {func(_, front named) []named { front.service.Spec.Selector = nil; return nil }, app},
 		"the host's network": {func(_, front named) []named { front.slice.Endpoints[0].Addresses[0] = "192.168.1.2"; return nil }, app},

@@ -8,9 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/agent/pod/allocation"
 )
@@ -44,13 +42,13 @@ func requests(cpu, memory string) corev1.ResourceList {
 
 func pod(name, cpu, memory string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name)},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Resources: corev1.ResourceRequirements{Requests: requests(cpu, memory)}}}},
+		Name: name, UID: types.UID(name),
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Resources: corev1.ResourceRequirements{Requests: requests(cpu, memory)}}}},
 	}
 }
 
 func important(p *corev1.Pod, priority int32) *corev1.Pod {
-	p.Spec.Priority = ptr.To(priority)
+	p.Spec.Priority = new(priority)
 	return p
 }
 

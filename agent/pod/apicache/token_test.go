@@ -41,7 +41,7 @@ func TestTokensAreRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := &issuer{}
 		c := New(runstate.Scope{Log: slog.New(slog.DiscardHandler)}, api, &atomic.Pointer[string]{})
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p", UID: "7"}, Spec: corev1.PodSpec{ServiceAccountName: "robot"}}
+		pod := &corev1.Pod{Namespace: "default", Name: "p", UID: "7", Spec: corev1.PodSpec{ServiceAccountName: "robot"}}
 		seconds := int64(1000)
 		callAPI := func(audience string) string {
 			t.Helper()

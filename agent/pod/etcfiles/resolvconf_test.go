@@ -6,15 +6,13 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 )
 
 func TestResolvConf(t *testing.T) {
 	n := Node{ClusterDomain: "cluster.local", ClusterDNS: []netip.Addr{netip.MustParseAddr("10.96.0.10")}}
 	config := &corev1.PodDNSConfig{
 		Nameservers: []string{"192.0.2.1", "192.0.2.1"}, Searches: []string{"a.example", "b.example"},
-		Options: []corev1.PodDNSConfigOption{{Name: "ndots", Value: ptr.To("2")}, {Name: "edns0"}, {Name: "rotate", Value: ptr.To("")}},
+		Options: []corev1.PodDNSConfigOption{{Name: "ndots", Value: new("2")}, {Name: "edns0"}, {Name: "rotate", Value: new("")}},
 	}
 	const own = "search a.example b.example\nnameserver 192.0.2.1\noptions ndots:2 edns0 rotate\n"
 	// This machine's search domains come between the two parts.
@@ -30,7 +28,7 @@ func TestResolvConf(t *testing.T) {
 		{corev1.PodSpec{DNSPolicy: corev1.DNSClusterFirstWithHostNet, HostNetwork: true}, first, last},
 	} {
 		test.spec.DNSConfig = config
-		got, err := n.resolvConf(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop"}, Spec: test.spec})
+		got, err := n.resolvConf(&corev1.Pod{Namespace: "shop", Spec: test.spec})
 		if err != nil || !strings.HasPrefix(got, test.first) || !strings.HasSuffix(got, test.last) {
 			t.Errorf("%s: %q, %v; want %q … %q", test.spec.DNSPolicy, got, err, test.first, test.last)
 		}

@@ -71,7 +71,7 @@ func (o *Observed) Actions() *Actions {
 }
 
 func (o *Observed) actions() *Actions {
-	p := &planner{Observed: o, Actions: Actions{BackOffs: map[string]time.Duration{}, Initialized: true}, latest: o.Latest()}
+	p := &planner{Observed: o, BackOffs: map[string]time.Duration{}, Initialized: true, latest: o.Latest()}
 	for _, c := range o.Containers {
 		if c.State == runtime.Exited && c.Attempt < p.latest[c.Name].Attempt-1 {
 			p.Remove = append(p.Remove, c)

@@ -16,7 +16,6 @@ import (
 	"github.com/musterhq/muster/agent/device"
 	"github.com/musterhq/muster/agent/pod/plan"
 	"github.com/musterhq/muster/agent/pod/podspec"
-	"github.com/musterhq/muster/agent/pod/runstate"
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/internal/model/podsleep"
@@ -131,7 +130,7 @@ func (w *world) newPod(policy corev1.RestartPolicy, containers []string) {
 	}
 	w.Observed = plan.Observed{
 		Pod: &corev1.Pod{Spec: spec}, Now: epoch, StartTime: &metav1.Time{Time: epoch}, Probes: map[string]plan.Probe{},
-		State:   runstate.State{Found: true, Sandbox: runtime.Sandbox{Ready: true}},
+		Found: true, Sandbox: runtime.Sandbox{Ready: true},
 		Backoff: func(*corev1.Container, time.Time) (time.Duration, time.Duration) { return 0, 0 },
 	}
 }

@@ -167,7 +167,7 @@ func (m *Manager) check(ctx context.Context, pod *corev1.Pod, c *certificate, p 
 
 // issued converts the status of an issued request, which the API server has validated.
 func issued(key []byte, status *certificatesv1.PodCertificateRequestStatus) certificate {
-	c := certificate{Credential: Credential{Key: key, Chain: plainChain(status.CertificateChain)}}
+	c := certificate{Key: key, Chain: plainChain(status.CertificateChain)}
 	if status.BeginRefreshAt != nil {
 		c.renewAt = status.BeginRefreshAt.Add(jitter.Below(renewalJitter))
 	}

@@ -30,7 +30,7 @@ type cluster struct {
 }
 
 func (c *cluster) RequestCertificate(_ context.Context, pod *corev1.Pod, p *corev1.PodCertificateProjection, proof []byte) (*certificatesv1.PodCertificateRequest, error) {
-	r := &certificatesv1.PodCertificateRequest{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("req-%d", len(c.requests))},
+	r := &certificatesv1.PodCertificateRequest{Name: fmt.Sprintf("req-%d", len(c.requests)),
 		Spec: certificatesv1.PodCertificateRequestSpec{PodName: pod.Name, SignerName: p.SignerName, StubPKCS10Request: proof}}
 	c.requests = append(c.requests, r)
 	return r, nil
@@ -74,7 +74,7 @@ func inBubble(t *testing.T, test func(t *testing.T, c *cluster, get func() strin
 	randtest.Bubble(t, func(t *testing.T) {
 		c := &cluster{}
 		keeper := podcertificate.New(c, c.event, slog.New(slog.DiscardHandler))
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
+		pod := &corev1.Pod{Namespace: "default", Name: "web"}
 		test(t, c, func() string {
 			got, err := keeper.Get(t.Context(), pod, "tls[0]", &corev1.PodCertificateProjection{SignerName: "example.com/s", KeyType: "ED25519"})
 			if err != nil {

@@ -58,8 +58,8 @@ func RequirementsOf(pod *corev1.Pod, c *corev1.Container) Requirements {
 		return out
 	}
 	return Requirements{
-		ResourceRequirements: corev1.ResourceRequirements{Limits: only(c.Resources.Limits), Requests: only(c.Resources.Requests)},
-		PodLimits:            only(ptr.Deref(pod.Spec.Resources, corev1.ResourceRequirements{}).Limits),
+		Limits: only(c.Resources.Limits), Requests: only(c.Resources.Requests),
+		PodLimits: only(ptr.Deref(pod.Spec.Resources, corev1.ResourceRequirements{}).Limits),
 	}
 }
 

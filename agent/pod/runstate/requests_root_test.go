@@ -33,7 +33,7 @@ func TestFullDiskAcceptsOnlyStops(t *testing.T) {
 			dockercompat.Restart: unix.ENOSPC,
 			dockercompat.Signal:  unix.ENOSPC,
 		} {
-			tracker := runstate.Tracker{Scope: runstate.Scope{Dir: dir}}
+			tracker := runstate.Tracker{Dir: dir}
 			tracker.Requested = map[string]runstate.Requested{}
 			err := tracker.SaveRequests(map[string]runstate.Requested{
 				"db":     {Last: dockercompat.Request{Action: dockercompat.Stop}, Stopped: true},

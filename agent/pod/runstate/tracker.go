@@ -92,11 +92,10 @@ func missingFrom(s *corev1.ContainerStatus, now time.Time) (missingContainer, bo
 		return missingContainer{}, false
 	}
 	_, id, _ := strings.Cut(state.ContainerID, "://")
-	return missingContainer{state: *state, Container: runtime.Container{
+	return missingContainer{state: *state,
 		ID: id, Name: s.Name, Attempt: int(s.RestartCount), ImageRef: s.Image, ImageID: s.ImageID,
 		State: runtime.Exited, ExitCode: int(state.ExitCode), FinishedAt: state.FinishedAt.Time,
-		Former: true, Lost: s.State.Running != nil,
-	}}, true
+		Former: true, Lost: s.State.Running != nil}, true
 }
 
 // addMissing adds the missing containers to what the runtime reported, while they are the current or the previous instance.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // slowAPI responds to each write with the next resourceVersion that the test sends.
@@ -38,7 +37,7 @@ func TestStatusOverwrittenBeforeTheResponseIsRewritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api, running := make(slowAPI), corev1.PodStatus{Phase: corev1.PodRunning}
 		at := func(version string) *corev1.Pod {
-			return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: version}}
+			return &corev1.Pod{ResourceVersion: version}
 		}
 		w := NewWriter(api, slog.New(slog.DiscardHandler))
 		go w.Run(t.Context())
@@ -85,7 +84,7 @@ func (a *versionedAPI) UpdateStatus(_ context.Context, pod *corev1.Pod) (string,
 
 func TestWritesFromAStalePodKeepOtherConditions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api, cached := &versionedAPI{version: 10}, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "10"}}
+		api, cached := &versionedAPI{version: 10}, &corev1.Pod{ResourceVersion: "10"}
 		w := NewWriter(api, slog.New(slog.DiscardHandler))
 		go w.Run(t.Context())
 		writeTwice := func() {
@@ -109,13 +108,13 @@ func TestStatusIsWrittenAgainAfterAClusterRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := make(slowAPI)
 		running := corev1.PodStatus{Phase: corev1.PodRunning}
-		pending := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "10"}}
+		pending := &corev1.Pod{ResourceVersion: "10"}
 		w := NewWriter(api, slog.New(slog.DiscardHandler))
 		go w.Run(t.Context())
 		w.write(pending, running)
 		api.respond("11")
 		w.write(pending, running)
-		w.write(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "11"}, Status: running}, running)
+		w.write(&corev1.Pod{ResourceVersion: "11", Status: running}, running)
 		if api.respond("12") {
 			t.Fatal("an unchanged status was written again")
 		}

@@ -26,10 +26,9 @@ func reader(t *testing.T, unified bool, files map[string]string) *cgroupstats.Re
 }
 
 func TestBothVersions(t *testing.T) {
-	want := runtime.Usage{CPU: 3 * time.Second, Memory: 1000, WorkingSet: 900, Processes: 4, Details: runtime.Details{
+	want := runtime.Usage{CPU: 3 * time.Second, Memory: 1000, WorkingSet: 900, Processes: 4,
 		UserCPU: 2 * time.Second, SystemCPU: time.Second, Periods: 10, Throttled: 5, ThrottledTime: time.Millisecond,
-		Anonymous: 600, Cache: 300, Mapped: 50, Swap: 70, PageFaults: 8, MajorPageFaults: 9, Kills: 2,
-	}}
+		Anonymous: 600, Cache: 300, Mapped: 50, Swap: 70, PageFaults: 8, MajorPageFaults: 9, Kills: 2}
 	v1 := reader(t, false, map[string]string{
 		"cpuacct/a/cpuacct.usage": "3000000000\n", "cpuacct/a/cpuacct.stat": "user 200\nsystem 100\n",
 		"cpu/a/cpu.stat":                 "nr_periods 10\nnr_throttled 5\nthrottled_time 1000000\n",

@@ -60,7 +60,7 @@ func index(images map[string]v1.Image) v1.ImageIndex {
 	out := v1.ImageIndex(empty.Index)
 	for architecture, image := range images {
 		out = mutate.AppendManifests(out, mutate.IndexAddendum{
-			Add: image, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: architecture}},
+			Add: image, Platform: &v1.Platform{OS: "linux", Architecture: architecture},
 		})
 	}
 	return out

@@ -41,12 +41,11 @@ func (r *Runtime) CreateAndStart(_ context.Context, uid string, cfg runtime.Cont
 		return runtime.Container{}, fmt.Errorf("image %s: %w", cfg.Image.Ref, runtime.ErrNotFound)
 	}
 	now := time.Now()
-	c := &container{cfg: cfg, uid: uid, exited: make(chan struct{}), console: newConsole(cfg.Stdin), Container: runtime.Container{
+	c := &container{cfg: cfg, uid: uid, exited: make(chan struct{}), console: newConsole(cfg.Stdin),
 		ID: fmt.Sprintf("%s-%s-%d", uid, cfg.Name, cfg.Attempt), Name: cfg.Name, Attempt: cfg.Attempt,
 		State: runtime.Running, Pid: 1000, ImageRef: cfg.Image.Ref, ImageID: cfg.Image.RepoDigest, ImageConfigID: cfg.Image.ID,
 		CreatedAt: now, StartedAt: now, Hash: cfg.Hash, LogPath: cfg.LogPath, Requirements: cfg.Requirements,
-		Healthcheck: cfg.Healthcheck,
-	}}
+		Healthcheck: cfg.Healthcheck}
 	if kept != nil {
 		c.written = kept.written
 	}

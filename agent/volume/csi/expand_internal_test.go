@@ -10,13 +10,12 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // expandable creates a PVC of 1 byte, and its driver.
 func (r *rig) expandable() *fake {
-	r.create(&corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}, &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "claim"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pv"},
+	r.create(&corev1.PersistentVolume{Name: "pv"}, &corev1.PersistentVolumeClaim{
+		Namespace: "default", Name: "claim", Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pv"},
 	})
 	r.patchClaim("status", `{"capacity":{"storage":"1"}}`)
 	return r.installDriver("d", storagev1.CSIDriverSpec{}, csipb.NodeServiceCapability_RPC_EXPAND_VOLUME)

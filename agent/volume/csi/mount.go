@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/agent/volume/driver"
@@ -219,7 +218,7 @@ func (m *Manager) awaitRelease(ctx context.Context, u use, deadline time.Time) e
 		return err
 	}
 	if failure != nil {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: u.Namespace, Name: u.PodName, UID: types.UID(u.PodUID)}}
+		pod := &corev1.Pod{Namespace: u.Namespace, Name: u.PodName, UID: types.UID(u.PodUID)}
 		m.cfg.Events.Event(pod, corev1.EventTypeWarning, "FailedUnmount", "%v", failure)
 		return failure
 	}

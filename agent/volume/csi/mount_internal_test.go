@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/volume/driver"
 )
@@ -162,13 +161,12 @@ func TestRebootWaitsForTheDriver(t *testing.T) {
 
 func TestDriverErrorHasNoCredentials(t *testing.T) {
 	inRig(t, func(t *testing.T, r *rig) {
-		r.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "login"}, Data: map[string][]byte{"password": []byte("hunter2")}})
+		r.create(&corev1.Secret{Namespace: "default", Name: "login", Data: map[string][]byte{"password": []byte("hunter2")}})
 		f := r.installDriver("d", storagev1.CSIDriverSpec{VolumeLifecycleModes: []storagev1.VolumeLifecycleMode{storagev1.VolumeLifecycleEphemeral}})
 		f.fail("Publish", status.Error(codes.Internal, "mount -o password=hunter2 failed"))
 		pod := podNamed("a")
-		_, err := r.mount(pod, Inline(pod, &corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{
-			CSI: &corev1.CSIVolumeSource{Driver: "d", NodePublishSecretRef: &corev1.LocalObjectReference{Name: "login"}},
-		}}))
+		_, err := r.mount(pod, Inline(pod, &corev1.Volume{Name: "data",
+			CSI: &corev1.CSIVolumeSource{Driver: "d", NodePublishSecretRef: &corev1.LocalObjectReference{Name: "login"}}}))
 		wantError(t, err, "password=[redacted] failed")
 	})
 }
@@ -176,7 +174,7 @@ func TestDriverErrorHasNoCredentials(t *testing.T) {
 func TestInlineVolumeIsRepublishedWithCredentials(t *testing.T) {
 	for _, inSecrets := range []bool{false, true} {
 		inRig(t, func(t *testing.T, r *rig) {
-			r.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "login"}, Data: map[string][]byte{"password": []byte("hunter2")}})
+			r.create(&corev1.Secret{Namespace: "default", Name: "login", Data: map[string][]byte{"password": []byte("hunter2")}})
 			f := r.installDriver("d", storagev1.CSIDriverSpec{
 				AttachRequired: new(true), PodInfoOnMount: new(true), RequiresRepublish: new(true), ServiceAccountTokenInSecrets: &inSecrets,
 				TokenRequests: []storagev1.TokenRequest{{Audience: "vault"}}, VolumeLifecycleModes: []storagev1.VolumeLifecycleMode{storagev1.VolumeLifecycleEphemeral},
@@ -184,9 +182,8 @@ func TestInlineVolumeIsRepublishedWithCredentials(t *testing.T) {
 			_, err := r.mount(podNamed("persistent"), disk("d"))
 			wantError(t, err, `volume mode "Persistent" not supported by driver d`)
 			pod := podNamed("a")
-			target := must(r.mount(pod, Inline(pod, &corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{
-				CSI: &corev1.CSIVolumeSource{Driver: "d", NodePublishSecretRef: &corev1.LocalObjectReference{Name: "login"}},
-			}})))
+			target := must(r.mount(pod, Inline(pod, &corev1.Volume{Name: "data",
+				CSI: &corev1.CSIVolumeSource{Driver: "d", NodePublishSecretRef: &corev1.LocalObjectReference{Name: "login"}}})))
 			f.wantCalls(t, "Publish")
 			request := last[*csipb.NodePublishVolumeRequest](f, "Publish")
 			with, without := request.GetVolumeContext(), request.GetSecrets()

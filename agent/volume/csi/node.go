@@ -152,11 +152,9 @@ func (m *Manager) syncCSINode(ctx context.Context, node *corev1.Node, drivers re
 	if stale && err == nil || apierrors.IsNotFound(err) {
 		_, entries := drivers.entries(nil)
 		_, err = sdk.Create(ctx, m.cfg.Client, &storagev1.CSINode{
-			ObjectMeta: metav1.ObjectMeta{
-				Name: node.Name, Annotations: map[string]string{corev1.MigratedPluginsAnnotationKey: migratedPlugins},
-				OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Node", Name: node.Name, UID: node.UID}},
-			},
-			Spec: storagev1.CSINodeSpec{Drivers: entries},
+			Name: node.Name, Annotations: map[string]string{corev1.MigratedPluginsAnnotationKey: migratedPlugins},
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Node", Name: node.Name, UID: node.UID}},
+			Spec:            storagev1.CSINodeSpec{Drivers: entries},
 		})
 		return err
 	}

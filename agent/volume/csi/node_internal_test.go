@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/volume/driver"
 	"github.com/musterhq/muster/sdk"
@@ -61,11 +60,11 @@ func TestRegistration(t *testing.T) {
 		if err := sdk.Delete[*corev1.Node](t.Context(), r.client, "", "node", sdk.DeleteOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		r.create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}})
+		r.create(&corev1.Node{Name: "node"})
 		r.wantDriver(6)
 
 		next.setInfo(zoned("a", 8))
-		r.create(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: "d"}, Spec: storagev1.CSIDriverSpec{NodeAllocatableUpdatePeriodSeconds: new(int64(10))}})
+		r.create(&storagev1.CSIDriver{Name: "d", Spec: storagev1.CSIDriverSpec{NodeAllocatableUpdatePeriodSeconds: new(int64(10))}})
 		time.Sleep(10 * time.Second)
 		r.wantDriver(8)
 
@@ -88,7 +87,7 @@ func TestChangedNodeIDIsRemovedFirst(t *testing.T) {
 // attach creates the volume's VolumeAttachment with a status.
 func (r *rig) attach(status string) {
 	name := "csi-" + hash("handle"+"d"+"node")
-	r.create(&storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: name}})
+	r.create(&storagev1.VolumeAttachment{Name: name})
 	patch[*storagev1.VolumeAttachment](r, "", name, "status", `{"status":`+status+`}`)
 }
 
@@ -123,7 +122,7 @@ func TestDriverStopsRequiringAttachment(t *testing.T) {
 		f := r.register(r.newFake("d", "d"))
 		_, err := r.mount(podNamed("a"), disk("d"))
 		wantError(t, err, "not attached")
-		r.create(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: "d"}, Spec: storagev1.CSIDriverSpec{AttachRequired: new(false)}})
+		r.create(&storagev1.CSIDriver{Name: "d", Spec: storagev1.CSIDriverSpec{AttachRequired: new(false)}})
 		f.wantCalls(t, "Stage Publish")
 		r.wantInUse(0)
 	})
@@ -135,7 +134,7 @@ func TestMountKeepsAnAttachmentThatIsNoLongerRequired(t *testing.T) {
 		f.fail("Stage", status.Error(codes.InvalidArgument, "no device"))
 		_, err := r.mount(podNamed("a"), disk("d"))
 		wantError(t, err, "not attached")
-		r.create(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: "d"}, Spec: storagev1.CSIDriverSpec{AttachRequired: new(false)}})
+		r.create(&storagev1.CSIDriver{Name: "d", Spec: storagev1.CSIDriverSpec{AttachRequired: new(false)}})
 		f.wantCalls(t, "Stage")
 		r.wantInUse(1)
 		f.fail("Stage", nil)

@@ -21,7 +21,6 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/agent/plugin"
@@ -53,7 +52,7 @@ func inRig(t *testing.T, test func(*testing.T, *rig)) {
 	randtest.Bubble(t, func(t *testing.T) {
 		r := &rig{t: t, dir: t.TempDir(), server: sdktest.New(t, "server")}
 		r.client = r.server.Client(t)
-		r.create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}})
+		r.create(&corev1.Node{Name: "node"})
 		r.boot()
 		defer func() { r.stop() }()
 		test(t, r)
@@ -160,8 +159,8 @@ func (r *rig) wantNoRecords() {
 
 func podNamed(name string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: types.UID(name)},
-		Spec:       corev1.PodSpec{ServiceAccountName: "account"},
+		Namespace: "default", Name: name, UID: types.UID(name),
+		Spec: corev1.PodSpec{ServiceAccountName: "account"},
 	}
 }
 
@@ -190,7 +189,7 @@ type fake struct {
 // newFake starts a driver that stages, without registering it.
 func (r *rig) newFake(name, socket string, can ...rpcType) *fake {
 	f := &fake{
-		Info:     plugin.Info{Name: name, Socket: socket, Endpoint: socket, Versions: []string{"1.0.0"}},
+		Name: name, Socket: socket, Endpoint: socket, Versions: []string{"1.0.0"},
 		listener: bufconn.Listen(1 << 16), can: append(can, csipb.NodeServiceCapability_RPC_STAGE_UNSTAGE_VOLUME),
 		info: &csipb.NodeGetInfoResponse{NodeId: "id"}, requests: map[string]any{}, hooks: map[string]func(context.Context) error{},
 	}
@@ -216,7 +215,7 @@ func (r *rig) installDriver(name string, spec storagev1.CSIDriverSpec, can ...rp
 	if spec.AttachRequired == nil {
 		spec.AttachRequired = new(false)
 	}
-	r.create(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec})
+	r.create(&storagev1.CSIDriver{Name: name, Spec: spec})
 	return r.register(r.newFake(name, name, can...))
 }
 

@@ -17,7 +17,7 @@ import (
 
 func podWith(path string) []*corev1.Pod {
 	return []*corev1.Pod{{Spec: corev1.PodSpec{
-		Volumes:    []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path}}}},
+		Volumes:    []corev1.Volume{{Name: "v", HostPath: &corev1.HostPathVolumeSource{Path: path}}},
 		Containers: []corev1.Container{{VolumeMounts: []corev1.VolumeMount{{Name: "v"}}}},
 	}}}
 }

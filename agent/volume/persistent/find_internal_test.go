@@ -32,7 +32,7 @@ func TestFindExternalVolumes(t *testing.T) {
 	}
 	pod := &corev1.Pod{Spec: corev1.PodSpec{
 		Volumes: []corev1.Volume{
-			{Name: "inline", VolumeSource: corev1.VolumeSource{AWSElasticBlockStore: ebs}},
+			{Name: "inline", AWSElasticBlockStore: ebs},
 			{Name: "reads", VolumeSource: claim(true)}, {Name: "writes", VolumeSource: claim(false)},
 		},
 		Containers: []corev1.Container{{VolumeDevices: []corev1.VolumeDevice{{Name: "writes"}}}},

@@ -48,8 +48,7 @@ func TestUnresponsiveServer(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- s.Run(ctx) }()
-		time.Sleep(24 * time.Hour)
-		synctest.Wait()
+		synctest.Sleep(24 * time.Hour)
 		if got := s.Usage("pod"); len(got) != 1 || got[0].Used != 1 || time.Since(got[0].Time) > time.Hour {
 			t.Errorf("measured are %+v", got)
 		}

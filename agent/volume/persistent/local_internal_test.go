@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -43,8 +42,8 @@ func localPV() *corev1.PersistentVolume {
 }
 
 func mountLocal(ctx context.Context, s *Volumes) error {
-	_, err := s.Mount(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "pod"}}, &corev1.Volume{
-		Name: "v", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}},
+	_, err := s.Mount(ctx, &corev1.Pod{UID: "pod"}, &corev1.Volume{
+		Name: "v", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"},
 	})
 	return err
 }

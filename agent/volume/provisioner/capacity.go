@@ -39,10 +39,8 @@ func (c *Controller) publishCapacity(ctx context.Context) error {
 	// A disk that fails is published without capacity, so that it attracts no volume, restore or standby.
 	free, promised, failure := c.freeCapacity(ctx)
 	want := &storagev1.CSIStorageCapacity{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: metav1.NamespaceSystem, Name: volumebinding.CapacityName(node.Name),
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Node", Name: node.Name, UID: node.UID}},
-		},
+		Namespace: metav1.NamespaceSystem, Name: volumebinding.CapacityName(node.Name),
+		OwnerReferences:  []metav1.OwnerReference{{APIVersion: "v1", Kind: "Node", Name: node.Name, UID: node.UID}},
 		StorageClassName: volumebinding.LocalClass, Capacity: resource.NewQuantity(free, resource.BinarySI),
 		NodeTopology: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelHostname: access.HostLabel(node.Name)}},
 	}

@@ -14,7 +14,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/directory"
@@ -47,7 +46,7 @@ func inBubble(t *testing.T, test func(r *rig)) {
 		done := make(chan error, 1)
 		k := provisioner.New(provisioner.Config{
 			Client: r.client, Local: r.local, Volumes: r, Events: r, Fill: r.fill, Logger: slog.New(slog.DiscardHandler),
-			InUse: func(string, string) bool { return false }, Node: func() *corev1.Node { return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}} },
+			InUse: func(string, string) bool { return false }, Node: func() *corev1.Node { return &corev1.Node{Name: "n1"} },
 			Delete:  func(pv *corev1.PersistentVolume) error { return r.local.Delete(pv.Spec.CSI.VolumeHandle) },
 			Reserve: func(_ context.Context, disk runtime.Disk) int64 { return disk.Available - usable },
 		})
@@ -80,7 +79,7 @@ func (r *rig) Event(_ sdk.Object, _, reason, format string, args ...any) {
 func (r *rig) make(name, handle string, policy corev1.PersistentVolumeReclaimPolicy) *corev1.PersistentVolume {
 	r.Helper()
 	pv, err := sdk.Create(r.Context(), r.client, &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Finalizers: []string{volumebinding.LocalData}},
+		Name: name, Finalizers: []string{volumebinding.LocalData},
 		Spec: corev1.PersistentVolumeSpec{
 			PersistentVolumeReclaimPolicy: policy,
 			PersistentVolumeSource:        corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: volumebinding.LocalDriver, VolumeHandle: handle}},
@@ -120,8 +119,7 @@ func (r *rig) hear(all ...*corev1.PersistentVolume) {
 	r.mu.Lock()
 	r.cache = all
 	r.mu.Unlock()
-	time.Sleep(2 * time.Minute)
-	synctest.Wait()
+	synctest.Sleep(2 * time.Minute)
 }
 
 func (r *rig) hasData(handle string) bool {

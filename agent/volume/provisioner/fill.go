@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/volume/directory"
 	"github.com/musterhq/muster/agent/volume/persistent"
@@ -112,7 +111,7 @@ func (c *Controller) postponeFill(pv *corev1.PersistentVolume) {
 func (c *Controller) claimEvent(pv *corev1.PersistentVolume, eventType, reason, format string, args ...any) {
 	var on sdk.Object = pv
 	if ref := pv.Spec.ClaimRef; ref != nil {
-		on = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: ref.Namespace, Name: ref.Name, UID: ref.UID}}
+		on = &corev1.PersistentVolumeClaim{Namespace: ref.Namespace, Name: ref.Name, UID: ref.UID}
 	}
 	c.cfg.Events.Event(on, eventType, reason, format, args...)
 }

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -195,8 +194,8 @@ func (n *Node) isDeleted(ctx context.Context, handle string, r Record) bool {
 // remove discards the locked copy and the record of a deleted PersistentVolume. The Live directory is the
 // provisioner's.
 func (n *Node) remove(handle string, r Record, keep bool) error {
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: r.Name, UID: types.UID(r.UID)}}
-	v := localVolume{Volume: Volume{Handle: handle}, pv: pv}
+	pv := &corev1.PersistentVolume{Name: r.Name, UID: types.UID(r.UID)}
+	v := localVolume{Handle: handle, pv: pv}
 	if r.Live.Installing {
 		if _, err := n.setAside(v, Copy); err != nil {
 			return err

@@ -17,7 +17,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/agent/volume/persistent"
@@ -77,7 +76,7 @@ func newRig(t *testing.T, names ...string) *rig {
 		r.nodes[host] = &node{Machine: replicatest.NewMachine(), rig: r, host: host}
 	}
 	for _, name := range names {
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
+		claim := &corev1.PersistentVolumeClaim{Namespace: "default", Name: name}
 		pv := volumebinding.NewLocal(claim, &storagev1.StorageClass{}, "a")
 		pv.Name, pv.UID, pv.Spec.CSI.VolumeHandle = name, types.UID("uid-"+name), name
 		pv.Spec.ClaimRef, pv.Spec.PersistentVolumeReclaimPolicy = &corev1.ObjectReference{Name: name}, corev1.PersistentVolumeReclaimDelete
@@ -174,7 +173,7 @@ func (n *node) mount(pod string) (err error) {
 	ctx := n.rig.t.Context()
 	for _, pv := range n.rig.list() {
 		err = errors.Join(err, n.Mount(ctx, pv.Name, pod, func() error {
-			return n.agent().Gate(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: types.UID(pod)}}, pv)
+			return n.agent().Gate(ctx, &corev1.Pod{UID: types.UID(pod)}, pv)
 		}))
 	}
 	return err

@@ -32,7 +32,7 @@ type target struct {
 func (m *Manager) newHostTarget(handle string, from HostDir) *target {
 	dir := m.scratch()
 	return &target{
-		Tree: Tree{Handle: handle, Dir: dir}, source: from.Resolved, host: &from,
+		Handle: handle, Dir: dir, source: from.Resolved, host: &from,
 		mirror: filetree.Mirror{Source: from.Resolved, Copy: dir, Settle: m.cfg.Settle},
 	}
 }
@@ -40,7 +40,7 @@ func (m *Manager) newHostTarget(handle string, from HostDir) *target {
 func (m *Manager) newTarget(handle, dir string) *target {
 	source := m.cfg.Local.Path(handle)
 	return &target{
-		Tree: Tree{Handle: handle, Dir: dir}, source: source, subvolume: isSubvolume(source),
+		Handle: handle, Dir: dir, source: source, subvolume: isSubvolume(source),
 		mirror: filetree.Mirror{Source: source, Copy: dir, Settle: m.cfg.Settle},
 	}
 }

@@ -6,11 +6,10 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 )
 
-func newPod(uid types.UID) *corev1.Pod { return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: uid}} }
+func newPod(uid types.UID) *corev1.Pod { return &corev1.Pod{UID: uid} }
 
 func TestAPodThatWaitedStartsOnlyWithImportedData(t *testing.T) {
 	n, u := newNode(t), newUpload(false, "new", 1)

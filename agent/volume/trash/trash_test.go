@@ -17,7 +17,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent/runtime"
 	"github.com/musterhq/muster/agent/volume/directory"
@@ -120,7 +119,7 @@ func (n *node) content(handle string) string {
 
 // volume creates the volume of the PVC shop/NAME, whose handle and content are its name.
 func (n *node) volume(name string) *corev1.PersistentVolume {
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: "uid", ResourceVersion: "42"}}
+	claim := &corev1.PersistentVolumeClaim{Namespace: "shop", Name: name, UID: "uid", ResourceVersion: "42"}
 	pv := volumebinding.NewLocal(claim, &storagev1.StorageClass{}, "n1")
 	pv.Spec.CSI.VolumeHandle = name
 	n.fill(n.local.Path(name), name)

@@ -96,13 +96,13 @@ func populate(b *testing.B, client *sdk.Client, pods int) {
 	for first := 0; first < pods; first += podsPerWorkload {
 		namespace := fmt.Sprint("team-", first/podsPerNamespace)
 		if first%podsPerNamespace == 0 {
-			create(b, client, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
-			create(b, client, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "app"}})
+			create(b, client, &corev1.Namespace{Name: namespace})
+			create(b, client, &corev1.ServiceAccount{Namespace: namespace, Name: "app"})
 		}
 		node := fmt.Sprint("node-", first/podsPerNode)
 		if first%podsPerNode == 0 {
 			status := corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}
-			create(b, client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}, Status: status})
+			create(b, client, &corev1.Node{Name: node, Status: status})
 		}
 		name := fmt.Sprint("web-", first/podsPerWorkload)
 		meta := metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"app": name}}
@@ -122,7 +122,7 @@ func create[T sdk.Object](b *testing.B, client *sdk.Client, object T) T {
 func addWorkload(b *testing.B, client *sdk.Client, meta metav1.ObjectMeta, node string, first int) {
 	const n = podsPerWorkload
 	selector := &metav1.LabelSelector{MatchLabels: meta.Labels}
-	template := corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: meta.Labels}}
+	template := corev1.PodTemplateSpec{Labels: meta.Labels}
 	template.Spec.ServiceAccountName = "app"
 	template.Spec.Containers = []corev1.Container{{Name: "web", Image: "web:1", Ports: []corev1.ContainerPort{{ContainerPort: 80}}}}
 
@@ -172,6 +172,6 @@ func readyStatus(ip string) corev1.PodStatus {
 		status.Conditions = append(status.Conditions, corev1.PodCondition{Type: condition, Status: corev1.ConditionTrue, LastTransitionTime: now})
 	}
 	running := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}
-	status.ContainerStatuses = []corev1.ContainerStatus{{Name: "web", Image: "web:1", Ready: true, Started: ptr.To(true), State: running}}
+	status.ContainerStatuses = []corev1.ContainerStatus{{Name: "web", Image: "web:1", Ready: true, Started: new(true), State: running}}
 	return status
 }

@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/informers"
-	cloudprovider "k8s.io/cloud-provider"
 	cloudnode "k8s.io/cloud-provider/controllers/node"
 	"k8s.io/cloud-provider/fake"
 	"k8s.io/component-base/metrics/prometheus/controllers"
@@ -45,7 +44,7 @@ func TestCloudTakesANodeIntoService(t *testing.T) {
 			{Type: corev1.NodeInternalIP, Address: machine.Host}, {Type: corev1.NodeHostName, Address: machine.Name}}
 		cloud := &fake.Cloud{Provider: "fake", Addresses: addresses, ProviderID: map[types.NodeName]string{types.NodeName(machine.Name): "fake://i-7"},
 			ExtID: map[types.NodeName]string{types.NodeName(machine.Name): "i-7"}, InstanceTypes: map[types.NodeName]string{types.NodeName(machine.Name): "small"},
-			Zone: cloudprovider.Zone{FailureDomain: "a", Region: "north"}}
+			FailureDomain: "a", Region: "north"}
 		ctx, stop := context.WithCancel(t.Context())
 		factory := informers.NewSharedInformerFactory(client, 0)
 		controller, err := cloudnode.NewCloudNodeController(factory.Core().V1().Nodes(), client, cloud, time.Minute, 1, 1)

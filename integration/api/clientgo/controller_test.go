@@ -91,7 +91,7 @@ func (d *doors) furnish(ctx context.Context, ingress *networkingv1.Ingress) erro
 	if err := d.Apply(ctx, rules, client.FieldOwner("doors"), client.ForceOwnership); err != nil {
 		return err
 	}
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: ingress.Namespace, Name: ingress.Name}}
+	service := &corev1.Service{Namespace: ingress.Namespace, Name: ingress.Name}
 	_, err := controllerutil.CreateOrUpdate(ctx, d.Client, service, func() error {
 		service.Spec.Selector = map[string]string{"door": ingress.Name}
 		service.Spec.Ports = []corev1.ServicePort{{Name: "http", Port: 80, Protocol: corev1.ProtocolTCP}}
@@ -120,7 +120,7 @@ func (c *cluster) manage() (ctrl.Manager, *doors) {
 	mgr, err := ctrl.NewManager(config, ctrl.Options{
 		Logger: logr.Discard(), Metrics: server.Options{BindAddress: "0"},
 		LeaderElection: true, LeaderElectionNamespace: "default", LeaderElectionID: "doors", LeaderElectionReleaseOnCancel: true,
-		Controller: controllerconfig.Controller{SkipNameValidation: ptr.To(true)},
+		Controller: controllerconfig.Controller{SkipNameValidation: new(true)},
 	})
 	if err != nil {
 		c.t.Fatal(err)
@@ -145,9 +145,9 @@ func (c *cluster) manage() (ctrl.Manager, *doors) {
 
 func newIngress(name string) *networkingv1.Ingress {
 	return &networkingv1.Ingress{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		Namespace: "default", Name: name,
 		Spec: networkingv1.IngressSpec{
-			IngressClassName: ptr.To(classOfIngress),
+			IngressClassName: new(classOfIngress),
 			DefaultBackend:   &networkingv1.IngressBackend{Service: &networkingv1.IngressServiceBackend{Name: name, Port: networkingv1.ServiceBackendPort{Number: 80}}},
 		},
 	}

@@ -187,7 +187,7 @@ func TestScale(t *testing.T) {
 			if err != nil || whole.Object["spec"].(map[string]any)["replicas"] != int64(3) || whole.GetResourceVersion() != now.ResourceVersion {
 				t.Errorf("scaled to %v, %v", whole, err)
 			}
-			negative := &autoscalingv1.Scale{ObjectMeta: metav1.ObjectMeta{Name: obj.GetName(), Namespace: obj.GetNamespace()}, Spec: autoscalingv1.ScaleSpec{Replicas: -1}}
+			negative := &autoscalingv1.Scale{Name: obj.GetName(), Namespace: obj.GetNamespace(), Spec: autoscalingv1.ScaleSpec{Replicas: -1}}
 			if _, err := api.Update(ctx, r.gvr.GroupResource(), negative, metav1.UpdateOptions{}); !apierrors.IsInvalid(err) {
 				t.Errorf("scaled to less than nothing: %v", err)
 			}

@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/tools/record"
 )
 
-var web = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", UID: "1"}}
+var web = &corev1.Pod{Namespace: "default", Name: "web", UID: "1"}
 
 // TestEvents records events by the recorder of events.k8s.io, which makes a series of
 // what comes again, and by the older one, which counts. kubectl get events shows both.
@@ -75,8 +75,7 @@ func series(t *testing.T, clients *kubernetes.Clientset) {
 		recorder.Eventf(web, nil, corev1.EventTypeNormal, "Probed", "Probe", "probed it")
 		time.Sleep(time.Second)
 	}
-	time.Sleep(32 * time.Minute) // A series that goes on is written twice an hour, and in the end.
-	synctest.Wait()
+	synctest.Sleep(32 * time.Minute) // A series that goes on is written twice an hour, and in the end.
 	cancel()
 	broadcaster.Shutdown()
 

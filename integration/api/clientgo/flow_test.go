@@ -69,7 +69,7 @@ func some(r *rand.Rand, words string) []string {
 }
 
 func randomSchema(r *rand.Rand, i int) *flowcontrolv1.FlowSchema {
-	s := &flowcontrolv1.FlowSchema{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("random-", i)}}
+	s := &flowcontrolv1.FlowSchema{Name: fmt.Sprint("random-", i)}
 	s.Spec.MatchingPrecedence = int32(2 + r.IntN(10)) // Some have the same.
 	s.Spec.PriorityLevelConfiguration.Name = oneOf(r, []string{"one", "two", "missing"})
 	for range 1 + r.IntN(2) {
@@ -98,7 +98,7 @@ func TestFlowSchemasMatchAsInKubernetes(t *testing.T) {
 	api := client.FlowcontrolV1()
 	for _, name := range []string{"one", "two"} {
 		if _, err := api.PriorityLevelConfigurations().Create(ctx, &flowcontrolv1.PriorityLevelConfiguration{
-			ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: flowcontrolv1.PriorityLevelConfigurationSpec{
+			Name: name, Spec: flowcontrolv1.PriorityLevelConfigurationSpec{
 				Type:    flowcontrolv1.PriorityLevelEnablementLimited,
 				Limited: &flowcontrolv1.LimitedPriorityLevelConfiguration{NominalConcurrencyShares: ptr.To[int32](50), LimitResponse: flowcontrolv1.LimitResponse{Type: flowcontrolv1.LimitResponseTypeReject}},
 			},

@@ -24,8 +24,8 @@ const crowd = 10000
 
 func configMap(name, value string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{ours: oursValue}},
-		Data:       map[string]string{"v": value},
+		Namespace: "default", Name: name, Labels: map[string]string{ours: oursValue},
+		Data: map[string]string{"v": value},
 	}
 }
 
@@ -153,8 +153,7 @@ func TestResync(t *testing.T) {
 		i := c.inform(time.Minute)
 		c.settled(i)
 		i.whole.Store(0)
-		time.Sleep(5*time.Minute + time.Second)
-		synctest.Wait()
+		synctest.Sleep(5*time.Minute + time.Second)
 		i.mu.Lock()
 		defer i.mu.Unlock()
 		if n := i.whole.Load(); i.resyncs < 400 || i.resyncs > 600 || i.updates != 0 || n != 0 {

@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/diff"
 	"k8s.io/apimachinery/pkg/watch"
-	"k8s.io/utils/ptr"
 )
 
 // life is that of one object, by the typed client of its kind.
@@ -73,7 +72,7 @@ func (l *life) wrote(kind watch.EventType, obj object, err error) {
 func (l *life) watch() watch.Interface {
 	l.t.Helper()
 	out, err := l.client.call(l.ctx, "Watch", metav1.ListOptions{
-		LabelSelector: oursOnly, SendInitialEvents: ptr.To(true), AllowWatchBookmarks: true,
+		LabelSelector: oursOnly, SendInitialEvents: new(true), AllowWatchBookmarks: true,
 		ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan,
 	})
 	if err != nil {

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/utils/ptr"
 )
 
 // family is a ConfigMap that owns a Secret.
@@ -29,10 +28,9 @@ func (f *family) found() {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	owned := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+	owned := &corev1.Secret{
 		Name: f.name, Finalizers: []string{"example.com/held"},
-		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: f.name, UID: owner.UID, BlockOwnerDeletion: ptr.To(true)}},
-	}}
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: f.name, UID: owner.UID, BlockOwnerDeletion: new(true)}}}
 	if _, err := f.clients.CoreV1().Secrets("default").Create(ctx, owned, metav1.CreateOptions{}); err != nil {
 		f.t.Fatal(err)
 	}
@@ -121,7 +119,7 @@ func TestPropagation(t *testing.T) {
 func TestNamespaceGoes(t *testing.T) {
 	withControllers(t, func(t *testing.T, c *cluster) {
 		api, ctx := c.clients(clientHost).CoreV1(), t.Context()
-		if _, err := api.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "short"}}, metav1.CreateOptions{}); err != nil {
+		if _, err := api.Namespaces().Create(ctx, &corev1.Namespace{Name: "short"}, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		held := configMap("held", "")

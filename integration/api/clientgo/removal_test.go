@@ -25,7 +25,7 @@ func (l *life) remove() {
 		l.t.Errorf("delete another object: %v", err)
 	}
 	_, err = l.client.call(l.ctx, "Delete", l.now.GetName(), metav1.DeleteOptions{
-		Preconditions:     &metav1.Preconditions{UID: ptr.To(l.now.GetUID()), ResourceVersion: ptr.To(l.now.GetResourceVersion())},
+		Preconditions:     &metav1.Preconditions{UID: new(l.now.GetUID()), ResourceVersion: new(l.now.GetResourceVersion())},
 		PropagationPolicy: ptr.To(metav1.DeletePropagationBackground),
 	})
 	if err != nil {

@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/retry"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/integration/framework/loopback"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -113,7 +112,7 @@ func TestPreconditions(t *testing.T) {
 			return api.Delete(ctx, "m", metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(other))})
 		}},
 		{"delete an old version", record("ResourceVersion", stale.ResourceVersion, m.ResourceVersion, "modified"), func() error {
-			return api.Delete(ctx, "m", metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: ptr.To(stale.ResourceVersion)}})
+			return api.Delete(ctx, "m", metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: new(stale.ResourceVersion)}})
 		}},
 	} {
 		if err := test.do(); !apierrors.IsConflict(err) || err.Error() != test.want {

@@ -85,7 +85,7 @@ func prepared(ctx context.Context, t *testing.T, client kubernetes.Interface, sa
 	if obj.GetNamespace() == "" {
 		obj.SetNamespace(sampleNamespace)
 	}
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: obj.GetNamespace()}}
+	namespace := &corev1.Namespace{Name: obj.GetNamespace()}
 	if _, err := client.CoreV1().Namespaces().Create(ctx, namespace, metav1.CreateOptions{}); err != nil && !apierrors.IsAlreadyExists(err) {
 		t.Fatal(err)
 	}

@@ -21,7 +21,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/integration/framework/loopback"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -38,7 +37,7 @@ const robot = "system:serviceaccount:default:robot"
 func tokens(t *testing.T, admin kubernetes.Interface) func(seconds int64) string {
 	t.Helper()
 	accounts := admin.CoreV1().ServiceAccounts("default")
-	if _, err := accounts.Create(t.Context(), &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "robot"}}, metav1.CreateOptions{}); err != nil {
+	if _, err := accounts.Create(t.Context(), &corev1.ServiceAccount{Name: "robot"}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	return func(seconds int64) string {
@@ -171,8 +170,8 @@ func TestRetryAfter(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, c *cluster) {
 		admin := c.clients(adminHost)
 		pods, budgets := runningPods(t, admin, "a", "b"), admin.PolicyV1().PodDisruptionBudgets("default")
-		budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: policyv1.PodDisruptionBudgetSpec{
-			MinAvailable: ptr.To(intstr.FromInt32(1)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}},
+		budget := &policyv1.PodDisruptionBudget{Name: "web", Spec: policyv1.PodDisruptionBudgetSpec{
+			MinAvailable: new(intstr.FromInt32(1)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}},
 		}}
 		budget, err := budgets.Create(t.Context(), budget, metav1.CreateOptions{})
 		if err != nil {
@@ -191,7 +190,7 @@ func TestRetryAfter(t *testing.T) {
 			})
 		})
 		evict := func(i int) error {
-			eviction := &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: pods[i].Name}}
+			eviction := &policyv1.Eviction{Namespace: "default", Name: pods[i].Name}
 			return clients.PolicyV1().Evictions("default").Evict(t.Context(), eviction)
 		}
 		counted := time.AfterFunc(15*time.Second, func() { // as the controller of budgets does
@@ -221,8 +220,8 @@ func runningPods(t *testing.T, admin kubernetes.Interface, names ...string) []*c
 	var out []*corev1.Pod
 	for _, name := range names {
 		pod := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app": "web"}},
-			Spec:       corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "main", Image: "busybox"}}},
+			Name: name, Labels: map[string]string{"app": "web"},
+			Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "main", Image: "busybox"}}},
 		}
 		pod, err := api.Create(t.Context(), pod, metav1.CreateOptions{})
 		if err != nil {

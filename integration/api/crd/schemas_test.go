@@ -29,7 +29,7 @@ func (s shapes) root() *props {
 		out.Required = append(out.Required, pick(s.t, "spec", "status"))
 	}
 	if s.chance(10) {
-		out.XPreserveUnknownFields = ptr.To(true)
+		out.XPreserveUnknownFields = new(true)
 	}
 	return &out
 }
@@ -49,7 +49,7 @@ func (s shapes) any(depth int, related bool) props {
 		out.XValidations = append(out.XValidations, apiextensionsv1.ValidationRule{Rule: "self == oldSelf", Message: "stays"})
 	}
 	if related && s.chance(5) {
-		out.XValidations = append(out.XValidations, apiextensionsv1.ValidationRule{Rule: "!oldSelf.hasValue() || self == oldSelf.value()", OptionalOldSelf: ptr.To(true)})
+		out.XValidations = append(out.XValidations, apiextensionsv1.ValidationRule{Rule: "!oldSelf.hasValue() || self == oldSelf.value()", OptionalOldSelf: new(true)})
 	}
 	if s.chance(20) {
 		// A null that is not allowed is dropped by each reading, and a default adds it again.
@@ -70,9 +70,9 @@ func (s shapes) text() props {
 	case 2:
 		out.Format = pick(s.t, "date-time", "date", "duration", "ipv4", "cidr", "uuid", "byte", "email", "hostname", "nothing known")
 	case 3:
-		out.MinLength, out.MaxLength = ptr.To(int64(1)), ptr.To(int64(3))
+		out.MinLength, out.MaxLength = new(int64(1)), new(int64(3))
 	case 4:
-		out.MaxLength = ptr.To(int64(4))
+		out.MaxLength = new(int64(4))
 		out.XValidations = apiextensionsv1.ValidationRules{{Rule: "self != 'x'", MessageExpression: "'not ' + self", Reason: ptr.To(apiextensionsv1.FieldValueForbidden)}}
 	}
 	return out
@@ -84,9 +84,9 @@ func (s shapes) integer() props {
 	case 0:
 		out.Format = pick(s.t, "int32", "int64")
 	case 1:
-		out.Minimum, out.ExclusiveMinimum = ptr.To(1.0), s.chance(50)
+		out.Minimum, out.ExclusiveMinimum = new(1.0), s.chance(50)
 	case 2:
-		out.Maximum, out.MultipleOf = ptr.To(10.0), ptr.To(2.0)
+		out.Maximum, out.MultipleOf = new(10.0), new(2.0)
 	case 3:
 		out.XValidations = apiextensionsv1.ValidationRules{{Rule: "self >= 0"}}
 	}
@@ -99,7 +99,7 @@ func (s shapes) number() props {
 		out.Format = pick(s.t, "float", "double")
 	}
 	if s.chance(30) {
-		out.Maximum = ptr.To(10.5)
+		out.Maximum = new(10.5)
 	}
 	return out
 }
@@ -117,7 +117,7 @@ func (s shapes) either() props {
 
 // free are values of which nothing is known.
 func (s shapes) free() props {
-	out := props{XPreserveUnknownFields: ptr.To(true)}
+	out := props{XPreserveUnknownFields: new(true)}
 	if s.chance(50) {
 		out.Type = "object"
 	}
@@ -132,10 +132,10 @@ func (s shapes) object(depth int, related bool) props {
 		}
 	}
 	if s.chance(20) {
-		out.XPreserveUnknownFields = ptr.To(true)
+		out.XPreserveUnknownFields = new(true)
 	}
 	if s.chance(10) {
-		out.XMapType = ptr.To("atomic")
+		out.XMapType = new("atomic")
 	}
 	if len(out.Properties) > 0 {
 		s.bind(&out)
@@ -166,7 +166,7 @@ func (s shapes) bind(out *props) {
 	case 6:
 		out.XValidations = append(out.XValidations, apiextensionsv1.ValidationRule{Rule: "has(self." + one + ")", FieldPath: "." + one})
 	case 7:
-		out.MaxProperties, out.MinProperties = ptr.To(int64(2)), ptr.To(int64(1))
+		out.MaxProperties, out.MinProperties = new(int64(2)), new(int64(1))
 	}
 }
 
@@ -178,7 +178,7 @@ func (s shapes) dictionary(depth int, related bool) props {
 		out.AdditionalProperties = &apiextensionsv1.JSONSchemaPropsOrBool{Allows: true}
 	}
 	if s.chance(30) {
-		out.MaxProperties = ptr.To(int64(3))
+		out.MaxProperties = new(int64(3))
 	}
 	return out
 }
@@ -187,17 +187,17 @@ func (s shapes) list(depth int) props {
 	of := s.any(depth, false)
 	out := props{Type: "array", Items: &apiextensionsv1.JSONSchemaPropsOrArray{Schema: &of}}
 	if s.chance(30) {
-		out.XListType = ptr.To("atomic")
+		out.XListType = new("atomic")
 	}
 	if s.chance(40) {
-		out.MaxItems = ptr.To(int64(2))
+		out.MaxItems = new(int64(2))
 	}
 	return out
 }
 
 func (s shapes) set() props {
 	of := pick(s.t, s.text, s.integer, s.either)()
-	return props{Type: "array", XListType: ptr.To("set"), Items: &apiextensionsv1.JSONSchemaPropsOrArray{Schema: &of}}
+	return props{Type: "array", XListType: new("set"), Items: &apiextensionsv1.JSONSchemaPropsOrArray{Schema: &of}}
 }
 
 // keyed is a list whose items are told apart by a field or two.
@@ -217,7 +217,7 @@ func (s shapes) keyed(depth int, related bool) props {
 		with.Default = &apiextensionsv1.JSON{Raw: []byte(map[string]string{"string": `"x"`, "integer": "1"}[with.Type])}
 		of.Properties["a"], of.Required = with, keys[1:]
 	}
-	return props{Type: "array", XListType: ptr.To("map"), XListMapKeys: keys, MaxItems: ptr.To(int64(5)), Items: &apiextensionsv1.JSONSchemaPropsOrArray{Schema: &of}}
+	return props{Type: "array", XListType: new("map"), XListMapKeys: keys, MaxItems: new(int64(5)), Items: &apiextensionsv1.JSONSchemaPropsOrArray{Schema: &of}}
 }
 
 // embedded is a whole object of another kind.
@@ -225,10 +225,10 @@ func (s shapes) embedded(depth int) props {
 	out := s.object(depth, false)
 	out.XEmbeddedResource = true
 	if len(out.Properties) == 0 || s.chance(40) {
-		out.XPreserveUnknownFields = ptr.To(true)
+		out.XPreserveUnknownFields = new(true)
 	}
 	if s.chance(30) {
-		out.Properties["metadata"] = props{Type: "object", Properties: map[string]props{"name": {Type: "string", MaxLength: ptr.To(int64(3))}}}
+		out.Properties["metadata"] = props{Type: "object", Properties: map[string]props{"name": {Type: "string", MaxLength: new(int64(3))}}}
 	}
 	return out
 }

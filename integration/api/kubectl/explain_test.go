@@ -29,7 +29,7 @@ func testExplain(t *testing.T, c *cluster) {
 		t.Fatal(err)
 	}
 	c.inBoth(t, func(t *testing.T, k harness.Kubectl) {
-		for _, line := range strings.Split(strings.TrimSpace(k.Output(t, "api-resources", "--no-headers")), "\n") {
+		for line := range strings.SplitSeq(strings.TrimSpace(k.Output(t, "api-resources", "--no-headers")), "\n") {
 			words := strings.Fields(line) // name, short names if any, version, namespaced, kind
 			gv, err := schema.ParseGroupVersion(words[len(words)-3])
 			if err != nil {
@@ -64,8 +64,8 @@ func compareDoc(explained string, gvk schema.GroupVersionKind, obj any) string {
 		}
 	}
 	typ := reflect.TypeOf(obj).Elem()
-	for i := range typ.NumField() {
-		name, _, _ := strings.Cut(typ.Field(i).Tag.Get("json"), ",")
+	for field := range typ.Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if name != "" && !strings.Contains(words, " "+name+" <") {
 			return "no field " + name
 		}

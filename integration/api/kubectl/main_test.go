@@ -15,7 +15,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/sdk"
@@ -71,7 +70,7 @@ func (c *cluster) inBoth(t *testing.T, test func(t *testing.T, k harness.Kubectl
 func (c *cluster) kubectl(t *testing.T, path string) harness.Kubectl {
 	t.Helper()
 	namespace := strings.ReplaceAll(strings.TrimPrefix(t.Name(), "TestKubectl/"), "/", "-")
-	if _, err := sdk.Create(t.Context(), c.admin, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}); err != nil {
+	if _, err := sdk.Create(t.Context(), c.admin, &corev1.Namespace{Name: namespace}); err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()

@@ -14,7 +14,6 @@ import (
 	resourcev1 "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/integration/framework/loopback"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -37,18 +36,18 @@ func start(t *testing.T, nodes int, device resourcev1.Device) *cluster {
 	c := &cluster{T: t, server: loopback.Start(t)}
 	c.admin = c.server.SDK()
 	objects := []sdk.Object{
-		&resourcev1.DeviceClass{ObjectMeta: metav1.ObjectMeta{Name: "gpu"}, Spec: resourcev1.DeviceClassSpec{ExtendedResourceName: ptr.To("example.com/gpu"),
+		&resourcev1.DeviceClass{Name: "gpu", Spec: resourcev1.DeviceClassSpec{ExtendedResourceName: new("example.com/gpu"),
 			Selectors: []resourcev1.DeviceSelector{{CEL: &resourcev1.CELDeviceSelector{Expression: `device.driver == "` + driver + `"`}}}}},
 	}
 	for i := range nodes {
 		name := fmt.Sprint("n", i)
-		slice := &resourcev1.ResourceSlice{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: resourcev1.ResourceSliceSpec{
+		slice := &resourcev1.ResourceSlice{Name: name, Spec: resourcev1.ResourceSliceSpec{
 			Driver: driver, NodeName: &name, Pool: resourcev1.ResourcePool{Name: name, ResourceSliceCount: 1}}}
 		for j := range 8 {
 			device.Name = fmt.Sprint("gpu", j)
 			slice.Spec.Devices = append(slice.Spec.Devices, device)
 		}
-		objects = append(objects, slice, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		objects = append(objects, slice, &corev1.Node{Name: name})
 	}
 	c.create(objects)
 	return c

@@ -39,7 +39,7 @@ func (b *bed) connectWith(ctx context.Context, pods int) error {
 	config, err1 := kubeconfig.Load(b.kubeconfig)
 	namespace, err2 := b.namespace(ctx)
 	_, err3 := b.client.CoreV1().Services(metav1.NamespaceDefault).Create(ctx, &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Name: "churn"}, Spec: corev1.ServiceSpec{Selector: endpointLabels, Ports: []corev1.ServicePort{{Port: 8080}}},
+		Name: "churn", Spec: corev1.ServiceSpec{Selector: endpointLabels, Ports: []corev1.ServicePort{{Port: 8080}}},
 	}, metav1.CreateOptions{})
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err

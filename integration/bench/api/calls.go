@@ -34,7 +34,7 @@ func (b *bed) namespace(ctx context.Context) (string, error) {
 
 // createNamespace also waits for the default ServiceAccount, without which Kubernetes rejects pods.
 func (b *bed) createNamespace(ctx context.Context, name string) error {
-	if _, err := b.client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}); err != nil {
+	if _, err := b.client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{Name: name}, metav1.CreateOptions{}); err != nil {
 		return err
 	}
 	return load.Watch(ctx, b.client.CoreV1().ServiceAccounts(name).Watch, func(*corev1.ServiceAccount) bool { return true })
@@ -44,7 +44,7 @@ func (b *bed) createNamespace(ctx context.Context, name string) error {
 func configMap(name string, noise *rand.ChaCha8) *corev1.ConfigMap {
 	data := make([]byte, 768)
 	_, _ = noise.Read(data) // never fails
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, BinaryData: map[string][]byte{"noise": data}}
+	return &corev1.ConfigMap{Name: name, BinaryData: map[string][]byte{"noise": data}}
 }
 
 // creates creates ConfigMaps of 1 KiB.
@@ -110,7 +110,7 @@ func pod(name string) *corev1.Pod {
 	labels := map[string]string{"app": "bench", "app.kubernetes.io/name": "bench", "pod-template-hash": "5b6c7d8e9f"}
 	env := []corev1.EnvVar{{Name: "LISTEN", Value: ":8080"}, {Name: "GREETING", Value: strings.Repeat("hello ", 40)}}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels, Annotations: map[string]string{"example.com/owner": "bench"}},
+		Name: name, Labels: labels, Annotations: map[string]string{"example.com/owner": "bench"},
 		Spec: corev1.PodSpec{Containers: []corev1.Container{
 			{Name: "web", Image: "registry.example.com/team/web:v1.2.3", Env: env, Ports: []corev1.ContainerPort{{Name: "http", ContainerPort: 8080}}},
 			{Name: "sidecar", Image: "registry.example.com/team/sidecar:v4.5.6", Args: []string{"--upstream", "http://127.0.0.1:8080"}},

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/integration/bench/fleet"
 	"github.com/musterhq/muster/integration/bench/load"
@@ -60,11 +59,11 @@ func (b *bed) replaceAll(ctx context.Context, client kubernetes.Interface, nodes
 	sets := client.AppsV1().DaemonSets(namespace)
 	begin := time.Now()
 	if _, err := sets.Create(ctx, &appsv1.DaemonSet{
-		ObjectMeta: metav1.ObjectMeta{Name: "daemon"},
+		Name: "daemon",
 		Spec: appsv1.DaemonSetSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: spec},
 			UpdateStrategy: appsv1.DaemonSetUpdateStrategy{Type: appsv1.RollingUpdateDaemonSetStrategyType,
-				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: ptr.To(intstr.FromString("100%"))}},
+				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromString("100%"))}},
 		},
 	}, metav1.CreateOptions{}); err != nil {
 		return nil, err

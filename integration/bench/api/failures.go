@@ -128,8 +128,8 @@ func nodeGone(ctx context.Context, b *bed) ([]Figure, error) {
 	}
 	pods := clients[0].CoreV1().Pods(metav1.NamespaceDefault)
 	if _, err := pods.Create(ctx, &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "victim"},
-		Spec:       corev1.PodSpec{NodeName: "node1", Containers: []corev1.Container{{Name: "c", Image: "jwilder/whoami", ImagePullPolicy: corev1.PullIfNotPresent}}},
+		Name: "victim",
+		Spec: corev1.PodSpec{NodeName: "node1", Containers: []corev1.Container{{Name: "c", Image: "jwilder/whoami", ImagePullPolicy: corev1.PullIfNotPresent}}},
 	}, metav1.CreateOptions{}); err != nil {
 		return nil, err
 	}

@@ -39,8 +39,8 @@ func createJobs(ctx context.Context, client kubernetes.Interface, namespace stri
 	spec.RestartPolicy = corev1.RestartPolicyNever
 	return load.Each(ctx, concurrency, count, func(ctx context.Context, i int) error {
 		_, err := client.BatchV1().Jobs(namespace).Create(ctx, &batchv1.Job{
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("job-%d", i)},
-			Spec:       batchv1.JobSpec{Template: corev1.PodTemplateSpec{Spec: spec}},
+			Name: fmt.Sprintf("job-%d", i),
+			Spec: batchv1.JobSpec{Template: corev1.PodTemplateSpec{Spec: spec}},
 		}, metav1.CreateOptions{})
 		return err
 	})

@@ -26,7 +26,7 @@ func deployment(ctx context.Context, b *bed) ([]Figure, error) {
 	const replicas = 2000
 	labels := map[string]string{"app": "rollout"}
 	object := &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: "rollout"},
+		Name: "rollout",
 		Spec: appsv1.DeploymentSpec{
 			Replicas: ptr.To[int32](replicas), Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: pod("").Spec},

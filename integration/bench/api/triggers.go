@@ -82,10 +82,10 @@ func greedyClient(ctx context.Context, b *bed) error {
 	config.Impersonate.UserName, config.TLSClientConfig.NextProtos = user, []string{"h2"} // The latter gives it a separate connection.
 	client, err1 := kubernetes.NewForConfig(config)
 	_, err2 := b.client.RbacV1().ClusterRoleBindings().Create(ctx, &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: user}, Subjects: []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: user}},
+		Name: user, Subjects: []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: user}},
 		RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "cluster-admin"},
 	}, metav1.CreateOptions{})
-	_, err3 := b.client.CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: user}}, metav1.CreateOptions{})
+	_, err3 := b.client.CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(ctx, &corev1.ConfigMap{Name: user}, metav1.CreateOptions{})
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func greedyClient(ctx context.Context, b *bed) error {
 				request := client.CoreV1().RESTClient().Get().Resource("pods")
 				if i%2 == 0 {
 					request = client.CoreV1().RESTClient().Put().Namespace(metav1.NamespaceDefault).Resource("configmaps").Name(user).Body(&corev1.ConfigMap{
-						ObjectMeta: metav1.ObjectMeta{Name: user}, Data: map[string]string{"time": strings.Repeat(time.Now().String(), 2000)},
+						Name: user, Data: map[string]string{"time": strings.Repeat(time.Now().String(), 2000)},
 					})
 				}
 				if body, err := request.MaxRetries(0).Stream(ctx); err == nil {

@@ -155,10 +155,10 @@ func (f *Fleet) node(i int) *corev1.Node {
 		corev1.ResourcePods: resource.MustParse("250"),
 	}
 	return &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name(i), Labels: map[string]string{
+		Name: name(i), Labels: map[string]string{
 			corev1.LabelHostname: name(i), corev1.LabelOSStable: "linux", corev1.LabelArchStable: "amd64",
 			corev1.LabelTopologyZone: fmt.Sprintf("zone-%d", i%3),
-		}},
+		},
 		Status: corev1.NodeStatus{
 			Capacity: capacity, Allocatable: capacity,
 			Addresses: []corev1.NodeAddress{

@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
@@ -70,7 +69,7 @@ func next(pod *corev1.Pod) corev1.PodPhase {
 func runPod(ctx context.Context, client *sdk.Client, pod *corev1.Pod) error {
 	var err error
 	if pod.DeletionTimestamp != nil {
-		err = sdk.Delete[*corev1.Pod](ctx, client, pod.Namespace, pod.Name, sdk.DeleteOptions{UID: pod.UID, GracePeriodSeconds: ptr.To(int64(0))})
+		err = sdk.Delete[*corev1.Pod](ctx, client, pod.Namespace, pod.Name, sdk.DeleteOptions{UID: pod.UID, GracePeriodSeconds: new(int64(0))})
 	} else {
 		pod = pod.DeepCopy()
 		hash := crc32.ChecksumIEEE([]byte(pod.UID))

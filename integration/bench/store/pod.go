@@ -31,22 +31,20 @@ func pod(namespace string, i int) *corev1.Pod {
 	app := fmt.Sprintf("service-%d", set)
 	hash := random("set", set)[:10]
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: fmt.Sprintf("%s-%s-%07d", app, hash, i), GenerateName: app + "-" + hash + "-", Namespace: namespace,
-			UID: uid("pod", i), CreationTimestamp: metav1.NewTime(began.Add(time.Duration(i) * time.Second)),
-			Labels: map[string]string{
-				"app.kubernetes.io/name": app, "app.kubernetes.io/version": "1.4.2", "app.kubernetes.io/part-of": "shop",
-				"pod-template-hash": hash,
-			},
-			Annotations: map[string]string{
-				"checksum/config":    random("config", set),
-				"prometheus.io/port": "9090", "prometheus.io/scrape": "true",
-			},
-			OwnerReferences: []metav1.OwnerReference{{
-				APIVersion: "apps/v1", Kind: "ReplicaSet", Name: app + "-" + hash, UID: uid("set", set),
-				Controller: new(true), BlockOwnerDeletion: new(true),
-			}},
+		Name: fmt.Sprintf("%s-%s-%07d", app, hash, i), GenerateName: app + "-" + hash + "-", Namespace: namespace,
+		UID: uid("pod", i), CreationTimestamp: metav1.NewTime(began.Add(time.Duration(i) * time.Second)),
+		Labels: map[string]string{
+			"app.kubernetes.io/name": app, "app.kubernetes.io/version": "1.4.2", "app.kubernetes.io/part-of": "shop",
+			"pod-template-hash": hash,
 		},
+		Annotations: map[string]string{
+			"checksum/config":    random("config", set),
+			"prometheus.io/port": "9090", "prometheus.io/scrape": "true",
+		},
+		OwnerReferences: []metav1.OwnerReference{{
+			APIVersion: "apps/v1", Kind: "ReplicaSet", Name: app + "-" + hash, UID: uid("set", set),
+			Controller: new(true), BlockOwnerDeletion: new(true),
+		}},
 		Spec:   podSpec(app, i),
 		Status: podStatus(app, i),
 	}
@@ -56,9 +54,9 @@ func podSpec(app string, i int) corev1.PodSpec {
 	seconds := new(int64(300))
 	return corev1.PodSpec{
 		Containers: []corev1.Container{container(app)},
-		Volumes: []corev1.Volume{{Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
-			LocalObjectReference: corev1.LocalObjectReference{Name: app}, DefaultMode: new(int32(0o644)),
-		}}}},
+		Volumes: []corev1.Volume{{Name: "config", ConfigMap: &corev1.ConfigMapVolumeSource{
+			Name: app, DefaultMode: new(int32(0o644)),
+		}}},
 		NodeName: node(i), ServiceAccountName: "default", DeprecatedServiceAccount: "default",
 		RestartPolicy: corev1.RestartPolicyAlways, TerminationGracePeriodSeconds: new(int64(30)), DNSPolicy: corev1.DNSClusterFirst,
 		SchedulerName: "default-scheduler", SecurityContext: &corev1.PodSecurityContext{}, EnableServiceLinks: new(true),
@@ -73,7 +71,7 @@ func podSpec(app string, i int) corev1.PodSpec {
 func container(app string) corev1.Container {
 	probe := func(path string) *corev1.Probe {
 		return &corev1.Probe{
-			ProbeHandler:   corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromString("http"), Scheme: corev1.URISchemeHTTP}},
+			HTTPGet:        &corev1.HTTPGetAction{Path: path, Port: intstr.FromString("http"), Scheme: corev1.URISchemeHTTP},
 			TimeoutSeconds: 1, PeriodSeconds: 10, SuccessThreshold: 1, FailureThreshold: 3,
 		}
 	}
@@ -87,7 +85,7 @@ func container(app string) corev1.Container {
 			{Name: "OTEL_EXPORTER_OTLP_ENDPOINT", Value: "http://collector.observability.svc.cluster.local:4317"},
 			{Name: "POD_NAME", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: "metadata.name"}}},
 			{Name: "DATABASE_PASSWORD", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-				LocalObjectReference: corev1.LocalObjectReference{Name: app}, Key: "password",
+				Name: app, Key: "password",
 			}}},
 		},
 		Resources: corev1.ResourceRequirements{

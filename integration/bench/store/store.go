@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/bench/process"
 )
@@ -76,7 +75,7 @@ var noise = func() []byte {
 func object(namespace, name string, size int, version uint64) *corev1.ConfigMap {
 	at := int((version * 7919) % uint64(len(noise)-size))
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+		Namespace: namespace, Name: name,
 		BinaryData: map[string][]byte{"value": noise[at : at+size]},
 	}
 }

@@ -77,7 +77,7 @@ func (s *Site) expose(ctx context.Context) error {
 	if err := create(ctx, s.admin, &discoveryv1.EndpointSlice{
 		ObjectMeta: meta, AddressType: discoveryv1.AddressTypeIPv4,
 		Endpoints: []discoveryv1.Endpoint{{Addresses: []string{at.IP.String()}}},
-		Ports:     []discoveryv1.EndpointPort{{Name: ptr.To(""), Port: ptr.To(int32(at.Port)), Protocol: ptr.To(corev1.ProtocolTCP)}},
+		Ports:     []discoveryv1.EndpointPort{{Name: new(""), Port: new(int32(at.Port)), Protocol: ptr.To(corev1.ProtocolTCP)}},
 	}); err != nil {
 		return err
 	}

@@ -79,7 +79,7 @@ func (p *program) ahead() (ahead, runs time.Duration) {
 		p.t.Fatal(err)
 	}
 	var numbers []int64
-	for _, field := range strings.Fields(line) {
+	for field := range strings.FieldsSeq(line) {
 		n, err := strconv.ParseInt(field, 10, 64)
 		if err != nil {
 			p.t.Fatal(err)

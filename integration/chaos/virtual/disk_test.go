@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/chaos/virtual"
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -70,7 +69,7 @@ func dial(t *testing.T, c *virtual.Cluster, members ...string) *sdk.Client {
 func write(t *testing.T, client *sdk.Client, name string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if _, err := sdk.Create(ctx, client, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"}}); err != nil {
+	if _, err := sdk.Create(ctx, client, &corev1.ConfigMap{Name: name, Namespace: "default"}); err != nil {
 		t.Errorf("write %s: %v", name, err)
 	}
 }

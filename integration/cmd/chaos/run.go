@@ -62,7 +62,7 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	s := &siege{seed: *seed, start: time.Now(), summary: summary{first: *seed}}
+	s := &siege{seed: *seed, start: time.Now(), first: *seed}
 	if *compose {
 		s.say("seed %d, the apiservers of deploy/compose, which start now", s.seed)
 		s.cluster, err = containers.Up(ctx)

@@ -76,7 +76,7 @@ func (p provisioner) create(ctx context.Context, claim *corev1.PersistentVolumeC
 		return err
 	}
 	_, err = p.core.PersistentVolumes().Create(ctx, &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: annotations},
+		Name: name, Annotations: annotations,
 		Spec: corev1.PersistentVolumeSpec{
 			PersistentVolumeSource:        corev1.PersistentVolumeSource{NFS: share},
 			ClaimRef:                      &corev1.ObjectReference{Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID},

@@ -114,7 +114,7 @@ func (s *signer) answer(ctx context.Context, namespace string) (int, error) {
 func TestPodCertificate(t *testing.T) {
 	t.Parallel()
 	s := newSigner(t)
-	bundle := &certificatesv1.ClusterTrustBundle{ObjectMeta: metav1.ObjectMeta{Name: "example.com:e2e:one"}, Spec: certificatesv1.ClusterTrustBundleSpec{
+	bundle := &certificatesv1.ClusterTrustBundle{Name: "example.com:e2e:one", Spec: certificatesv1.ClusterTrustBundleSpec{
 		SignerName: "example.com/e2e", TrustBundle: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.ca.Raw})),
 	}}
 	if _, err := s.client.CertificatesV1().ClusterTrustBundles().Create(t.Context(), bundle, metav1.CreateOptions{}); err != nil {

@@ -63,7 +63,7 @@ func (w *writers) run(ctx context.Context, n int) {
 // write retries a name until it is known to be stored: a name that exists after
 // an unknown outcome was stored by the try before.
 func (w *writers) write(ctx context.Context, name string) {
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string]string{"k": name}}
+	object := &corev1.ConfigMap{Name: name, Data: map[string]string{"k": name}}
 	for ctx.Err() == nil {
 		_, err := w.client.CoreV1().ConfigMaps(w.namespace).Create(ctx, object, metav1.CreateOptions{})
 		if err == nil || apierrors.IsAlreadyExists(err) {

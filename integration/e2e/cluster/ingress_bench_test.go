@@ -15,7 +15,6 @@ import (
 	"time"
 
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/internal/testing/poll"
@@ -49,8 +48,8 @@ func BenchmarkNewRoute(b *testing.B) {
 		name := fmt.Sprint("r", len(took))
 		begin := time.Now()
 		_, err := sdk.Create(b.Context(), client, &networkingv1.Ingress{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "routes", Name: name},
-			Spec:       networkingv1.IngressSpec{Rules: []networkingv1.IngressRule{{Host: name + ".example.com", IngressRuleValue: site.Spec.Rules[0].IngressRuleValue}}},
+			Namespace: "routes", Name: name,
+			Spec: networkingv1.IngressSpec{Rules: []networkingv1.IngressRule{{Host: name + ".example.com", IngressRuleValue: site.Spec.Rules[0].IngressRuleValue}}},
 		})
 		harness.Must(b, err)
 		harness.Must(b, untilRouted(b.Context(), address, name+".example.com"))

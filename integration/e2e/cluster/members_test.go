@@ -66,7 +66,7 @@ func (s *strict) viaClientGo(ctx context.Context, t *testing.T, c *harness.Clust
 	}
 	for i := 0; ctx.Err() == nil; i++ {
 		name := fmt.Sprintf("w%d-%d", worker, i)
-		_, err := client.CoreV1().ConfigMaps("default").Create(context.WithoutCancel(ctx), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
+		_, err := client.CoreV1().ConfigMaps("default").Create(context.WithoutCancel(ctx), &corev1.ConfigMap{Name: name}, metav1.CreateOptions{})
 		s.note(err)
 	}
 }

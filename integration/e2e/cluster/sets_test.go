@@ -62,7 +62,7 @@ func testDaemonSet(t *testing.T, s set) {
 		})
 	}
 	s.roll(onBoth)
-	for _, pod := range strings.Fields(s.kubectl("get", "pods", "-l", "app=load", "-o", "name")) {
+	for pod := range strings.FieldsSeq(s.kubectl("get", "pods", "-l", "app=load", "-o", "name")) {
 		poll.NoError(t, func() error { return contains(s.kubectl("logs", pod), "/") })
 	}
 	s.kubectl("delete", "pod", "-l", "app=load")

@@ -56,7 +56,7 @@ func (b *browser) simulate(t testing.TB, nodes, pods int) *sdk.Client {
 	t.Cleanup(func() { _, _, _ = running.Wait(), agents.Stop(), client.Close() })
 
 	for _, team := range teams {
-		must(sdk.Create(t.Context(), client, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: team}}))(t)
+		must(sdk.Create(t.Context(), client, &corev1.Namespace{Name: team}))(t)
 		for i, name := range services {
 			share := (i + 1) * pods / len(teams) / 21 // The shares 1 to 6 add up to 21.
 			must(sdk.Create(t.Context(), client, deployment(team, name, int32(share)+1)))(t)
@@ -73,7 +73,7 @@ func deployment(namespace, name string, replicas int32) *appsv1.Deployment {
 	requests := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("250m"), corev1.ResourceMemory: resource.MustParse("2Gi")}
 	simulated := corev1.NodeSelectorTerm{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: corev1.LabelTopologyZone, Operator: corev1.NodeSelectorOpExists}}}
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+		Namespace: namespace, Name: name,
 		Spec: appsv1.DeploymentSpec{Replicas: &replicas, Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: corev1.PodTemplateSpec{
 			ObjectMeta: metav1.ObjectMeta{Labels: labels},
 			Spec: corev1.PodSpec{

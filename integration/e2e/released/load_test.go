@@ -13,7 +13,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/testing/poll"
 	"github.com/musterhq/muster/sdk"
@@ -75,8 +74,8 @@ func (l *load) write(ctx context.Context, stop <-chan struct{}, writer int) {
 		}
 		name := fmt.Sprintf("load-%d-%d", writer, i)
 		object, err := sdk.Create(ctx, l.client, &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{loadLabel: ""}},
-			Data:       map[string]string{"state": "created"},
+			Namespace: "default", Name: name, Labels: map[string]string{loadLabel: ""},
+			Data: map[string]string{"state": "created"},
 		})
 		if err != nil {
 			l.fail(fmt.Errorf("create %s: %w", name, err))

@@ -112,7 +112,7 @@ func (c *cluster) load(config *rest.Config) (stop func()) {
 	staying, fresh := must(kubernetes.NewForConfig(config)), must(connecting(config))
 	calls := map[string]func(context.Context) error{
 		"write": func(ctx context.Context) error {
-			m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "load"}, Data: map[string]string{"at": strconv.FormatInt(time.Now().UnixNano(), 10)}}
+			m := &corev1.ConfigMap{Name: "load", Data: map[string]string{"at": strconv.FormatInt(time.Now().UnixNano(), 10)}}
 			_, err := staying.CoreV1().ConfigMaps("default").Update(ctx, m, metav1.UpdateOptions{})
 			return err
 		},

@@ -142,13 +142,13 @@ func (c *cluster) furnish() {
 		c.Fatal(err)
 	}
 	must(admin.RbacV1().RoleBindings("default").Create(ctx, &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "views"}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "view"},
+		Name: "views", RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "view"},
 		Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: "default", Name: "default"}},
 	}, metav1.CreateOptions{}))
-	must(admin.CoreV1().ConfigMaps("default").Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "load"}}, metav1.CreateOptions{}))
+	must(admin.CoreV1().ConfigMaps("default").Create(ctx, &corev1.ConfigMap{Name: "load"}, metav1.CreateOptions{}))
 	must(admin.CoreV1().Secrets("default").Create(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: "token", Annotations: map[string]string{corev1.ServiceAccountNameKey: "default"}},
-		Type:       corev1.SecretTypeServiceAccountToken,
+		Name: "token", Annotations: map[string]string{corev1.ServiceAccountNameKey: "default"},
+		Type: corev1.SecretTypeServiceAccountToken,
 	}, metav1.CreateOptions{}))
 	c.runPod(bySDK, bySDK, "node1")
 	c.runPod(byClientGo, byClientGo, "node2")
@@ -158,7 +158,7 @@ func (c *cluster) furnish() {
 func (c *cluster) runPod(name, program, node string) {
 	c.Helper()
 	pods := c.admin().CoreV1().Pods("default")
-	must(pods.Create(c.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{
+	must(pods.Create(c.Context(), &corev1.Pod{Name: name, Spec: corev1.PodSpec{
 		NodeSelector: map[string]string{corev1.LabelHostname: node}, RestartPolicy: corev1.RestartPolicyNever,
 		Containers: []corev1.Container{{Name: "calls", Image: image, Env: []corev1.EnvVar{{Name: "ROTATE_PROGRAM", Value: program}}}},
 	}}, metav1.CreateOptions{}))

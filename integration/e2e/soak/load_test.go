@@ -84,7 +84,7 @@ func (c *cluster) round(ctx context.Context, n int) error {
 
 // writeSteadily fills the watch history and the Raft log within warmUp. No flag lowers their limits.
 func (c *cluster) writeSteadily(ctx context.Context) {
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "written"}}
+	object := &corev1.ConfigMap{Name: "written"}
 	for ticks := time.Tick(time.Second); ctx.Err() == nil; <-ticks {
 		for range 25 {
 			object.Data = map[string]string{"text": strings.Repeat(rand.Text(), 80)}

@@ -16,7 +16,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/integration/framework/machines"
@@ -93,7 +92,7 @@ func (c *cluster) load(targets ...target) (end func()) {
 // write tries nothing again, but for the one write that was on its way to a server that crashed:
 // nobody can answer that, and the SDK leaves it to the caller to find out.
 func (c *cluster) write(ctx context.Context, client *sdk.Client, name string) error {
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"load": ""}}}
+	object := &corev1.ConfigMap{Namespace: "default", Name: name, Labels: map[string]string{"load": ""}}
 	_, err := sdk.Create(ctx, client, object)
 	if !sdk.OutcomeUnknown(err) {
 		return err

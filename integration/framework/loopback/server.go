@@ -100,7 +100,7 @@ func (s *Server) Config(id pki.Identity) *rest.Config {
 	// An open HTTP/2 connection would delay the server's shutdown by a second.
 	dialer := connrotation.NewDialer(new(net.Dialer).DialContext)
 	s.t.Cleanup(dialer.CloseAll)
-	config := &rest.Config{Host: "https://" + s.REST, QPS: -1, Dial: dialer.DialContext, TLSClientConfig: rest.TLSClientConfig{CAData: s.authority.CertificatePEM()}}
+	config := &rest.Config{Host: "https://" + s.REST, QPS: -1, Dial: dialer.DialContext, CAData: s.authority.CertificatePEM()}
 	if id.User != "" {
 		pair := s.KeyPair(id)
 		config.CertData, config.KeyData = pair.CertificatePEM(), pair.KeyPEM()

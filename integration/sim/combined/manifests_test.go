@@ -89,7 +89,7 @@ func (w *world) template(version release) corev1.PodTemplateSpec {
 	s := w.script
 	t := sim.Deployment(name, 0).Spec.Template
 	c := &t.Spec.Containers[0]
-	key := &corev1.ConfigMapKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: name}, Key: "config"}
+	key := &corev1.ConfigMapKeySelector{Name: name, Key: "config"}
 	store := &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: when(s.has("volume"), "metadata.name", "metadata.uid")}
 	c.Image, c.ImagePullPolicy, c.Command = "busybox", corev1.PullIfNotPresent, w.program
 	c.Env = []corev1.EnvVar{
@@ -104,7 +104,7 @@ func (w *world) template(version release) corev1.PodTemplateSpec {
 	c.ReadinessProbe = &corev1.Probe{InitialDelaySeconds: 2, PeriodSeconds: 10}
 	c.ReadinessProbe.Exec = &corev1.ExecAction{Command: []string{"test", "-e", "/ready"}}
 	t.Spec.TerminationGracePeriodSeconds = ptr.To[int64](2)
-	t.Spec.AutomountServiceAccountToken = ptr.To(false)
+	t.Spec.AutomountServiceAccountToken = new(false)
 	if s.has("sleep") {
 		t.Annotations = map[string]string{"muster.io/sleep-after": "3s"}
 	}
@@ -139,12 +139,12 @@ func (w *world) workload(version release) sdk.Object {
 	if s.has("restart-on-change") {
 		m.Annotations[restartAnnotation] = "true"
 	}
-	replicas, minReady := ptr.To(int32(s.replicas())), when[int32](s.has("min-ready"), 5, 0)
+	replicas, minReady := new(int32(s.replicas())), when[int32](s.has("min-ready"), 5, 0)
 	surge, unavailable := s.limits()
-	maxSurge, maxUnavailable := ptr.To(intstr.FromInt(surge)), ptr.To(intstr.FromInt(unavailable))
+	maxSurge, maxUnavailable := new(intstr.FromInt(surge)), new(intstr.FromInt(unavailable))
 	switch {
 	case s.has("statefulset"):
-		claim := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data"}}
+		claim := corev1.PersistentVolumeClaim{Name: "data"}
 		claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 		claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("10Mi")}
 		return &appsv1.StatefulSet{ObjectMeta: m, Spec: appsv1.StatefulSetSpec{
@@ -188,7 +188,7 @@ func (w *world) companions(config release) []sdk.Object {
 		objects = append(objects, &networkingv1.Ingress{ObjectMeta: meta, Spec: spec})
 	}
 	if s.has("budget") {
-		spec := policyv1.PodDisruptionBudgetSpec{Selector: selector, MaxUnavailable: ptr.To(intstr.FromInt(1))}
+		spec := policyv1.PodDisruptionBudgetSpec{Selector: selector, MaxUnavailable: new(intstr.FromInt(1))}
 		objects = append(objects, &policyv1.PodDisruptionBudget{ObjectMeta: meta, Spec: spec})
 	}
 	if s.has("quota") {

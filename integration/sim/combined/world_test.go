@@ -10,8 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
 )
@@ -59,7 +57,7 @@ type world struct {
 
 func newWorld(c *cluster, namespace string, s script) *world {
 	return &world{
-		script: s, outcome: outcome{replay: script{features: s.features}}, model: newModel(), cluster: c, namespace: namespace,
+		script: s, replay: script{features: s.features}, model: newModel(), cluster: c, namespace: namespace,
 		began: time.Now(), disturbed: map[types.UID]bool{}, load: when(s.has("sleep"), 0, s.replicas()),
 	}
 }
@@ -68,7 +66,7 @@ func newWorld(c *cluster, namespace string, s script) *world {
 func (w *world) play(started func()) outcome {
 	w.observer = observe(w)
 	defer func() { w.observer.stop() }()
-	if _, err := sdk.Create(w.ctx, w.client, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: w.namespace}}); err != nil {
+	if _, err := sdk.Create(w.ctx, w.client, &corev1.Namespace{Name: w.namespace}); err != nil {
 		w.violate("create", "%v", err)
 	}
 	w.create(w.companions(w.release("good"))...)

@@ -9,7 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/sdk"
 )
@@ -78,7 +77,7 @@ func (w *world) deploy(service string) error {
 	if w.Has("compose") {
 		return w.compose("up", "--detach", service)
 	}
-	_, _ = sdk.Create(w.ctx, w.Client, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: w.namespace}}) // It usually exists.
+	_, _ = sdk.Create(w.ctx, w.Client, &corev1.Namespace{Name: w.namespace}) // It usually exists.
 	manifests := w.render(service + ".yaml")
 	if w.Has("form") {
 		manifests = strings.NewReplacer(

@@ -12,7 +12,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/agent"
 	"github.com/musterhq/muster/integration/framework/memnet"
@@ -106,7 +105,7 @@ func (m *mall) install() {
 	must(clusterv1.NewClusterServiceClient(m.Client.Conn()).RaiseFeatureLevel(m.ctx, &clusterv1.RaiseFeatureLevelRequest{}))
 	for name, days := range map[string]string{"trash": "7", "no-trash": "0"} {
 		must(sdk.Create(m.ctx, m.Client, &storagev1.StorageClass{
-			ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: volumebinding.LocalProvisioner,
+			Name: name, Provisioner: volumebinding.LocalProvisioner,
 			VolumeBindingMode: new(storagev1.VolumeBindingWaitForFirstConsumer),
 			Parameters:        map[string]string{"standby": "true", "trashDays": days},
 		}))

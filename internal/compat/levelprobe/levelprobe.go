@@ -20,7 +20,7 @@ func Workload(namespace string, labels map[string]string) *appsv1.Deployment {
 	const name = "probe"
 	var options dockercompat.Options
 	options.NoServiceVariables = true
-	probe := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: "compose-" + name + "-"}}
+	probe := &appsv1.Deployment{Namespace: namespace, GenerateName: "compose-" + name + "-"}
 	probe.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 	probe.Spec.Template.Labels = labels
 	probe.Spec.Template.Annotations = map[string]string{

@@ -59,7 +59,7 @@ func Parse(text string) *Page {
 		switch {
 		case isFence && block == nil:
 			language, _, _ := strings.Cut(fence, " ")
-			block = &Block{Text: Text{Line: number + 1}, Language: language, Section: section}
+			block = &Block{Line: number + 1, Language: language, Section: section}
 		case isFence:
 			p.Blocks, block = append(p.Blocks, *block), nil
 		case block != nil:

@@ -180,8 +180,8 @@ func before(a, b string) bool {
 }
 
 func split(path string) (dir, name string) {
-	if i := strings.LastIndexByte(path, '/'); i >= 0 {
-		return path[:i], path[i+1:]
+	if dir, name, ok := strings.CutLast(path, "/"); ok {
+		return dir, name
 	}
 	return Root, path
 }

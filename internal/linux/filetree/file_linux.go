@@ -127,6 +127,6 @@ func (f *File) Punch(offset, length int64) error {
 
 // Close sets the file's metadata and closes it. It does not sync the file.
 func (f *File) Close() error {
-	err := place{directory: directory{fd: int(f.file.Fd())}}.setMetadata(f.entry)
+	err := place{fd: int(f.file.Fd())}.setMetadata(f.entry)
 	return wrap("finish", f.entry.Path, errors.Join(err, f.file.Close()))
 }

@@ -69,8 +69,7 @@ func TestKeepKeys(t *testing.T) {
 			{&rotationv1.SyncResponse{Step: 5, CaPem: next.CertificatePEM(), GossipKeys: [][]byte{gossipKey}}, 5, next.Pin()},
 		} {
 			cluster.want.Store(step.want)
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 			reported, onDisk := cluster.reported.Load(), succeeded(join.LoadPair(dir, "node"))
 			if reported.GetStep() != step.confirmed || onDisk.Issuer() != step.issuer || (reported.GetProblem() == "") != (step.confirmed == step.want.GetStep()) {
 				t.Fatalf("step %d: told %v with a certificate by %s", step.want.GetStep(), reported, onDisk.Issuer())

@@ -11,7 +11,7 @@ import (
 // members makes some of a line: capitals vote, and an x behind a name is for one that
 // does not answer.
 func members(line string) (out []*clusterv1.Member) {
-	for _, word := range strings.Fields(line) {
+	for word := range strings.FieldsSeq(line) {
 		name, silent := strings.CutSuffix(word, "x")
 		m := &clusterv1.Member{Id: strings.ToLower(name), Voter: name == strings.ToUpper(name), State: clusterv1.MemberState_MEMBER_STATE_HEALTHY}
 		if silent {

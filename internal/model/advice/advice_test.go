@@ -171,7 +171,7 @@ func TestARollbackNeedsARevisionThatHasSucceeded(t *testing.T) {
 func TestFailureOfFindsOneCause(t *testing.T) {
 	other := errors.New("not started or updated: web")
 	rollback := advice.Action{Kind: advice.RollBack, Target: advice.ComposeProject("shop", "blog"), Revision: 1}
-	crash := advice.Failure{Service: "db", PreviousRuns: true, Cause: advice.Cause{Explanation: "It has crashed.", Next: "Read the logs."}}
+	crash := advice.Failure{Service: "db", PreviousRuns: true, Explanation: "It has crashed.", Next: "Read the logs."}
 	crashed := advice.Attach(errors.New("service db: It has crashed."), crash)
 
 	got := advice.FailureOf(advice.Offer(fmt.Errorf("timed out: %w", errors.Join(other, crashed)), rollback))

@@ -65,7 +65,7 @@ func FailureOf(err error) Failure {
 	var parts split
 	parts.add(err)
 	at := max(slices.IndexFunc(parts.errors, isExplained), 0)
-	f := Failure{Cause: Cause{Explanation: parts.errors[at].Error()}}
+	f := Failure{Explanation: parts.errors[at].Error()}
 	if known, ok := parts.errors[at].(Explained); ok { //nolint:errorlint // split has unwrapped it.
 		f = known.Failure()
 	}

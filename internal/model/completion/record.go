@@ -53,9 +53,9 @@ func Applies(template *metav1.ObjectMeta) bool {
 
 // Hash identifies the work of a template. A restart does not change it.
 func Hash(template *corev1.PodTemplateSpec) string {
-	work := corev1.PodTemplateSpec{Spec: template.Spec}
-	work.Labels = maps.Clone(template.Labels)
-	work.Annotations = maps.Clone(template.Annotations)
+	work := corev1.PodTemplateSpec{Spec: template.Spec,
+		Labels:      maps.Clone(template.Labels),
+		Annotations: maps.Clone(template.Annotations)}
 	delete(work.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
 	delete(work.Annotations, "kubectl.kubernetes.io/restartedAt")
 	sum := sha256.Sum256([]byte(encode(work)))

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
 )
@@ -35,7 +34,7 @@ func TestTheCABundleMustBeListed(t *testing.T) {
 }
 
 func TestACopiedStateHasNoEffect(t *testing.T) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "1"}}
+	pod := &corev1.Pod{UID: "1"}
 	pod.Annotations = map[string]string{configrestart.StateAnnotation: configrestart.Mark{State: configrestart.Due}.Value(pod)}
 	if got := configrestart.StateOf(pod); got != configrestart.Due {
 		t.Errorf("state %q", got)
@@ -49,7 +48,7 @@ func TestACopiedStateHasNoEffect(t *testing.T) {
 func TestMarkOf(t *testing.T) {
 	restart := configrestart.Restart{Began: time.Unix(1000, 0), Corrected: time.Unix(2000, 0)}
 	due := configrestart.Mark{State: configrestart.Due, Restart: restart}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "1"}}
+	pod := &corev1.Pod{UID: "1"}
 	for value, want := range map[string]configrestart.Mark{
 		due.Value(pod):    due,
 		"due,1000,2000 1": due,

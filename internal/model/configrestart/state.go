@@ -64,7 +64,7 @@ func MarkOf(pod *corev1.Pod) Mark {
 	if err != nil {
 		return Mark{State: Outdated}
 	}
-	return Mark{State: Due, Restart: Restart{Began: time.Unix(began, 0), Corrected: time.Unix(corrected, 0)}}
+	return Mark{State: Due, Began: time.Unix(began, 0), Corrected: time.Unix(corrected, 0)}
 }
 
 // StateOf returns the state of the pod's mark.

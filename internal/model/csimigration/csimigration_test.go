@@ -18,11 +18,11 @@ func TestOnlyInTreeTypesAreTranslated(t *testing.T) {
 	if again, err := csimigration.PersistentVolume(got); again != got || err != nil {
 		t.Errorf("a CSI volume became %v: %v", again, err)
 	}
-	got, err = csimigration.InlineVolume(&corev1.Volume{VolumeSource: corev1.VolumeSource{AWSElasticBlockStore: ebs}}, "ns")
+	got, err = csimigration.InlineVolume(&corev1.Volume{AWSElasticBlockStore: ebs}, "ns")
 	if err != nil || got.Spec.CSI.VolumeHandle != "vol-1" {
 		t.Errorf("inline volume: %v, %v", got, err)
 	}
-	if got, err := csimigration.InlineVolume(&corev1.Volume{VolumeSource: corev1.VolumeSource{NFS: &corev1.NFSVolumeSource{}}}, "ns"); got != nil || err != nil {
+	if got, err := csimigration.InlineVolume(&corev1.Volume{NFS: &corev1.NFSVolumeSource{}}, "ns"); got != nil || err != nil {
 		t.Errorf("an NFS volume became %v: %v", got, err)
 	}
 	for provisioner, want := range map[string]string{"kubernetes.io/aws-ebs": "ebs.csi.aws.com", "example.com/disk": "example.com/disk"} {

@@ -18,10 +18,10 @@ import (
 func podSpec() *corev1.PodSpec {
 	claim := func(name string, readOnly bool) corev1.Volume {
 		source := &corev1.PersistentVolumeClaimVolumeSource{ReadOnly: readOnly}
-		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}}
+		return corev1.Volume{Name: name, PersistentVolumeClaim: source}
 	}
-	host := corev1.Volume{Name: "host", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{}}}
-	secret := corev1.Volume{Name: "key", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{}}}
+	host := corev1.Volume{Name: "host", HostPath: &corev1.HostPathVolumeSource{}}
+	secret := corev1.Volume{Name: "key", Secret: &corev1.SecretVolumeSource{}}
 	return &corev1.PodSpec{
 		Volumes:        []corev1.Volume{claim("data", false), claim("fixed", true), host, secret},
 		InitContainers: []corev1.Container{{Name: "init"}},

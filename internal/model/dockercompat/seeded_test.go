@@ -23,8 +23,8 @@ func TestSeededFiles(t *testing.T) {
 		template := &corev1.PodTemplateSpec{Spec: corev1.PodSpec{
 			Containers: []corev1.Container{{Name: "c", VolumeMounts: []corev1.VolumeMount{{Name: "v", MountPath: "/f", SubPath: "1/f"}}}},
 			Volumes: []corev1.Volume{
-				{Name: "v", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}},
-				{Name: "s", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{Items: []corev1.KeyToPath{{Key: "k", Path: "p"}}}}},
+				{Name: "v", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}},
+				{Name: "s", Secret: &corev1.SecretVolumeSource{Items: []corev1.KeyToPath{{Key: "k", Path: "p"}}}},
 			},
 		}}
 		template.Annotations = map[string]string{dockercompat.ContainerOptions: `{"c":{"seededFiles":{"/f":"s"}}}`}

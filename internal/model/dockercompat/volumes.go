@@ -28,7 +28,7 @@ func volumeAt(spec *corev1.PodSpec, c *corev1.Container, mountPath string) *core
 		return &spec.Volumes[i]
 	}
 	// The volume comes from a StatefulSet's volumeClaimTemplates.
-	return &corev1.Volume{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}}
+	return &corev1.Volume{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}
 }
 
 // fillProblem returns why the volume at a mount path cannot be filled, or "".

@@ -35,7 +35,7 @@ func Event(job *batchv1.Job, now time.Time) *corev1.Event {
 			continue
 		}
 		return &corev1.Event{
-			ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: Prefix + job.Name + "." + string(job.UID)},
+			Namespace: job.Namespace, Name: Prefix + job.Name + "." + string(job.UID),
 			InvolvedObject: corev1.ObjectReference{
 				APIVersion: batchv1.SchemeGroupVersion.String(), Kind: "Job", Namespace: job.Namespace, Name: job.Name, UID: job.UID,
 			},

@@ -25,7 +25,7 @@ func TestOnlyARecentFailureWithoutACronJobHasAnEvent(t *testing.T) {
 		"long ago":     {result: batchv1.JobFailed, age: expiredjob.Retention},
 		"of a CronJob": {result: batchv1.JobFailed, owners: ofCronJob},
 	} {
-		job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "migrate", OwnerReferences: c.owners}}
+		job := &batchv1.Job{Name: "migrate", OwnerReferences: c.owners}
 		job.Status.Conditions = []batchv1.JobCondition{{Type: c.result, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(now.Add(-c.age))}}
 		if got := expiredjob.Event(job, now); (got != nil) != c.want {
 			t.Errorf("%s: got %v", name, got)

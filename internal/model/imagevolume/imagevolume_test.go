@@ -13,7 +13,7 @@ func TestLocateUsesTheInnermostMount(t *testing.T) {
 	spec := &corev1.PodSpec{
 		Volumes: []corev1.Volume{
 			{Name: "data", VolumeSource: claim},
-			{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+			{Name: "scratch", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 		},
 		Containers: []corev1.Container{{VolumeMounts: []corev1.VolumeMount{
 			{Name: "scratch", MountPath: "/db/tmp"},

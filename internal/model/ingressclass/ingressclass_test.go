@@ -18,13 +18,13 @@ func TestWhatAnotherControllerMayServeIsLeftToIt(t *testing.T) {
 		{"nginx", "", false, true}, {"nginx", "", true, false}, {"nginx", "k8s.io/ingress-nginx", false, false},
 		{"nginx", "traefik.io/ingress-controller", false, true}, {"muster", "k8s.io/ingress-nginx", true, true},
 	} {
-		ing := &networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{"kubernetes.io/ingress.class": c.class}}}
+		ing := &networkingv1.Ingress{Annotations: map[string]string{"kubernetes.io/ingress.class": c.class}}
 		if c.addressed {
 			ing.Status.LoadBalancer.Ingress = []networkingv1.IngressLoadBalancerIngress{{Hostname: "theirs"}}
 		}
 		var classes []*networkingv1.IngressClass
 		if c.controller != "" {
-			classes = append(classes, &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: "public"}, Spec: networkingv1.IngressClassSpec{Controller: c.controller}})
+			classes = append(classes, &networkingv1.IngressClass{Name: "public", Spec: networkingv1.IngressClassSpec{Controller: c.controller}})
 		}
 		if got := ingressclass.Ours(ing, classes); got != c.ours {
 			t.Errorf("%+v: ours is %v", c, got)
@@ -34,7 +34,7 @@ func TestWhatAnotherControllerMayServeIsLeftToIt(t *testing.T) {
 
 func TestOnlyAClassThatWasThereFirstKeepsIngressesFromUs(t *testing.T) {
 	class := func(name, controller string, made int64) *networkingv1.IngressClass {
-		return &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.Unix(made, 0)}, Spec: networkingv1.IngressClassSpec{Controller: controller}}
+		return &networkingv1.IngressClass{Name: name, CreationTimestamp: metav1.Unix(made, 0), Spec: networkingv1.IngressClassSpec{Controller: controller}}
 	}
 	for made, ours := range map[int64]bool{1: false, 3: true} {
 		classes := []*networkingv1.IngressClass{class(ingressclass.Muster, ingressclass.Controller, 2), class("theirs", "example.com/theirs", made)}

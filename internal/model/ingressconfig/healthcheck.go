@@ -121,7 +121,7 @@ func checkKeys(annotations map[string]string) (keys []string) {
 
 func readCheck(service *corev1.Service) (c *checkConfig, err error) {
 	for _, key := range checkKeys(service.Annotations) {
-		c = cmp.Or(c, &checkConfig{Check: Check{Interval: 5 * time.Second}})
+		c = cmp.Or(c, &checkConfig{Interval: 5 * time.Second})
 		setting, known := checkSettings[strings.TrimPrefix(key, CheckPrefix)]
 		if !known {
 			return nil, fmt.Errorf("%s is unknown: use %s followed by one of %s", key, CheckPrefix, strings.Join(slices.Sorted(maps.Keys(checkSettings)), ", "))

@@ -7,7 +7,6 @@ import (
 	"net/http"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 const (
@@ -44,8 +43,8 @@ func (p *Shard) Secret(name, author string) (*corev1.Secret, error) {
 		return nil, fmt.Errorf("the routes and certificates of one host take %d bytes, and the limit is %d", size, corev1.MaxSecretSize)
 	}
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: name, Labels: map[string]string{AuthorLabel: author, FrontendLabel: p.Frontend.Name}},
-		Type:       SecretType, Data: data,
+		Namespace: Namespace, Name: name, Labels: map[string]string{AuthorLabel: author, FrontendLabel: p.Frontend.Name},
+		Type: SecretType, Data: data,
 	}, nil
 }
 

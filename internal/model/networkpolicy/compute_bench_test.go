@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/networkpolicy"
 )
@@ -22,7 +21,7 @@ func BenchmarkCompute(b *testing.B) {
 	c := cluster(b, texts...)
 	c.Local, c.Peers = nil, nil
 	for i := range 10_000 {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "x", Name: fmt.Sprint("p", i), Labels: map[string]string{"app": fmt.Sprint("a", i%1000), "pod-template-hash": fmt.Sprint(i % 1000)}}}
+		pod := &corev1.Pod{Namespace: "x", Name: fmt.Sprint("p", i), Labels: map[string]string{"app": fmt.Sprint("a", i%1000), "pod-template-hash": fmt.Sprint(i % 1000)}}
 		a := netip.AddrFrom4([4]byte{10, 244, byte(i / 100), byte(2 + i%100)})
 		pod.Status.PodIPs = []corev1.PodIP{{IP: a.String()}}
 		if i < 100 {

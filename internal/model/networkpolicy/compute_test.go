@@ -33,7 +33,7 @@ var addresses = map[string]netip.Addr{
 func pod(name string, port int32) *corev1.Pod {
 	namespace, app, _ := strings.Cut(name, "/")
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: app, Labels: map[string]string{"pod": app}},
+		Namespace: namespace, Name: app, Labels: map[string]string{"pod": app},
 		Spec: corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{
 			{Name: "web", ContainerPort: port, Protocol: corev1.ProtocolTCP}, {Name: "web", ContainerPort: port + 1, Protocol: corev1.ProtocolUDP},
 		}}}},
@@ -52,7 +52,7 @@ func cluster(t testing.TB, policies ...string) networkpolicy.Cluster {
 			PodRanges: []netip.Prefix{netip.MustParsePrefix([]string{"10.244.1.0/24", "10.244.3.0/24", "10.244.2.0/24"}[i])}})
 	}
 	for _, name := range []string{"x", "y", "kube-system"} {
-		c.Namespaces = append(c.Namespaces, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"ns": name, corev1.LabelMetadataName: name}}})
+		c.Namespaces = append(c.Namespaces, &corev1.Namespace{Name: name, Labels: map[string]string{"ns": name, corev1.LabelMetadataName: name}})
 	}
 	for _, name := range []string{"x/a", "x/b", "x/c", "x/six"} {
 		c.Local = append(c.Local, networkpolicy.Local{Pod: pod(name, 80), Addresses: []netip.Addr{addresses[name]}})
@@ -61,7 +61,7 @@ func cluster(t testing.TB, policies ...string) networkpolicy.Cluster {
 		c.Peers = append(c.Peers, pod(name, 81))
 	}
 	for i, text := range policies {
-		p := &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "x", Name: fmt.Sprint("p", i)}}
+		p := &networkingv1.NetworkPolicy{Namespace: "x", Name: fmt.Sprint("p", i)}
 		if err := yaml.UnmarshalStrict([]byte(text), &p.Spec); err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
@@ -225,7 +225,7 @@ func TestScopes(t *testing.T) {
 	}
 	c := cluster(t, `{podSelector: {}, egress: [{to: [{namespaceSelector: {matchExpressions: [{key: ns, operator: Exists}]}}]}]}`)
 	for i := range 20 {
-		c.Namespaces = append(c.Namespaces, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("n", i), Labels: labels.Set{"ns": "n"}}})
+		c.Namespaces = append(c.Namespaces, &corev1.Namespace{Name: fmt.Sprint("n", i), Labels: labels.Set{"ns": "n"}})
 	}
 	if got := networkpolicy.Scopes(c); len(got) != 1 || got[0] != (networkpolicy.Scope{}) {
 		t.Errorf("many namespaces: %v, want all at once", got)

@@ -75,7 +75,7 @@ func TestHostnamesOnNodes(t *testing.T) {
 func TestNumbersOfPodsWithoutLabels(t *testing.T) {
 	var pods []*corev1.Pod
 	for i, name := range []string{"old", "kept", "labelled", "new"} {
-		pods = append(pods, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(time.Unix(int64(i), 0))}})
+		pods = append(pods, &corev1.Pod{Name: name, CreationTimestamp: metav1.NewTime(time.Unix(int64(i), 0))})
 	}
 	pods[2].Labels = map[string]string{dockercompat.Replica: "1"}
 	got := (&numbering.Scheme{Prefix: "web", Kept: []string{"", "", "kept"}}).Numbers(pods)

@@ -12,14 +12,14 @@ import (
 func TestOf(t *testing.T) {
 	claim := func(name string, readOnly bool) corev1.Volume {
 		source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "pvc-" + name, ReadOnly: readOnly}
-		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}}
+		return corev1.Volume{Name: name, PersistentVolumeClaim: source}
 	}
 	spec := &corev1.PodSpec{
 		Volumes: []corev1.Volume{
 			claim("data", false), claim("fixed", true), claim("unused", false), claim("block", false),
-			{Name: "host", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/srv//db/"}}},
-			{Name: "share", VolumeSource: corev1.VolumeSource{NFS: &corev1.NFSVolumeSource{Server: "nas", Path: "/media"}}},
-			{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+			{Name: "host", HostPath: &corev1.HostPathVolumeSource{Path: "/srv//db/"}},
+			{Name: "share", NFS: &corev1.NFSVolumeSource{Server: "nas", Path: "/media"}},
+			{Name: "scratch", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 		},
 		InitContainers: []corev1.Container{{VolumeMounts: []corev1.VolumeMount{{Name: "data"}}}},
 		Containers: []corev1.Container{{

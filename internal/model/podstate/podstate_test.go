@@ -12,7 +12,7 @@ import (
 
 func TestTerminatingPodThatMayBeWakingNeedsItsVolumes(t *testing.T) {
 	for reason, want := range map[string]bool{podsleep.WaitingReason: false, "ContainerCreating": true} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &metav1.Time{}}, Status: corev1.PodStatus{
+		pod := &corev1.Pod{DeletionTimestamp: &metav1.Time{}, Status: corev1.PodStatus{
 			Conditions:        []corev1.PodCondition{{Type: podsleep.Condition, Status: corev1.ConditionTrue}},
 			ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}}},
 		}}

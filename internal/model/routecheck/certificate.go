@@ -18,7 +18,7 @@ func Certificate(secret string, leaf *x509.Certificate, now time.Time) *Cause {
 	if now.Before(leaf.NotBefore) {
 		predicate := "is not valid before " + leaf.NotBefore.UTC().Format(time.RFC3339)
 		c = &Cause{
-			Finding:     finding.Finding{Code: finding.CertificateInvalid, Severity: finding.Failing, Args: finding.Args{Detail: predicate}},
+			Code: finding.CertificateInvalid, Severity: finding.Failing, Args: finding.Args{Detail: predicate},
 			Title:       name + " is not valid",
 			Explanation: "The certificate " + predicate + ".",
 		}
@@ -39,14 +39,14 @@ func Expiry(name string, notBefore, notAfter time.Time, notice time.Duration, no
 	case now.After(notAfter):
 		args := finding.Args{Detail: "expired on " + notAfter.UTC().Format(time.DateOnly)}
 		return &Cause{
-			Finding:     finding.Finding{Code: finding.CertificateExpiring, Severity: finding.Failing, Args: args},
+			Code: finding.CertificateExpiring, Severity: finding.Failing, Args: args,
 			Title:       name + " has expired",
 			Explanation: "Clients have rejected the certificate since " + at + ".",
 			Since:       notAfter,
 		}
 	case now.After(since):
 		return &Cause{
-			Finding:     finding.Finding{Code: finding.CertificateExpiring, Severity: finding.Degraded},
+			Code: finding.CertificateExpiring, Severity: finding.Degraded,
 			Title:       name + " expires soon",
 			Explanation: "Clients will reject the certificate after " + at + ".",
 			Since:       since,

@@ -21,12 +21,10 @@ type Proxies struct {
 // PolicyDenies returns the cause that all traffic denied by the same policies shares. It has no explanation yet.
 func PolicyDenies(policies []string) *Cause {
 	return &Cause{
-		Finding: finding.Finding{
-			Code:    finding.NetworkPolicyDenies,
-			Subject: finding.Subject{Kind: "NetworkPolicy", Name: policies[0]},
-			Args:    finding.Args{Connection: &finding.Connection{Policies: policies}},
-		},
-		Title: "NetworkPolicy " + policies[0] + " denies traffic",
+		Code:    finding.NetworkPolicyDenies,
+		Subject: finding.Subject{Kind: "NetworkPolicy", Name: policies[0]},
+		Args:    finding.Args{Connection: &finding.Connection{Policies: policies}},
+		Title:   "NetworkPolicy " + policies[0] + " denies traffic",
 	}
 }
 

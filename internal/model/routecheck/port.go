@@ -57,7 +57,7 @@ func MissingPortName(service *corev1.Service, pods []*corev1.Pod, ports ...corev
 		return nil
 	}
 	return &Cause{
-		Finding:     finding.Finding{Code: finding.WrongPort, Subject: serviceNamed(service.Name)},
+		Code: finding.WrongPort, Subject: serviceNamed(service.Name),
 		Title:       "Service " + service.Name + " targets a port that its pods lack",
 		Explanation: fmt.Sprintf("No pod has a port named %s. The pods declare %s.", ports[0].TargetPort.StrVal, offered),
 		NextStep:    "Correct the Service's targetPort, or name the container's port.",
@@ -74,7 +74,7 @@ func SuspectPort(service *corev1.Service, pods []*corev1.Pod, port corev1.Servic
 	_, offered := Declared(pods...)
 	target := port.TargetPort.IntVal
 	return &Cause{
-		Finding:     finding.Finding{Code: finding.WrongPort, Severity: finding.Degraded, Subject: serviceNamed(service.Name)},
+		Code: finding.WrongPort, Severity: finding.Degraded, Subject: serviceNamed(service.Name),
 		Title:       "Service " + service.Name + " probably targets the wrong port",
 		Explanation: fmt.Sprintf("The Service forwards port %d to port %d, but its pods declare only %s.", port.Port, target, offered),
 		NextStep:    fmt.Sprintf("Correct the Service's targetPort. If the application does listen on %d, add that port to the container's ports.", target),

@@ -59,8 +59,8 @@ func ExplainRefusal(port uint16, listeners []string) Refusal {
 // the name by which the user knows the pod.
 func (r Refusal) Refused(service string, port int32, target uint16, pod, workload string) *Cause {
 	c := &Cause{
-		Finding: finding.Finding{Code: finding.NotListening},
-		Title:   workload + " does not accept connections",
+		Code:  finding.NotListening,
+		Title: workload + " does not accept connections",
 		Explanation: fmt.Sprintf("Service %s forwards port %d to port %d, where pod %s refuses connections: %s.",
 			service, port, target, pod, r.Finding),
 		NextStep: sentence(r.Remedy),

@@ -24,7 +24,7 @@ type Route struct {
 // Rejected describes a condition or a warning in which a controller has rejected the route or a part of it.
 func (r Route) Rejected(message string) *Cause {
 	return &Cause{
-		Finding:     finding.Finding{Code: finding.RouteRejected, Severity: finding.Failing},
+		Code: finding.RouteRejected, Severity: finding.Failing,
 		Title:       r.Kind + " " + r.Name + " is misconfigured",
 		Explanation: sentence(message),
 		NextStep:    "Correct the " + r.Kind + ", or what it refers to.",
@@ -45,7 +45,7 @@ func (r Route) Warned(found finding.Finding, message string) *Cause {
 // MissingService describes a backend that does not exist.
 func (r Route) MissingService(name string) *Cause {
 	return &Cause{
-		Finding:     finding.Finding{Code: finding.MissingService, Severity: finding.Failing, Subject: serviceNamed(name)},
+		Code: finding.MissingService, Severity: finding.Failing, Subject: serviceNamed(name),
 		Title:       "Service " + name + " is missing",
 		Explanation: fmt.Sprintf("%s, because its backend, Service %s, does not exist.", r.responds(), name),
 		NextStep:    "Create the Service, or correct the backend's name.",
@@ -68,7 +68,7 @@ func (r Route) Port(service *corev1.Service, named networkingv1.ServiceBackendPo
 		offered = append(offered, text)
 	}
 	return port, &Cause{
-		Finding:     finding.Finding{Code: finding.WrongPort, Severity: finding.Failing},
+		Code: finding.WrongPort, Severity: finding.Failing,
 		Title:       r.Kind + " " + r.Name + " routes to a port that does not exist",
 		Explanation: fmt.Sprintf("%s, because Service %s has no port %s. It has %s.", r.responds(), service.Name, PortText(named), portList(offered)),
 		NextStep:    "Use a TCP port of the Service in the backend, not the container's port.",

@@ -28,7 +28,7 @@ type Candidate struct {
 // NoMatchingPods describes a Service that selects no pod. near is set if a candidate suggests a mistake in one label.
 func NoMatchingPods(service *corev1.Service, candidates []Candidate) (c *Cause, near bool) {
 	c = &Cause{
-		Finding:     finding.Finding{Code: finding.NoMatchingPods, Subject: serviceNamed(service.Name)},
+		Code: finding.NoMatchingPods, Subject: serviceNamed(service.Name),
 		Title:       "Service " + service.Name + " selects no pods",
 		Explanation: "No pod has the labels " + clip.Ellipsis(labels.Set(service.Spec.Selector).String(), maxQuote) + ".",
 		NextStep:    "Deploy the application, or correct the Service's selector.",
@@ -125,7 +125,7 @@ func LoadBalancerPending(service *corev1.Service) (c *Cause, unmet *metav1.Condi
 		why = "the load balancer of class " + class + " has not assigned an address"
 	}
 	return &Cause{
-		Finding:     finding.Finding{Code: finding.LoadBalancerPending, Args: finding.Args{Detail: why}},
+		Code: finding.LoadBalancerPending, Args: finding.Args{Detail: why},
 		Title:       "Service " + service.Name + " has no external address",
 		Explanation: sentence(why),
 		NextStep:    "Check the Service's requested address, ports and loadBalancerClass, and the address pool.",

@@ -36,8 +36,8 @@ func TestHeldBy(t *testing.T) {
 		}, false, false},
 	} {
 		w := world{
-			pod:    &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "pod"}, Spec: corev1.PodSpec{NodeName: "a", Volumes: make([]corev1.Volume, 1)}},
-			claim:  &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data", DeletionTimestamp: now}},
+			pod:    &corev1.Pod{UID: "pod", Spec: corev1.PodSpec{NodeName: "a", Volumes: make([]corev1.Volume, 1)}},
+			claim:  &corev1.PersistentVolumeClaim{Name: "data", DeletionTimestamp: now},
 			volume: &corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{PersistentVolumeReclaimPolicy: "Delete"}},
 		}
 		w.pod.Spec.Volumes[0].PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}

@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -44,11 +43,9 @@ const (
 func NewLocal(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass, host string) *corev1.PersistentVolume {
 	name := LocalName(claim.UID)
 	volume := &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:        name,
-			Annotations: map[string]string{AnnotationProvisionedBy: LocalProvisioner},
-			Finalizers:  []string{VolumeProtection, LocalData},
-		},
+		Name:        name,
+		Annotations: map[string]string{AnnotationProvisionedBy: LocalProvisioner},
+		Finalizers:  []string{VolumeProtection, LocalData},
 		Spec: corev1.PersistentVolumeSpec{
 			Capacity:                      corev1.ResourceList{corev1.ResourceStorage: claim.Spec.Resources.Requests[corev1.ResourceStorage]},
 			AccessModes:                   slices.Clone(claim.Spec.AccessModes),

@@ -66,7 +66,7 @@ func CheckNodeAffinity(volume *corev1.PersistentVolume, nodeLabels map[string]st
 	if affinity == nil || affinity.Required == nil {
 		return nil
 	}
-	ok, err := nodeaffinity.NewLazyErrorNodeSelector(affinity.Required).Match(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: nodeLabels}})
+	ok, err := nodeaffinity.NewLazyErrorNodeSelector(affinity.Required).Match(&corev1.Node{Labels: nodeLabels})
 	if !ok && err == nil {
 		return errNodeAffinity
 	}

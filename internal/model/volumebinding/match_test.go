@@ -72,7 +72,7 @@ func randomVolume(r *rand.Rand) *corev1.PersistentVolume {
 
 func TestMatchingAgreesWithKubernetes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"zone": "a"}}}
+	node := &corev1.Node{Labels: map[string]string{"zone": "a"}}
 	for range 20000 {
 		claim, v := randomClaim(r), randomVolume(r)
 		volumes := []*corev1.PersistentVolume{v, randomVolume(r), randomVolume(r), randomVolume(r), randomVolume(r)}

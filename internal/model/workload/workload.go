@@ -33,11 +33,10 @@ func Of(pod metav1.Object) (kind, name string) {
 	if owner == nil || owner.Kind == "Node" {
 		return "Pod", pod.GetName()
 	}
-	cut := strings.LastIndexByte(owner.Name, '-')
-	if cut <= 0 || cut == len(owner.Name)-1 {
+	parent, suffix, _ := strings.CutLast(owner.Name, "-")
+	if parent == "" || suffix == "" {
 		return owner.Kind, owner.Name
 	}
-	parent, suffix := owner.Name[:cut], owner.Name[cut+1:]
 	switch {
 	case owner.Kind == "ReplicaSet" && suffix == pod.GetLabels()[appsv1.DefaultDeploymentUniqueLabelKey]:
 		return "Deployment", parent

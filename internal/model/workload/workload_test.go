@@ -6,7 +6,6 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/workload"
 )
@@ -26,7 +25,7 @@ func TestOf(t *testing.T) {
 		{"Job", fmt.Sprint("migrate-", created.Unix()), "", "Job/migrate-" + fmt.Sprint(created.Unix())},
 	} {
 		pod := &metav1.ObjectMeta{Name: "p", CreationTimestamp: metav1.NewTime(created), Labels: map[string]string{c.label: "5d8f"}}
-		pod.OwnerReferences = []metav1.OwnerReference{{Kind: c.kind, Name: c.owner, Controller: ptr.To(c.kind != "")}}
+		pod.OwnerReferences = []metav1.OwnerReference{{Kind: c.kind, Name: c.owner, Controller: new(c.kind != "")}}
 		if kind, name := workload.Of(pod); kind+"/"+name != c.want {
 			t.Errorf("%+v: got %s/%s", c, kind, name)
 		}

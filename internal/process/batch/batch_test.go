@@ -91,8 +91,8 @@ func TestExpansionCoversEveryListItem(t *testing.T) {
 		case reflect.Pointer, reflect.Map:
 			visit(typ.Elem())
 		case reflect.Struct:
-			for i := range typ.NumField() {
-				visit(typ.Field(i).Type)
+			for field := range typ.Fields() {
+				visit(field.Type)
 			}
 		default:
 		}

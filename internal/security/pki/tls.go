@@ -148,10 +148,8 @@ func verify(leaf *x509.Certificate, roots *x509.CertPool) error {
 }
 
 func minVersion(alpn []string) uint16 {
-	for _, protocol := range alpn {
-		if protocol == "http/1.1" {
-			return tls.VersionTLS12
-		}
+	if slices.Contains(alpn, "http/1.1") {
+		return tls.VersionTLS12
 	}
 	if len(alpn) == 0 {
 		return tls.VersionTLS12

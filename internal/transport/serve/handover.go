@@ -79,7 +79,7 @@ func (h *handshaken) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthI
 			return nil, nil, err
 		}
 	}
-	return conn, credentials.TLSInfo{State: state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, nil
+	return conn, credentials.TLSInfo{State: state, SecurityLevel: credentials.PrivacyAndIntegrity}, nil
 }
 
 // Clone implements credentials.TransportCredentials.

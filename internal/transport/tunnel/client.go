@@ -82,7 +82,7 @@ func (c *Client) keep(ctx context.Context, server string) {
 	for delay := time.Duration(0); wait.Sleep(ctx, wait.Jitter(delay)); {
 		delay = backoff.Next()
 		// Until the first heartbeat has measured the link, the server must assume a slow one.
-		r, err := c.connect(ctx, server, frame{Op: opOpen, State: State{Status: c.Status().bounded(), RoundTrip: rtt.Max}})
+		r, err := c.connect(ctx, server, frame{Op: opOpen, Status: c.Status().bounded(), RoundTrip: rtt.Max})
 		if err != nil {
 			continue
 		}
@@ -156,7 +156,7 @@ func (s *session) beat(ctx context.Context, status func() Status) {
 		sent := time.Now()
 		late := time.AfterFunc(estimate.Timeout(responseTimeout), s.suspect)
 		roundTrip, _ := estimate.RoundTrip()
-		_ = send(s.conn, frame{State: State{Status: status().bounded(), RoundTrip: roundTrip}}) // read notices a broken connection.
+		_ = send(s.conn, frame{Status: status().bounded(), RoundTrip: roundTrip}) // read notices a broken connection.
 		select {
 		case <-s.acks:
 			estimate.Observe(time.Since(sent))

@@ -18,7 +18,7 @@ func FuzzReceive(f *testing.F) {
 		{Op: opDial, Node: "node"},
 		{Op: opAccept, ID: 7},
 		{Address: netip.MustParseAddr("2001:db8::1"), Error: "rejected"},
-		{Op: opOpen, State: State{Phase: Connected, Status: Status{Ready: true, Reason: "Ready", Message: "ü"}, RoundTrip: time.Second}},
+		{Op: opOpen, Phase: Connected, Status: Status{Ready: true, Reason: "Ready", Message: "ü"}, RoundTrip: time.Second},
 	} {
 		var out bytes.Buffer
 		if err := send(&out, seed); err != nil {

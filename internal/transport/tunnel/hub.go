@@ -157,7 +157,7 @@ func (h *Hub) serve(conn net.Conn, certificate *x509.Certificate) {
 		err = h.handle(conn, caller, request)
 	}
 	if errors.Is(err, errStopped) {
-		_ = send(conn, frame{State: State{Phase: Closed}})
+		_ = send(conn, frame{Phase: Closed})
 	} else if err != nil {
 		_ = send(conn, frame{Error: err.Error()})
 	}

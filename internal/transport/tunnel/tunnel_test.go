@@ -162,8 +162,7 @@ func (w *world) startNode(status Status) (stop func()) {
 
 func (w *world) expect(after time.Duration, want Phase) {
 	w.t.Helper()
-	time.Sleep(after)
-	synctest.Wait()
+	synctest.Sleep(after)
 	if got := w.watcher.State("n").Phase; got != want {
 		w.t.Fatalf("phase is %q, want %q", got, want)
 	}

@@ -68,9 +68,9 @@ func TestMatchesUnmarshal(t *testing.T) {
 }
 
 func replica(name string) []byte {
-	return encode(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Finalizers: []string{"f"}}, Spec: corev1.PodSpec{
+	return encode(&corev1.Pod{Name: name, Finalizers: []string{"f"}, Spec: corev1.PodSpec{
 		NodeName: name, Tolerations: []corev1.Toleration{{Key: "k"}},
-		Volumes:    []corev1.Volume{{Name: name, VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{}}}},
+		Volumes:    []corev1.Volume{{Name: name, Projected: &corev1.ProjectedVolumeSource{}}},
 		Containers: []corev1.Container{{Env: []corev1.EnvVar{{Name: "E"}}, VolumeMounts: []corev1.VolumeMount{{Name: name}}}},
 	}})
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/settings"
@@ -27,7 +26,7 @@ func putValue(resource, namespace, name string, value []byte) *storev1.Transacti
 // putVolume stores a local volume, which has had data if path is set.
 func putVolume(name, path string) *storev1.Transaction {
 	onNode := corev1.NodeSelectorRequirement{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{"n1"}}
-	pv := corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{localvolume.AnnotationPath: path}}}
+	pv := corev1.PersistentVolume{Name: name, Annotations: map[string]string{localvolume.AnnotationPath: path}}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: volumebinding.LocalDriver, VolumeHandle: name}
 	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: name}
 	terms := []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{onNode}}}

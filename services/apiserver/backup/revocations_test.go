@@ -73,7 +73,7 @@ func (h *history) put(resource, namespace, name string, value []byte) {
 }
 
 func (h *history) label(podSecurity string) {
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop", UID: "shop", Labels: map[string]string{enforceLabel: podSecurity}}}
+	namespace := &corev1.Namespace{Name: "shop", UID: "shop", Labels: map[string]string{enforceLabel: podSecurity}}
 	h.put("namespaces", "", "shop", must(namespace.Marshal()))
 }
 
@@ -113,8 +113,8 @@ func (h *history) backUp() []byte {
 func (h *history) record() accessrecord.Record {
 	view := h.store.View()
 	return accessrecord.Record{
-		Position: accessrecord.Position{Cluster: h.id, Revision: view.Revision()},
-		Forks:    accessrecord.Forks(view), Time: taken.Add(time.Hour), Access: new(accessrecord.Collector).Collect(view),
+		Cluster: h.id, Revision: view.Revision(),
+		Forks: accessrecord.Forks(view), Time: taken.Add(time.Hour), Access: new(accessrecord.Collector).Collect(view),
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -38,8 +37,8 @@ type cluster struct {
 func newCluster(t testing.TB, nodes ...string) *cluster {
 	c := &cluster{TB: t, ctx: t.Context(), client: sdktest.New(t).Client(t)}
 	for _, name := range nodes {
-		c.must(sdk.Create(c.ctx, c.client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{
-			Name: name, Annotations: map[string]string{"volumes.kubernetes.io/controller-managed-attach-detach": "true"}}}))
+		c.must(sdk.Create(c.ctx, c.client, &corev1.Node{
+			Name: name, Annotations: map[string]string{"volumes.kubernetes.io/controller-managed-attach-detach": "true"}}))
 	}
 	return c
 }
@@ -96,9 +95,9 @@ func (c *cluster) frozen() func(node string) {
 
 // volume creates a bound PVC and its PersistentVolume.
 func (c *cluster) volume(name, driver, handle string, mode corev1.PersistentVolumeAccessMode) {
-	claim, err := sdk.Create(c.ctx, c.client, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}})
+	claim, err := sdk.Create(c.ctx, c.client, &corev1.PersistentVolumeClaim{Namespace: "ns", Name: name})
 	c.must(nil, err)
-	claim, pv := volumebinding.Bind(claim, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
+	claim, pv := volumebinding.Bind(claim, &corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{
 		AccessModes:            []corev1.PersistentVolumeAccessMode{mode},
 		PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: driver, VolumeHandle: handle}}}})
 	claim.ResourceVersion = ""
@@ -110,7 +109,7 @@ func (c *cluster) pod(name, node, claim string) {
 }
 
 func (c *cluster) podWith(name, node string, source corev1.VolumeSource) {
-	c.must(sdk.Create(c.ctx, c.client, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name},
+	c.must(sdk.Create(c.ctx, c.client, &corev1.Pod{Namespace: "ns", Name: name,
 		Spec: corev1.PodSpec{NodeName: node, Volumes: []corev1.Volume{{Name: "v", VolumeSource: source}}}}))
 }
 

@@ -8,7 +8,6 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
@@ -76,7 +75,7 @@ func TestNodeThatRegistersAgainKeepsItsMountedVolumes(t *testing.T) {
 		c.must(nil, sdk.Delete[*corev1.Node](c.ctx, c.client, "", "a", sdk.DeleteOptions{}))
 		time.Sleep(30 * time.Second)
 		c.expect("a")
-		c.must(sdk.Create(c.ctx, c.client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}}))
+		c.must(sdk.Create(c.ctx, c.client, &corev1.Node{Name: "a"}))
 		time.Sleep(time.Minute) // The agent has not reported its volumes yet.
 		c.expect("a")
 		c.editNode("a", func(n *corev1.Node) { n.Annotations = c.node("b").Annotations })
@@ -141,13 +140,13 @@ func TestWhichVolumesAttach(t *testing.T) {
 		c.run()
 		c.volume("local", volumebinding.LocalDriver, "local", corev1.ReadWriteOnce)
 		c.pod("local", "a", "local")
-		c.must(sdk.Create(c.ctx, c.client, &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "foreign"},
+		c.must(sdk.Create(c.ctx, c.client, &storagev1.VolumeAttachment{Name: "foreign",
 			Spec: storagev1.VolumeAttachmentSpec{NodeName: "c", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: new("shared")}}}))
 		c.volume("shared", driver, "shared", corev1.ReadWriteMany)
 		c.pod("one", "a", "shared")
 		c.pod("two", "b", "shared")
 		c.expect("a b c")
-		c.must(sdk.Create(c.ctx, c.client, &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: driver}, Spec: storagev1.CSIDriverSpec{AttachRequired: new(false)}}))
+		c.must(sdk.Create(c.ctx, c.client, &storagev1.CSIDriver{Name: driver, Spec: storagev1.CSIDriverSpec{AttachRequired: new(false)}}))
 		c.expect("c")
 
 		ebs := corev1.VolumeSource{AWSElasticBlockStore: &corev1.AWSElasticBlockStoreVolumeSource{VolumeID: "vol-1"}}

@@ -73,7 +73,7 @@ type Plan struct {
 
 // Decide plans the next step for a node, and modifies no object.
 func Decide(o Observed) Plan {
-	d := &decision{Observed: o, Plan: Plan{RequeueAfter: o.Quarantine}}
+	d := &decision{Observed: o, RequeueAfter: o.Quarantine}
 	wanted := map[corev1.UniqueVolumeName]bool{}
 	for _, w := range o.Wanted {
 		wanted[w.ID()] = true

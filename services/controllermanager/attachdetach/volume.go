@@ -70,8 +70,8 @@ func (v Volume) attachment(node string) *storagev1.VolumeAttachment {
 		source = storagev1.VolumeAttachmentSource{InlineVolumeSpec: &v.Spec}
 	}
 	return &storagev1.VolumeAttachment{
-		ObjectMeta: metav1.ObjectMeta{Name: v.attachmentName(node), Annotations: map[string]string{volumeAnnotation: string(v.ID())}},
-		Spec:       storagev1.VolumeAttachmentSpec{Attacher: v.Spec.CSI.Driver, NodeName: node, Source: source},
+		Name: v.attachmentName(node), Annotations: map[string]string{volumeAnnotation: string(v.ID())},
+		Spec: storagev1.VolumeAttachmentSpec{Attacher: v.Spec.CSI.Driver, NodeName: node, Source: source},
 	}
 }
 
@@ -81,10 +81,8 @@ func (v Volume) lockName() string { return fmt.Sprintf("volume-%x", sha256.Sum25
 // lock returns the Lease that reserves the volume for a node. The Lease does not expire.
 func (v Volume) lock(node string) *coordinationv1.Lease {
 	return &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: metav1.NamespaceSystem, Name: v.lockName(), Labels: map[string]string{lockLabel: "true"},
-			Annotations: map[string]string{volumeAnnotation: string(v.ID()), attachmentAnnotation: v.attachmentName(node)},
-		},
-		Spec: coordinationv1.LeaseSpec{HolderIdentity: &node},
+		Namespace: metav1.NamespaceSystem, Name: v.lockName(), Labels: map[string]string{lockLabel: "true"},
+		Annotations: map[string]string{volumeAnnotation: string(v.ID()), attachmentAnnotation: v.attachmentName(node)},
+		Spec:        coordinationv1.LeaseSpec{HolderIdentity: &node},
 	}
 }

@@ -88,8 +88,8 @@ func (c *Controller) publish(ctx context.Context, name, rootCA string) error {
 	b, ok := c.bundles.Get("", name)
 	if !ok {
 		_, err := sdk.Create(ctx, c.client, &certificatesv1.ClusterTrustBundle{
-			ObjectMeta: metav1.ObjectMeta{Name: name},
-			Spec:       certificatesv1.ClusterTrustBundleSpec{SignerName: Signer, TrustBundle: rootCA},
+			Name: name,
+			Spec: certificatesv1.ClusterTrustBundleSpec{SignerName: Signer, TrustBundle: rootCA},
 		})
 		if apierrors.IsAlreadyExists(err) {
 			return nil // The cache is stale.

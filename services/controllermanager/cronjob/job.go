@@ -29,12 +29,10 @@ func newJob(cron *batchv1.CronJob, at time.Time) (*batchv1.Job, error) {
 	}
 	annotations[batchv1.CronJobScheduledTimestampAnnotation] = at.In(zone).Format(time.RFC3339)
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: cron.Namespace, Name: fmt.Sprintf("%s-%d", cron.Name, at.Unix()/60),
-			Labels: template.Labels, Annotations: annotations,
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cron, kind)},
-		},
-		Spec: template.Spec,
+		Namespace: cron.Namespace, Name: fmt.Sprintf("%s-%d", cron.Name, at.Unix()/60),
+		Labels: template.Labels, Annotations: annotations,
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cron, kind)},
+		Spec:            template.Spec,
 	}, nil
 }
 

@@ -23,8 +23,8 @@ func TestEachTimeHasOneJob(t *testing.T) {
 			Schedule: rapid.SampledFrom([]string{"* * * * *", "*/5 * * * *", "0 * * * *", "@every 3m"}).Draw(rt, "schedule"),
 			ConcurrencyPolicy: rapid.SampledFrom([]batchv1.ConcurrencyPolicy{
 				batchv1.AllowConcurrent, batchv1.ForbidConcurrent, batchv1.ReplaceConcurrent}).Draw(rt, "policy"),
-			SuccessfulJobsHistoryLimit: ptr.To(rapid.Int32Range(0, 3).Draw(rt, "successful")),
-			FailedJobsHistoryLimit:     ptr.To(rapid.Int32Range(0, 3).Draw(rt, "failed")),
+			SuccessfulJobsHistoryLimit: new(rapid.Int32Range(0, 3).Draw(rt, "successful")),
+			FailedJobsHistoryLimit:     new(rapid.Int32Range(0, 3).Draw(rt, "failed")),
 		})
 		made := map[string]bool{}
 		old := []view{s.view()}
@@ -89,7 +89,7 @@ func (s *sim) happen(rt *rapid.T, what string) {
 				batchv1.AllowConcurrent, batchv1.ForbidConcurrent, batchv1.ReplaceConcurrent}).Draw(rt, "policy")
 		})
 	case "suspend":
-		s.edit(func(cron *batchv1.CronJob) { cron.Spec.Suspend = ptr.To(!ptr.Deref(cron.Spec.Suspend, false)) })
+		s.edit(func(cron *batchv1.CronJob) { cron.Spec.Suspend = new(!ptr.Deref(cron.Spec.Suspend, false)) })
 	default:
 		running := s.running()
 		if len(running) == 0 {

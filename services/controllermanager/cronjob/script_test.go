@@ -10,7 +10,6 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/testing/script"
 )
@@ -31,7 +30,7 @@ func (s *sim) command(t *testing.T, words []string) string {
 	}
 	switch words[0] {
 	case "cronjob": // TIME FIELD=VALUE ...
-		*s = *newSim(t, at(t, word), batchv1.CronJobSpec{ConcurrencyPolicy: batchv1.AllowConcurrent, SuccessfulJobsHistoryLimit: ptr.To(int32(3)), FailedJobsHistoryLimit: ptr.To(int32(1))})
+		*s = *newSim(t, at(t, word), batchv1.CronJobSpec{ConcurrencyPolicy: batchv1.AllowConcurrent, SuccessfulJobsHistoryLimit: new(int32(3)), FailedJobsHistoryLimit: new(int32(1))})
 		s.set(t, words[2:])
 	case "set":
 		s.set(t, words[1:])
@@ -84,7 +83,7 @@ func (s *sim) set(t *testing.T, fields []string) {
 			case "policy":
 				spec.ConcurrencyPolicy = batchv1.ConcurrencyPolicy(value)
 			case "suspend":
-				spec.Suspend = ptr.To(value == "true")
+				spec.Suspend = new(value == "true")
 			case "deadline":
 				n, err := strconv.ParseInt(value, 10, 64)
 				if err != nil {

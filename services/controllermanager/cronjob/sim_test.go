@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/controllermanager/cronjob"
 )
@@ -33,7 +32,7 @@ type sim struct {
 
 func newSim(t testing.TB, now time.Time, spec batchv1.CronJobSpec) *sim {
 	return &sim{t: t, now: now, jobs: map[string]*batchv1.Job{}, cron: &batchv1.CronJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "tick", UID: "cron", CreationTimestamp: metav1.NewTime(now)}, Spec: spec,
+		Namespace: "default", Name: "tick", UID: "cron", CreationTimestamp: metav1.NewTime(now), Spec: spec,
 	}}
 }
 
@@ -119,7 +118,7 @@ func (s *sim) remove(job *batchv1.Job) {
 // end has a job end.
 func (s *sim) end(name string, how batchv1.JobConditionType) {
 	job := s.jobs[name].DeepCopy()
-	job.Status.StartTime, job.Status.CompletionTime = ptr.To(job.CreationTimestamp), ptr.To(metav1.NewTime(s.now))
+	job.Status.StartTime, job.Status.CompletionTime = new(job.CreationTimestamp), new(metav1.NewTime(s.now))
 	if how == batchv1.JobFailed {
 		job.Status.CompletionTime = nil
 	}

@@ -35,7 +35,7 @@ type sim struct {
 func newSim(t testing.TB, nodes int, strategy appsv1.DaemonSetUpdateStrategy) *sim {
 	s := &sim{t: t, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), images: map[string]bool{}, waits: map[string]time.Duration{}, dead: map[string]bool{}}
 	s.set = &appsv1.DaemonSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "log", UID: "ds", Generation: 1},
+		Namespace: "default", Name: "log", UID: "ds", Generation: 1,
 		Spec: appsv1.DaemonSetSpec{UpdateStrategy: strategy, Template: corev1.PodTemplateSpec{
 			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "v1"}}}}},
 	}
@@ -52,7 +52,7 @@ func rolling(surge, unavailable intstr.IntOrString) appsv1.DaemonSetUpdateStrate
 }
 
 func (s *sim) join(name string) {
-	s.nodes = append(s.nodes, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"name": name}}})
+	s.nodes = append(s.nodes, &corev1.Node{Name: name, Labels: map[string]string{"name": name}})
 }
 
 func (s *sim) node(name string) *corev1.Node {
@@ -85,8 +85,8 @@ func (s *sim) decide() daemonset.Plan {
 	for _, node := range plan.Create {
 		s.sequence++
 		s.pods = append(s.pods, &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("log-%04d", s.sequence), UID: types.UID(fmt.Sprint(s.sequence)),
-				CreationTimestamp: metav1.NewTime(s.now), Labels: map[string]string{hashLabel: s.image()}},
+			Namespace: "default", Name: fmt.Sprintf("log-%04d", s.sequence), UID: types.UID(fmt.Sprint(s.sequence)),
+			CreationTimestamp: metav1.NewTime(s.now), Labels: map[string]string{hashLabel: s.image()},
 			Spec: corev1.PodSpec{Affinity: &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{
 				RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{
 					MatchFields: []corev1.NodeSelectorRequirement{{Key: "metadata.name", Operator: corev1.NodeSelectorOpIn, Values: []string{node}}}}}}}}},

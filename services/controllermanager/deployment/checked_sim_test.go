@@ -101,9 +101,8 @@ func (c *cluster) observe() deployment.Observed {
 			continue
 		}
 		for i := range c.actual[rs.Name].replicas {
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-				Name: fmt.Sprint(rs.Name, "-", i), OwnerReferences: []metav1.OwnerReference{{UID: rs.UID, Controller: new(true)}},
-			}}
+			pod := &corev1.Pod{
+				Name: fmt.Sprint(rs.Name, "-", i), OwnerReferences: []metav1.OwnerReference{{UID: rs.UID, Controller: new(true)}}}
 			switch {
 			case i < c.actual[rs.Name].available:
 				pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: c.started}}

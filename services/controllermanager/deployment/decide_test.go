@@ -31,7 +31,7 @@ func TestCollidesOnlyWithUnrelatedReplicaSets(t *testing.T) {
 		{"a former one's", "v1", owner("web", "former"), false},
 		{"another's", "v1", owner("db", "db"), true},
 	} {
-		rs := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{OwnerReferences: tc.owners}, Spec: appsv1.ReplicaSetSpec{Template: *d.Spec.Template.DeepCopy()}}
+		rs := &appsv1.ReplicaSet{OwnerReferences: tc.owners, Spec: appsv1.ReplicaSetSpec{Template: *d.Spec.Template.DeepCopy()}}
 		rs.Spec.Template.Spec.Containers[0].Image = tc.image
 		if got := deployment.Collides(d, rs); got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)

@@ -47,12 +47,10 @@ func newReplicaSet(d *appsv1.Deployment) (*appsv1.ReplicaSet, error) {
 	metav1.SetMetaDataLabel(&template.ObjectMeta, hashLabel, hash)
 	selector.MatchLabels = labels.Merge(selector.MatchLabels, labels.Set{hashLabel: hash})
 	return &appsv1.ReplicaSet{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       d.Namespace,
-			Name:            d.Name + "-" + hash,
-			Labels:          maps.Clone(template.Labels),
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(d, kind)},
-		},
+		Namespace:       d.Namespace,
+		Name:            d.Name + "-" + hash,
+		Labels:          maps.Clone(template.Labels),
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(d, kind)},
 		Spec: appsv1.ReplicaSetSpec{
 			Replicas:        new(int32),
 			MinReadySeconds: d.Spec.MinReadySeconds,

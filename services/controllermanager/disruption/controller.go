@@ -82,7 +82,7 @@ func (c *Controller) budgetsOf(pod *corev1.Pod) []controller.Request {
 
 // budgetsOfTemplate returns the budgets that select a workload's pods.
 func (c *Controller) budgetsOfTemplate(namespace string, template *corev1.PodTemplateSpec) []controller.Request {
-	return c.budgetsOf(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Labels: template.Labels}})
+	return c.budgetsOf(&corev1.Pod{Namespace: namespace, Labels: template.Labels})
 }
 
 // Reconcile implements controller.Controller.

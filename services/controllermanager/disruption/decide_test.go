@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/services/controllermanager/disruption"
@@ -25,10 +24,10 @@ var now = time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 func pods(list ...string) []*corev1.Pod {
 	var out []*corev1.Pod
 	for i, text := range list {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("p%d", i)}}
+		pod := &corev1.Pod{Namespace: "default", Name: fmt.Sprintf("p%d", i)}
 		owner, state, _ := strings.Cut(text, "/")
 		if owner != "" {
-			pod.OwnerReferences = []metav1.OwnerReference{{Kind: "ReplicaSet", Name: owner, UID: types.UID(owner), Controller: ptr.To(true)}}
+			pod.OwnerReferences = []metav1.OwnerReference{{Kind: "ReplicaSet", Name: owner, UID: types.UID(owner), Controller: new(true)}}
 		}
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
 		if state != "unready" {
@@ -79,7 +78,7 @@ func TestDecide(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			b := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Generation: 3}}
+			b := &policyv1.PodDisruptionBudget{Generation: 3}
 			if err := yaml.UnmarshalStrict([]byte(tt.spec), &b.Spec); err != nil {
 				t.Fatal(err)
 			}
@@ -124,7 +123,7 @@ func TestAnnouncedEvictions(t *testing.T) {
 
 func TestFailedCountAllowsNoDisruptions(t *testing.T) {
 	b := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{}}
-	b.Spec.MaxUnavailable = ptr.To(intstr.FromInt32(1))
+	b.Spec.MaxUnavailable = new(intstr.FromInt32(1))
 	b.Status.DisruptionsAllowed = 1
 	_, err := disruption.Decide(b, pods("lost/ready"), scale, now)
 	if err == nil {

@@ -14,7 +14,7 @@ import (
 
 func service() *corev1.Service {
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", Labels: map[string]string{"team": "a"}},
+		Namespace: "default", Name: "web", Labels: map[string]string{"team": "a"},
 		Spec: corev1.ServiceSpec{ClusterIP: "10.96.0.9", Selector: map[string]string{"app": "web"},
 			Ports: []corev1.ServicePort{{Port: 80, TargetPort: intstr.FromInt32(8000)}}},
 	}
@@ -22,8 +22,8 @@ func service() *corev1.Service {
 
 func pod(i int, ready corev1.ConditionStatus) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("p%04d", i), Labels: map[string]string{"app": "web"}},
-		Spec:       corev1.PodSpec{NodeName: "n1"},
+		Namespace: "default", Name: fmt.Sprintf("p%04d", i), Labels: map[string]string{"app": "web"},
+		Spec: corev1.PodSpec{NodeName: "n1"},
 		Status: corev1.PodStatus{PodIP: fmt.Sprintf("10.244.%d.%d", i/250, i%250+1),
 			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}},
 	}
@@ -36,7 +36,7 @@ func decide(svc *corev1.Service, present *corev1.Endpoints, pods ...*corev1.Pod)
 func TestReadyAndNotReady(t *testing.T) {
 	leaving := pod(3, corev1.ConditionTrue)
 	leaving.DeletionTimestamp = &metav1.Time{}
-	present := &corev1.Endpoints{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "7", Annotations: map[string]string{"keep": "me"}}}
+	present := &corev1.Endpoints{ResourceVersion: "7", Annotations: map[string]string{"keep": "me"}}
 	got := decide(service(), present, pod(2, corev1.ConditionFalse), pod(1, corev1.ConditionTrue), pod(0, corev1.ConditionTrue), leaving)
 	if len(got.Subsets) != 1 {
 		t.Fatalf("subsets %+v", got.Subsets)

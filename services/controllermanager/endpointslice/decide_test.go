@@ -18,7 +18,7 @@ import (
 
 func service(edits ...func(*corev1.Service)) *corev1.Service {
 	svc := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", UID: "svc", Labels: map[string]string{"team": "a"}},
+		Namespace: "default", Name: "web", UID: "svc", Labels: map[string]string{"team": "a"},
 		Spec: corev1.ServiceSpec{
 			ClusterIP: "10.96.0.9", Selector: map[string]string{"app": "web"},
 			Ports: []corev1.ServicePort{{Name: "http", Port: 80, TargetPort: intstr.FromString("http")}},
@@ -33,7 +33,7 @@ func service(edits ...func(*corev1.Service)) *corev1.Service {
 func pod(i int, edits ...func(*corev1.Pod)) *corev1.Pod {
 	name := fmt.Sprintf("p%04d", i)
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: types.UID(name), Labels: map[string]string{"app": "web"}},
+		Namespace: "default", Name: name, UID: types.UID(name), Labels: map[string]string{"app": "web"},
 		Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{
 			Ports: []corev1.ContainerPort{{Name: "http", ContainerPort: 8000}}}}},
 		Status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: fmt.Sprintf("10.244.%d.%d", i/250, i%250+1),

@@ -26,7 +26,7 @@ const noTraffic = -1
 func replicaSets(weights ...int) (sets []*appsv1.ReplicaSet) {
 	for i, weight := range weights {
 		name := fmt.Sprint(i + 1)
-		rs := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name), Annotations: map[string]string{"deployment.kubernetes.io/revision": name}}}
+		rs := &appsv1.ReplicaSet{Name: name, UID: types.UID(name), Annotations: map[string]string{"deployment.kubernetes.io/revision": name}}
 		if weight != noTraffic {
 			rs.Annotations[rollout.StateAnnotation] = (&rollout.State{Stable: "1", Traffic: &rollout.Traffic{Weight: weight}}).String()
 		}

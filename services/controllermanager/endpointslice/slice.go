@@ -22,14 +22,12 @@ func (g *endpointGroup) slice(svc *corev1.Service, endpoints []discoveryv1.Endpo
 	}
 	names[name] = true
 	s := &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: svc.Namespace, Name: name, GenerateName: svc.Name + "-",
-			Labels:          sliceLabels(svc),
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(svc, serviceKind)},
-		},
-		AddressType: g.family,
-		Ports:       g.ports,
-		Endpoints:   slices.Clone(endpoints),
+		Namespace: svc.Namespace, Name: name, GenerateName: svc.Name + "-",
+		Labels:          sliceLabels(svc),
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(svc, serviceKind)},
+		AddressType:     g.family,
+		Ports:           g.ports,
+		Endpoints:       slices.Clone(endpoints),
 	}
 	g.traits.mark(s)
 	return s

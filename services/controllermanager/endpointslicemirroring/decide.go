@@ -143,11 +143,9 @@ func slice(ep *corev1.Endpoints, name string, family discoveryv1.AddressType, po
 	delete(annotations, corev1.EndpointsLastChangeTriggerTime)
 	delete(annotations, corev1.LastAppliedConfigAnnotation)
 	return &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: ep.Namespace, Name: name, GenerateName: ep.Name + "-", Labels: labels, Annotations: annotations,
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(ep, endpointsKind)},
-		},
-		AddressType: family, Ports: ports,
+		Namespace: ep.Namespace, Name: name, GenerateName: ep.Name + "-", Labels: labels, Annotations: annotations,
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(ep, endpointsKind)},
+		AddressType:     family, Ports: ports,
 	}
 }
 

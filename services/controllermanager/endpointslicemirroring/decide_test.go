@@ -6,16 +6,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/controllermanager/endpointslicemirroring"
 )
 
 func byHand(ips ...string) *corev1.Endpoints {
 	ep := &corev1.Endpoints{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db", UID: "1", Labels: map[string]string{"team": "a"},
-			Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: "{}", "note": "x"}},
-		Subsets: []corev1.EndpointSubset{{Ports: []corev1.EndpointPort{{Name: "b", Port: 2, Protocol: "TCP"}, {Name: "a", Port: 1, Protocol: "TCP"}}}},
+		Namespace: "default", Name: "db", UID: "1", Labels: map[string]string{"team": "a"},
+		Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: "{}", "note": "x"},
+		Subsets:     []corev1.EndpointSubset{{Ports: []corev1.EndpointPort{{Name: "b", Port: 2, Protocol: "TCP"}, {Name: "a", Port: 1, Protocol: "TCP"}}}},
 	}
 	for _, ip := range ips {
 		ep.Subsets[0].Addresses = append(ep.Subsets[0].Addresses, corev1.EndpointAddress{IP: ip})

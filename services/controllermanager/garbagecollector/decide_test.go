@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/controllermanager/garbagecollector"
 )
@@ -15,7 +14,7 @@ import (
 type edit func(*corev1.ConfigMap)
 
 func object(uid string, edits ...edit) *corev1.ConfigMap {
-	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: uid, UID: types.UID(uid)}}
+	m := &corev1.ConfigMap{Name: uid, UID: types.UID(uid)}
 	for _, e := range edits {
 		e(m)
 	}
@@ -28,7 +27,7 @@ func with(finalizer string) edit {
 }
 func ownedBy(uid string, blocks bool) edit {
 	return func(m *corev1.ConfigMap) {
-		m.OwnerReferences = append(m.OwnerReferences, metav1.OwnerReference{UID: types.UID(uid), BlockOwnerDeletion: ptr.To(blocks)})
+		m.OwnerReferences = append(m.OwnerReferences, metav1.OwnerReference{UID: types.UID(uid), BlockOwnerDeletion: new(blocks)})
 	}
 }
 

@@ -166,8 +166,8 @@ func (d *decision) rescale(desired int32, reason string) {
 		d.setScaledToZero(true)
 		d.plan.Before = d.plan.Status.DeepCopy()
 	}
-	failed := decision{plan: Plan{Status: *d.plan.Status.DeepCopy(), History: d.plan.History.clone(), Events: slices.Clone(d.plan.Events)}}
-	failed.Now = d.Now
+	failed := decision{plan: Plan{Status: *d.plan.Status.DeepCopy(), History: d.plan.History.clone(), Events: slices.Clone(d.plan.Events)},
+		Now: d.Now}
 	d.plan.Failed = func(err error) Plan {
 		failed.event(corev1.EventTypeWarning, "FailedRescale", fmt.Sprintf("New size: %d; reason: %s; error: %v", desired, reason, err))
 		failed.set(autoscalingv2.AbleToScale, false, "FailedUpdateScale", "the HPA controller was unable to update the target scale: %v", err)

@@ -30,7 +30,7 @@ var now = time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 // "new:200", "unready:10", "pending", "missing", "failed", "done", "going:90", "sleeping".
 func observe(hpa, pods string, replicas int32) horizontalpodautoscaler.Observed {
 	o := horizontalpodautoscaler.Observed{
-		Autoscaler: &autoscalingv2.HorizontalPodAutoscaler{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", Generation: 3}}, Now: now,
+		Autoscaler: &autoscalingv2.HorizontalPodAutoscaler{Namespace: "default", Name: "web", Generation: 3}, Now: now,
 		Scale: &autoscalingv1.Scale{Spec: autoscalingv1.ScaleSpec{Replicas: replicas}, Status: autoscalingv1.ScaleStatus{Selector: "app=web"}},
 	}
 	if err := yaml.UnmarshalStrict([]byte(hpa), &o.Autoscaler.Spec); err != nil {
@@ -45,9 +45,9 @@ func observe(hpa, pods string, replicas int32) horizontalpodautoscaler.Observed 
 		started, ready := now.Add(-time.Hour), corev1.PodCondition{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(now.Add(-time.Hour))}
 		asked := corev1.ResourceList{"cpu": resource.MustParse("100m"), "memory": resource.MustParse("100Mi")}
 		pod := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint("p", i), Labels: map[string]string{"app": "web"}},
-			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Resources: corev1.ResourceRequirements{Requests: asked}}}},
-			Status:     corev1.PodStatus{Phase: corev1.PodRunning},
+			Namespace: "default", Name: fmt.Sprint("p", i), Labels: map[string]string{"app": "web"},
+			Spec:   corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Resources: corev1.ResourceRequirements{Requests: asked}}}},
+			Status: corev1.PodStatus{Phase: corev1.PodRunning},
 		}
 		switch state {
 		case "new":
@@ -76,7 +76,7 @@ func observe(hpa, pods string, replicas int32) horizontalpodautoscaler.Observed 
 		o.Pods = append(o.Pods, pod)
 		if amount != "" {
 			used = append(used, &metricsv1beta1.PodMetrics{
-				ObjectMeta: metav1.ObjectMeta{Name: pod.Name}, Timestamp: metav1.NewTime(now), Window: metav1.Duration{Duration: 4 * time.Second},
+				Name: pod.Name, Timestamp: metav1.NewTime(now), Window: metav1.Duration{Duration: 4 * time.Second},
 				Containers: []metricsv1beta1.ContainerMetrics{{Name: "main", Usage: corev1.ResourceList{
 					"cpu": resource.MustParse(amount + "m"), "memory": resource.MustParse(amount + "Mi"),
 				}}},

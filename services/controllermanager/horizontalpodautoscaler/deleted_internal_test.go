@@ -7,7 +7,6 @@ import (
 	"time"
 
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -33,7 +32,7 @@ func TestAutoscalerDeletedDuringReconcileIsForgotten(t *testing.T) {
 		go func() { done <- caches.Run(ctx) }()
 		defer func() { cancel(); <-done }()
 		if _, err := sdk.Create(ctx, client, &autoscalingv2.HorizontalPodAutoscaler{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "s"},
+			Namespace: "a", Name: "s",
 			Spec: autoscalingv2.HorizontalPodAutoscalerSpec{
 				MaxReplicas: 3, ScaleTargetRef: autoscalingv2.CrossVersionObjectReference{APIVersion: "apps/v1", Kind: "Deployment", Name: "s"},
 			},

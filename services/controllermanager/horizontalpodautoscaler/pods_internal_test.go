@@ -15,7 +15,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -38,7 +37,7 @@ func TestPodsOfATarget(t *testing.T) {
 		named := func(name, owner string) metav1.ObjectMeta {
 			m := metav1.ObjectMeta{Namespace: "default", Name: name, UID: types.UID(name)}
 			if owner != "" {
-				m.OwnerReferences = []metav1.OwnerReference{{Name: owner, UID: types.UID(owner), Controller: ptr.To(true)}}
+				m.OwnerReferences = []metav1.OwnerReference{{Name: owner, UID: types.UID(owner), Controller: new(true)}}
 			}
 			return m
 		}
@@ -97,16 +96,14 @@ func TestWithdrawnPodsAreNotCounted(t *testing.T) {
 			defer func() { cancel(); <-done }()
 
 			add := func(name string, ready corev1.ConditionStatus, annotations map[string]string) {
-				set, err := sdk.Create(ctx, client, &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{
+				set, err := sdk.Create(ctx, client, &appsv1.ReplicaSet{
 					Namespace: "default", Name: name, Annotations: annotations,
-					OwnerReferences: []metav1.OwnerReference{{UID: "web", Controller: new(true)}},
-				}})
+					OwnerReferences: []metav1.OwnerReference{{UID: "web", Controller: new(true)}}})
 				if err != nil {
 					t.Fatal(err)
 				}
-				pod, err := sdk.Create(ctx, client, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-					Namespace: "default", Name: name, OwnerReferences: []metav1.OwnerReference{{UID: set.UID, Controller: new(true)}},
-				}})
+				pod, err := sdk.Create(ctx, client, &corev1.Pod{
+					Namespace: "default", Name: name, OwnerReferences: []metav1.OwnerReference{{UID: set.UID, Controller: new(true)}}})
 				if err == nil {
 					pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}
 					_, err = sdk.UpdateStatus(ctx, client, pod)
@@ -120,7 +117,7 @@ func TestWithdrawnPodsAreNotCounted(t *testing.T) {
 			add("green", corev1.ConditionTrue, map[string]string{"deployment.kubernetes.io/revision": "2", rollout.StateAnnotation: state.String()})
 			synctest.Wait()
 			var got []string
-			for _, pod := range pods.of("default", pods.selection("k8s.io.api.apps.v1.Deployment", &autoscalingv1.Scale{ObjectMeta: metav1.ObjectMeta{UID: "web"}})) {
+			for _, pod := range pods.of("default", pods.selection("k8s.io.api.apps.v1.Deployment", &autoscalingv1.Scale{UID: "web"})) {
 				got = append(got, pod.Name)
 			}
 			if slices.Sort(got); strings.Join(got, " ") != tt.want {
@@ -148,7 +145,7 @@ func TestOverlappingSelections(t *testing.T) {
 		{"again", noSelection(), ""},
 		{"web", selection{shop, []types.UID{"web", "web-1"}}, "by labels"},
 	} {
-		hpa := &autoscalingv2.HorizontalPodAutoscaler{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: tt.name, UID: types.UID(tt.name)}}
+		hpa := &autoscalingv2.HorizontalPodAutoscaler{Namespace: "default", Name: tt.name, UID: types.UID(tt.name)}
 		others := all.share(hpa, tt.selection)
 		maps.DeleteFunc(others, func(_ string, s labels.Selector) bool { return !s.Matches(labels.Set{"app": "shop"}) })
 		if got := strings.Join(slices.Sorted(maps.Keys(others)), " "); got != tt.want && len(tt.selection.owners)+len(tt.want) > 0 {

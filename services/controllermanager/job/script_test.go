@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/testing/script"
 )
@@ -76,7 +75,7 @@ func (s *sim) play(t *testing.T, verb string, words []string) {
 		s.failures = nil
 	case "remove":
 		s.job = s.job.DeepCopy()
-		s.job.DeletionTimestamp = ptr.To(metav1.NewTime(s.now))
+		s.job.DeletionTimestamp = new(metav1.NewTime(s.now))
 	case "uncounted": // Kubernetes was interrupted while it counted these pods, of which some are gone.
 		for i, list := range words[:2] {
 			for name := range strings.SplitSeq(list, ",") {

@@ -40,8 +40,8 @@ type sim struct {
 func newSim(t fataler, spec string) *sim {
 	begin := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := &sim{t: t, begin: begin, now: begin, job: &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "work", UID: "job"},
-		Spec: batchv1.JobSpec{Parallelism: ptr.To(int32(1)), BackoffLimit: ptr.To(int32(6)), Template: corev1.PodTemplateSpec{
+		Namespace: "default", Name: "work", UID: "job",
+		Spec: batchv1.JobSpec{Parallelism: new(int32(1)), BackoffLimit: new(int32(6)), Template: corev1.PodTemplateSpec{
 			Spec: corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "c"}}}}},
 	}}
 	s.set(spec)
@@ -116,7 +116,7 @@ func (s *sim) delete(name string) {
 		s.pods = slices.Delete(s.pods, i, i+1)
 		return
 	}
-	s.edit(name, func(pod *corev1.Pod) { pod.DeletionTimestamp = ptr.To(metav1.NewTime(s.now)) })
+	s.edit(name, func(pod *corev1.Pod) { pod.DeletionTimestamp = new(metav1.NewTime(s.now)) })
 }
 
 // start runs a pod.

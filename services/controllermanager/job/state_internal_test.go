@@ -6,14 +6,13 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 )
 
 // A pod that becomes ready is told of a second later, or with whatever else happens.
 func TestReadyPodsCanWait(t *testing.T) {
 	job, now, k := &batchv1.Job{}, time.Now(), &jobState{}
-	job.Status.Ready = ptr.To(int32(0))
-	ready := Plan{Status: batchv1.JobStatus{Ready: ptr.To(int32(1))}}
+	job.Status.Ready = new(int32(0))
+	ready := Plan{Status: batchv1.JobStatus{Ready: new(int32(1))}}
 	for after, want := range []time.Duration{time.Second, 0, -time.Second} {
 		if got := k.later(job, ready, now.Add(time.Duration(after)*time.Second)); got != want {
 			t.Errorf("after %d s it waits %v more, want %v", after, got, want)
@@ -21,7 +20,7 @@ func TestReadyPodsCanWait(t *testing.T) {
 	}
 	k = &jobState{}
 	for name, plan := range map[string]Plan{
-		"more in the status": {Status: batchv1.JobStatus{Ready: ptr.To(int32(1)), Active: 1}},
+		"more in the status": {Status: batchv1.JobStatus{Ready: new(int32(1)), Active: 1}},
 		"a pod to release":   {Status: ready.Status, Release: []*corev1.Pod{{}}},
 		"nothing":            {Status: job.Status},
 	} {

@@ -113,7 +113,7 @@ func namespaceGone(err error) bool {
 // ensureAccount creates the default ServiceAccount if it is missing.
 func (c *Controller) ensureAccount(ctx context.Context, namespace string) error {
 	if _, ok := c.accounts.Get(namespace, defaultAccount); !ok {
-		_, err := sdk.Create(ctx, c.client.AsController("service-account-controller"), &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: defaultAccount}})
+		_, err := sdk.Create(ctx, c.client.AsController("service-account-controller"), &corev1.ServiceAccount{Namespace: namespace, Name: defaultAccount})
 		if err != nil && !apierrors.IsAlreadyExists(err) {
 			return err
 		}
@@ -131,9 +131,9 @@ func (c *Controller) ensureRootCA(ctx context.Context, namespace string) error {
 	m, ok := c.maps.Get(namespace, rootCAMap)
 	if !ok {
 		_, err := sdk.Create(ctx, publisher, &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: rootCAMap, Annotations: map[string]string{
+			Namespace: namespace, Name: rootCAMap, Annotations: map[string]string{
 				"kubernetes.io/description": "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the internal service IP or kubernetes.default.svc. No other usage is guaranteed across distributions of Kubernetes clusters.",
-			}},
+			},
 			Data: map[string]string{rootCAKey: rootCA},
 		})
 		if apierrors.IsAlreadyExists(err) {

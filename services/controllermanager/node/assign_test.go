@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
@@ -43,7 +42,7 @@ func TestOnlyCIDRExhaustionIsReported(t *testing.T) {
 		go func() { done <- caches.Run(ctx) }()
 		defer func() { cancel(); <-done }()
 		for _, name := range []string{"first", "second"} {
-			if _, err := sdk.Create(ctx, client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
+			if _, err := sdk.Create(ctx, client, &corev1.Node{Name: name}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -128,7 +127,7 @@ func TestDualStackPodCIDRs(t *testing.T) {
 		for name, spec := range map[string]corev1.NodeSpec{
 			"new": {}, "old": {PodCIDR: "10.244.7.0/24", PodCIDRs: []string{"10.244.7.0/24"}}, "foreign": {PodCIDR: "192.0.2.0/24", PodCIDRs: []string{"192.0.2.0/24"}},
 		} {
-			if _, err := sdk.Create(ctx, client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}); err != nil {
+			if _, err := sdk.Create(ctx, client, &corev1.Node{Name: name, Spec: spec}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -152,7 +151,7 @@ func TestOneListServesABatchWhileTheCacheLags(t *testing.T) {
 		c := node.New(client, caches, &told{}, netip.MustParsePrefix("10.244.0.0/16"), 24, nil)
 		var nodes []*corev1.Node
 		for _, name := range names {
-			n, err := sdk.Create(t.Context(), client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+			n, err := sdk.Create(t.Context(), client, &corev1.Node{Name: name})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -29,7 +29,7 @@ func TestOnlyReplaceablePodsThatCannotStartAreStranded(t *testing.T) {
 			p.Status = corev1.PodStatus{Phase: corev1.PodRunning, ContainerStatuses: []corev1.ContainerStatus{{State: state}}}
 		}
 	}
-	claim := corev1.Volume{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}}
+	claim := corev1.Volume{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}
 	for name, test := range map[string]struct {
 		change func(*corev1.Pod)
 		want   bool

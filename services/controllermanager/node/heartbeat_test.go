@@ -54,7 +54,7 @@ func abroad(t *testing.T, n *corev1.Node, test func(t *testing.T, client *sdk.Cl
 
 func TestExternalNodeIsMonitoredByItsLease(t *testing.T) {
 	abroad(t, withReady(corev1.ConditionTrue), func(t *testing.T, client *sdk.Client, condition func(corev1.NodeConditionType) string) {
-		lease, err := sdk.Create(t.Context(), client, &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: corev1.NamespaceNodeLease, Name: "n1"}})
+		lease, err := sdk.Create(t.Context(), client, &coordinationv1.Lease{Namespace: corev1.NamespaceNodeLease, Name: "n1"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -115,7 +115,7 @@ func TestNodeThatWasGivenUpAwaitsNoToken(t *testing.T) {
 }
 
 func TestEvictAt(t *testing.T) {
-	unreachable := corev1.Taint{Key: corev1.TaintNodeUnreachable, Effect: corev1.TaintEffectNoExecute, TimeAdded: ptr.To(metav1.NewTime(now.Add(-time.Minute)))}
+	unreachable := corev1.Taint{Key: corev1.TaintNodeUnreachable, Effect: corev1.TaintEffectNoExecute, TimeAdded: new(metav1.NewTime(now.Add(-time.Minute)))}
 	other := corev1.Taint{Key: "k", Value: "v", Effect: corev1.TaintEffectNoExecute}
 	tolerate := func(key string, seconds ...int64) corev1.Toleration {
 		tol := corev1.Toleration{Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute}
@@ -172,7 +172,7 @@ func TestTolerationOfAPodThatCameLater(t *testing.T) {
 		"just now":                      {0, 91 * time.Second},
 		"by a clock that is a day fast": {24 * time.Hour, 30 * time.Second},
 	} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(now.Add(tc.bound))}, Spec: corev1.PodSpec{Tolerations: tolerates}}
+		pod := &corev1.Pod{CreationTimestamp: metav1.NewTime(now.Add(tc.bound)), Spec: corev1.PodSpec{Tolerations: tolerates}}
 		at, _ := node.EvictAt(pod, []corev1.Taint{taint}, now, func(*corev1.Taint) time.Time { return now.Add(-time.Minute) })
 		if at.Sub(now) != tc.want {
 			t.Errorf("bound %s: leaves after %v, want %v", name, at.Sub(now), tc.want)
@@ -189,7 +189,7 @@ func TestBetaLabels(t *testing.T) {
 		{map[string]string{"kubernetes.io/os": "linux", "beta.kubernetes.io/os": "windows"}, map[string]string{"beta.kubernetes.io/os": "linux"}},
 		{map[string]string{"kubernetes.io/os": "linux", "beta.kubernetes.io/os": "linux"}, nil},
 	} {
-		if got := node.MissingLabels(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: tc.has}}); !maps.Equal(got, tc.missing) {
+		if got := node.MissingLabels(&corev1.Node{Labels: tc.has}); !maps.Equal(got, tc.missing) {
 			t.Errorf("%v lacks %v, want %v", tc.has, got, tc.missing)
 		}
 	}

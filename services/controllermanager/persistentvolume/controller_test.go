@@ -5,7 +5,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
@@ -19,8 +18,8 @@ func TestStaleClaimDoesNotReleaseItsNewVolume(t *testing.T) {
 	ctx := t.Context()
 	client := sdktest.New(t).Client(t)
 	stale, err := sdk.Create(ctx, client, &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "data"},
-		Spec:       corev1.PersistentVolumeClaimSpec{VolumeName: "restored"},
+		Namespace: "default", Name: "data",
+		Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "restored"},
 	})
 	if err != nil {
 		t.Fatal(err)

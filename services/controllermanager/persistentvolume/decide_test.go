@@ -35,7 +35,7 @@ func TestReclaim(t *testing.T) {
 		{"not needed", "Delete", made, own.PersistentVolumeSource, elsewhere, "Released", true, ""},
 		{"free again", "Retain", ours, nfs, elsewhere, "Available", false, ""},
 	} {
-		v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v", Annotations: map[string]string{tc.annotation: "x"}},
+		v := &corev1.PersistentVolume{Name: "v", Annotations: map[string]string{tc.annotation: "x"},
 			Spec: corev1.PersistentVolumeSpec{PersistentVolumeReclaimPolicy: tc.policy, PersistentVolumeSource: tc.source, NodeAffinity: own.NodeAffinity,
 				ClaimRef: &corev1.ObjectReference{UID: "u"}}, Status: corev1.PersistentVolumeStatus{Phase: corev1.VolumeBound}}
 		plan := persistentvolume.Decide(v, tc.claim, false)
@@ -53,7 +53,7 @@ func TestReclaim(t *testing.T) {
 }
 
 func TestVolumeWithCopiesIsNotDeleted(t *testing.T) {
-	v := volumebinding.NewLocal(&corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{UID: "u"}}, &noClass, "n")
+	v := volumebinding.NewLocal(&corev1.PersistentVolumeClaim{UID: "u"}, &noClass, "n")
 	localvolume.SetPlacement(v, localvolume.Placement{Standby: "m"})
 	if plan := persistentvolume.Decide(v, nil, true); plan.Delete || plan.Volume.Status.Phase != corev1.VolumeReleased {
 		t.Errorf("the volume is %s, deleted %t", plan.Volume.Status.Phase, plan.Delete)

@@ -6,7 +6,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/message/cause"
@@ -21,10 +20,10 @@ func bytes(n int64) corev1.ResourceList {
 func TestPendingClaimEvents(t *testing.T) {
 	modes := []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 	class := func(provisioner string, mode storagev1.VolumeBindingMode) *storagev1.StorageClass {
-		return &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "c"}, Provisioner: provisioner, VolumeBindingMode: &mode}
+		return &storagev1.StorageClass{Name: "c", Provisioner: provisioner, VolumeBindingMode: &mode}
 	}
 	volume := func(edit func(*corev1.PersistentVolume)) *corev1.PersistentVolume {
-		v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v"}, Spec: corev1.PersistentVolumeSpec{AccessModes: modes, Capacity: bytes(5), StorageClassName: "c"}}
+		v := &corev1.PersistentVolume{Name: "v", Spec: corev1.PersistentVolumeSpec{AccessModes: modes, Capacity: bytes(5), StorageClassName: "c"}}
 		edit(v)
 		return v
 	}
@@ -54,7 +53,7 @@ func TestPendingClaimEvents(t *testing.T) {
 			"ClaimMisbound", "Two claims are bound to the same volume, this one is bound incorrectly"},
 	} {
 		name := "c"
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data", UID: "u"}, Spec: corev1.PersistentVolumeClaimSpec{
+		claim := &corev1.PersistentVolumeClaim{Name: "data", UID: "u", Spec: corev1.PersistentVolumeClaimSpec{
 			StorageClassName: &name, AccessModes: modes, VolumeName: tc.volumeName, Resources: corev1.VolumeResourceRequirements{Requests: bytes(3)}}}
 		if tc.completed {
 			claim.Annotations = map[string]string{"pv.kubernetes.io/bind-completed": "yes"}
@@ -74,8 +73,8 @@ func TestPendingClaimEvents(t *testing.T) {
 // the two were parted.
 func TestVolumesAreKeptForTheirClaim(t *testing.T) {
 	mode := storagev1.VolumeBindingWaitForFirstConsumer
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "c"}, Provisioner: "muster.io/local", VolumeBindingMode: &mode}
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v"}, Spec: corev1.PersistentVolumeSpec{Capacity: bytes(5),
+	class := &storagev1.StorageClass{Name: "c", Provisioner: "muster.io/local", VolumeBindingMode: &mode}
+	volume := &corev1.PersistentVolume{Name: "v", Spec: corev1.PersistentVolumeSpec{Capacity: bytes(5),
 		ClaimRef: &corev1.ObjectReference{Namespace: "ns", Name: "data"}}, Status: corev1.PersistentVolumeStatus{Phase: corev1.VolumeAvailable}}
 	for name, tc := range map[string]struct {
 		edit func(*corev1.PersistentVolumeClaim)
@@ -89,7 +88,7 @@ func TestVolumesAreKeptForTheirClaim(t *testing.T) {
 			c.Annotations = map[string]string{"pv.kubernetes.io/bind-completed": "yes"}
 		}, nil, 3},
 	} {
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "data", UID: "u"}, Spec: corev1.PersistentVolumeClaimSpec{
+		claim := &corev1.PersistentVolumeClaim{Namespace: "ns", Name: "data", UID: "u", Spec: corev1.PersistentVolumeClaimSpec{
 			StorageClassName: &class.Name, Resources: corev1.VolumeResourceRequirements{Requests: bytes(tc.size)}}}
 		tc.edit(claim)
 		plan := persistentvolumeclaim.Decide(persistentvolumeclaim.Observed{Claim: claim, Volume: volume, Free: tc.free, Class: class})

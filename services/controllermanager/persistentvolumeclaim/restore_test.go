@@ -5,7 +5,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -14,10 +13,10 @@ import (
 
 func TestRestoredClaimIgnoresAReservedVolume(t *testing.T) {
 	class := &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: "c"}, Provisioner: volumebinding.LocalProvisioner,
+		Name: "c", Provisioner: volumebinding.LocalProvisioner,
 		VolumeBindingMode: new(storagev1.VolumeBindingWaitForFirstConsumer),
 	}
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data", UID: "u"}, Spec: corev1.PersistentVolumeClaimSpec{
+	claim := &corev1.PersistentVolumeClaim{Name: "data", UID: "u", Spec: corev1.PersistentVolumeClaimSpec{
 		StorageClassName: &class.Name, Resources: corev1.VolumeResourceRequirements{Requests: bytes(3)},
 	}}
 	reserved := volumebinding.NewLocal(claim, class, "n")

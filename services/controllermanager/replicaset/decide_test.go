@@ -24,7 +24,7 @@ var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func set(replicas int32) *appsv1.ReplicaSet {
 	return &appsv1.ReplicaSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", UID: "rs", Generation: 7},
+		Namespace: "default", Name: "web", UID: "rs", Generation: 7,
 		Spec: appsv1.ReplicaSetSpec{Replicas: &replicas, Template: corev1.PodTemplateSpec{
 			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "web", "full": "yes"}}}},
 	}
@@ -35,9 +35,9 @@ type edit func(*corev1.Pod)
 // pod is running, ready and available, on node n1, made an hour ago.
 func pod(name string, edits ...edit) *corev1.Pod {
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(now.Add(-time.Hour)),
-			Labels: map[string]string{"app": "web", "full": "yes"}},
-		Spec: corev1.PodSpec{NodeName: "n1"},
+		Namespace: "default", Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(now.Add(-time.Hour)),
+		Labels: map[string]string{"app": "web", "full": "yes"},
+		Spec:   corev1.PodSpec{NodeName: "n1"},
 		Status: corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{
 			{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(now.Add(-time.Hour))}}},
 	}

@@ -9,7 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -35,8 +34,8 @@ func TestSetDeletedDuringReconcileIsForgotten(t *testing.T) {
 		go func() { done <- caches.Run(ctx) }()
 		defer func() { cancel(); <-done }()
 		set, err := sdk.Create(ctx, client, &appsv1.ReplicaSet{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "s"},
-			Spec: appsv1.ReplicaSetSpec{Replicas: ptr.To(int32(2)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "s"}},
+			Namespace: "a", Name: "s",
+			Spec: appsv1.ReplicaSetSpec{Replicas: new(int32(2)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "s"}},
 				Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "s"}}}},
 		})
 		if err != nil {

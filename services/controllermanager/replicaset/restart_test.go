@@ -19,7 +19,7 @@ import (
 var changedAt = now.Add(-time.Minute)
 
 func due(p *corev1.Pod) {
-	mark := configrestart.Mark{State: configrestart.Due, Restart: configrestart.Restart{Began: changedAt}}
+	mark := configrestart.Mark{State: configrestart.Due, Began: changedAt}
 	p.Annotations = map[string]string{configrestart.StateAnnotation: mark.Value(p)}
 }
 

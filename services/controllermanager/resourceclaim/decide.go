@@ -29,12 +29,10 @@ func FromTemplate(pod *corev1.Pod, entry string, template *resourcev1.ResourceCl
 		prefix = strings.TrimRight(pod.Name[:max(1, len(pod.Name)*maxPrefix/n)], ".") + "-" + entry[:len(entry)*maxPrefix/n]
 	}
 	claim := &resourcev1.ResourceClaim{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: pod.Namespace, Name: prefix + suffix, GenerateName: prefix,
-			Labels: maps.Clone(template.Spec.Labels), Annotations: maps.Clone(template.Spec.Annotations),
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID, Controller: new(true)}},
-		},
-		Spec: *template.Spec.Spec.DeepCopy(),
+		Namespace: pod.Namespace, Name: prefix + suffix, GenerateName: prefix,
+		Labels: maps.Clone(template.Spec.Labels), Annotations: maps.Clone(template.Spec.Annotations),
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID, Controller: new(true)}},
+		Spec:            *template.Spec.Spec.DeepCopy(),
 	}
 	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, resourcev1.PodResourceClaimAnnotation, entry)
 	return claim

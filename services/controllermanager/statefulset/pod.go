@@ -61,9 +61,8 @@ func podVolumes(set *appsv1.StatefulSet, template []corev1.Volume, ordinal int) 
 	taken := map[string]bool{}
 	for _, t := range set.Spec.VolumeClaimTemplates {
 		taken[t.Name] = true
-		out = append(out, corev1.Volume{Name: t.Name, VolumeSource: corev1.VolumeSource{
-			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claimName(set, t.Name, ordinal)},
-		}})
+		out = append(out, corev1.Volume{Name: t.Name,
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claimName(set, t.Name, ordinal)}})
 	}
 	for _, v := range template {
 		if !taken[v.Name] {

@@ -30,7 +30,7 @@ func TestHistoriesAreSafe(t *testing.T) {
 			spec.PodManagementPolicy = appsv1.ParallelPodManagement
 		}
 		limit := rapid.IntRange(1, 3).Draw(rt, "max unavailable")
-		spec.UpdateStrategy.RollingUpdate.MaxUnavailable = ptr.To(intstr.FromInt(limit))
+		spec.UpdateStrategy.RollingUpdate.MaxUnavailable = new(intstr.FromInt(limit))
 		s.settle()
 		for i := range rapid.IntRange(1, 80).Draw(rt, "steps") {
 			what := rapid.SampledFrom([]string{"decide", "decide", "decide", "decide", "act", "act", "act", "act", "pod", "image", "replicas", "start", "partition", "retention", "claim"}).Draw(rt, fmt.Sprint("action", i))
@@ -145,11 +145,11 @@ func (s *sim) random(rt *rapid.T, what string) {
 	case "image":
 		spec.Template.Spec.Containers[0].Image = rapid.SampledFrom([]string{"v1", "v2", "v3", "bad", "slow"}).Draw(rt, "image")
 	case "replicas":
-		spec.Replicas = ptr.To(rapid.Int32Range(0, 5).Draw(rt, "replicas"))
+		spec.Replicas = new(rapid.Int32Range(0, 5).Draw(rt, "replicas"))
 	case "start":
 		spec.Ordinals = &appsv1.StatefulSetOrdinals{Start: rapid.Int32Range(0, 2).Draw(rt, "start")}
 	case "partition":
-		spec.UpdateStrategy.RollingUpdate.Partition = ptr.To(rapid.Int32Range(0, 4).Draw(rt, "partition"))
+		spec.UpdateStrategy.RollingUpdate.Partition = new(rapid.Int32Range(0, 4).Draw(rt, "partition"))
 	case "retention":
 		spec.PersistentVolumeClaimRetentionPolicy = &appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{
 			WhenScaled: rapid.SampledFrom([]appsv1.PersistentVolumeClaimRetentionPolicyType{"Delete", "Retain"}).Draw(rt, "when scaled")}
@@ -167,7 +167,7 @@ func (s *sim) random(rt *rapid.T, what string) {
 func (s *sim) ending(pod *corev1.Pod) {
 	if c := s.claims["data-"+pod.Name]; c != nil {
 		c = c.DeepCopy()
-		c.DeletionTimestamp, s.claims[c.Name] = ptr.To(pod.CreationTimestamp), c
+		c.DeletionTimestamp, s.claims[c.Name] = new(pod.CreationTimestamp), c
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/testing/script"
 )
@@ -70,7 +69,7 @@ func (s *sim) change(t *testing.T, args map[string]string) {
 		case "image":
 			spec.Template.Spec.Containers[0].Image = v
 		case "replicas":
-			spec.Replicas = ptr.To(int32(number(t, v)))
+			spec.Replicas = new(int32(number(t, v)))
 		case "start":
 			spec.Ordinals = &appsv1.StatefulSetOrdinals{Start: int32(number(t, v))}
 		case "policy":
@@ -78,15 +77,15 @@ func (s *sim) change(t *testing.T, args map[string]string) {
 		case "strategy":
 			spec.UpdateStrategy = appsv1.StatefulSetUpdateStrategy{Type: appsv1.StatefulSetUpdateStrategyType(v)}
 		case "partition":
-			spec.UpdateStrategy.RollingUpdate.Partition = ptr.To(int32(number(t, v)))
+			spec.UpdateStrategy.RollingUpdate.Partition = new(int32(number(t, v)))
 		case "unavailable":
-			spec.UpdateStrategy.RollingUpdate.MaxUnavailable = ptr.To(intstr.Parse(v))
+			spec.UpdateStrategy.RollingUpdate.MaxUnavailable = new(intstr.Parse(v))
 		case "minReadySeconds":
 			spec.MinReadySeconds = int32(number(t, v))
 		case "claims":
 			spec.VolumeClaimTemplates = nil
 			for name := range strings.SplitSeq(v, ",") {
-				spec.VolumeClaimTemplates = append(spec.VolumeClaimTemplates, corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name}})
+				spec.VolumeClaimTemplates = append(spec.VolumeClaimTemplates, corev1.PersistentVolumeClaim{Name: name})
 			}
 		case "whenDeleted", "whenScaled":
 			if spec.PersistentVolumeClaimRetentionPolicy == nil {
@@ -137,9 +136,9 @@ func (s *sim) disturb(t *testing.T, name string, args map[string]string) {
 	c := s.claims[name].DeepCopy()
 	switch s.claims[name] = c; {
 	case args["owner"] != "":
-		c.OwnerReferences = append(c.OwnerReferences, metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: args["owner"], UID: "other", Controller: ptr.To(args["controls"] != "")})
+		c.OwnerReferences = append(c.OwnerReferences, metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: args["owner"], UID: "other", Controller: new(args["controls"] != "")})
 	case args["is"] == "former": // set's
-		c.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: s.set.Name, UID: "former", Controller: ptr.To(true)}}
+		c.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: s.set.Name, UID: "former", Controller: new(true)}}
 	case args["is"] == "ending":
 		c.DeletionTimestamp = &metav1.Time{Time: s.now}
 	case args["is"] == "gone":

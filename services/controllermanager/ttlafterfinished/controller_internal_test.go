@@ -25,9 +25,9 @@ func TestWrongClockDoesNotShortenTheTTL(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			finished := batchv1.JobCondition{Type: batchv1.JobComplete, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()}
 			job := &batchv1.Job{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "job"},
-				Spec:       batchv1.JobSpec{TTLSecondsAfterFinished: ptr.To[int32](3600)},
-				Status:     batchv1.JobStatus{Conditions: []batchv1.JobCondition{finished}},
+				Namespace: "default", Name: "job",
+				Spec:   batchv1.JobSpec{TTLSecondsAfterFinished: ptr.To[int32](3600)},
+				Status: batchv1.JobStatus{Conditions: []batchv1.JobCondition{finished}},
 			}
 			skew := tc.atStart
 			wall := func() time.Time { return time.Now().Add(skew) }

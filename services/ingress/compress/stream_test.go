@@ -95,8 +95,7 @@ func TestRoundTrip(t *testing.T) {
 			read := 0
 			backend := readFunc(func(p []byte) (int, error) {
 				if read > 0 && random.IntN(8) == 0 {
-					time.Sleep(20 * time.Millisecond)
-					synctest.Wait()
+					synctest.Sleep(20 * time.Millisecond)
 					if got, _ := decode(coding, c.Bytes()); !bytes.Equal(got, body[:read]) {
 						t.Fatalf("seed %d: during a pause, the client has %d of %d bytes", seed, len(got), read)
 					}

@@ -27,9 +27,8 @@ import (
 // sides gives the Service "a" one endpoint on each side, and returns a function that sets the weight.
 func sides(rig *proxytest.Rig, stable, next netip.AddrPort) func(weight int) {
 	return func(weight int) {
-		side := rollout.SliceSide{Revision: "a-2", Traffic: rollout.Traffic{
-			Weight: weight, Trial: fmt.Sprint(weight), Preview: rollout.Preview{Header: "muster-preview=true", Cookie: "beta=1", Host: "next.test"},
-		}}
+		side := rollout.SliceSide{Revision: "a-2",
+			Weight: weight, Trial: fmt.Sprint(weight), Preview: rollout.Preview{Header: "muster-preview=true", Cookie: "beta=1", Host: "next.test"}}
 		traits := map[netip.AddrPort]upstream.Traits{stable: {Side: side}}
 		side.New = true
 		traits[next] = upstream.Traits{Side: side}
@@ -193,7 +192,7 @@ func TestWakeIsNeitherLatencyNorFailure(t *testing.T) {
 			server.StartTLS()
 			defer server.Close()
 			address := netip.MustParseAddrPort(server.Listener.Addr().String())
-			side := rollout.SliceSide{Revision: "a-2", New: true, Traffic: rollout.Traffic{Weight: 100, Trial: "t"}}
+			side := rollout.SliceSide{Revision: "a-2", New: true, Weight: 100, Trial: "t"}
 			traits := map[netip.AddrPort]upstream.Traits{address: {MaySleep: true, Side: side}}
 			rig.SetEndpoints("ns", "a", map[string][]netip.AddrPort{"": {address}}, traits)
 			secure := func(r *ingressconfig.Route) {

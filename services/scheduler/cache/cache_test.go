@@ -16,7 +16,7 @@ import (
 
 // node has room for one CPU.
 func node(name string) *corev1.Node {
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{
+	return &corev1.Node{Name: name, Status: corev1.NodeStatus{
 		Allocatable: corev1.ResourceList{"cpu": resource.MustParse("1"), "memory": resource.MustParse("1Gi")},
 		Conditions:  []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 	}}
@@ -24,7 +24,7 @@ func node(name string) *corev1.Node {
 
 // pod asks for one CPU.
 func pod(name, node string) *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: types.UID(name)},
+	return &corev1.Pod{Namespace: "default", Name: name, UID: types.UID(name),
 		Spec: corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "c", Resources: corev1.ResourceRequirements{
 			Requests: corev1.ResourceList{"cpu": resource.MustParse("1")}}}}}}
 }
@@ -138,7 +138,7 @@ func TestBudgetsWithinABatch(t *testing.T) {
 		c.SetNode(node(at))
 		c.SetPod(running(text, at, 0))
 	}
-	c.SetBudget(&policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "b"},
+	c.SetBudget(&policyv1.PodDisruptionBudget{Namespace: "default", Name: "b",
 		Spec:   policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}},
 		Status: policyv1.PodDisruptionBudgetStatus{DisruptionsAllowed: 1}})
 	var victims []string

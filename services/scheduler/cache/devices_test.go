@@ -7,8 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	resourcev1 "k8s.io/api/resource/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/scheduler/cache"
 	"github.com/musterhq/muster/services/scheduler/core"
@@ -20,20 +18,20 @@ func withDevices(nodes, perPool int, shared bool) *cache.Cache {
 	c := cache.New(nil)
 	c.RecordDevices(func(d *devices.Cache) {
 		d.Synced = true
-		d.SetClass(nil, &resourcev1.DeviceClass{ObjectMeta: metav1.ObjectMeta{Name: "gpu"}, Spec: resourcev1.DeviceClassSpec{
+		d.SetClass(nil, &resourcev1.DeviceClass{Name: "gpu", Spec: resourcev1.DeviceClassSpec{
 			Selectors: []resourcev1.DeviceSelector{{CEL: &resourcev1.CELDeviceSelector{Expression: `device.attributes["example.com"].model == "big"`}}}}})
 	})
 	for i := range nodes {
 		name := fmt.Sprint("n", i)
 		c.SetNode(node(name))
-		s := &resourcev1.ResourceSlice{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: resourcev1.ResourceSliceSpec{
+		s := &resourcev1.ResourceSlice{Name: name, Spec: resourcev1.ResourceSliceSpec{
 			Driver: "example.com", NodeName: &name, Pool: resourcev1.ResourcePool{Name: name, ResourceSliceCount: 1}}}
 		if shared {
-			s.Spec.NodeName, s.Spec.AllNodes = nil, ptr.To(true)
+			s.Spec.NodeName, s.Spec.AllNodes = nil, new(true)
 		}
 		for j := range perPool {
 			s.Spec.Devices = append(s.Spec.Devices, resourcev1.Device{Name: fmt.Sprint("d", j),
-				Attributes: map[resourcev1.QualifiedName]resourcev1.DeviceAttribute{"model": {StringValue: ptr.To("big")}}})
+				Attributes: map[resourcev1.QualifiedName]resourcev1.DeviceAttribute{"model": {StringValue: new("big")}}})
 		}
 		if !shared || i == 0 {
 			c.RecordDevices(func(d *devices.Cache) { d.SetSlice(nil, s) })
@@ -44,7 +42,7 @@ func withDevices(nodes, perPool int, shared bool) *cache.Cache {
 
 // placeWithClaim places a pod with a new claim, which has a request for each count.
 func placeWithClaim(c *cache.Cache, namespace, name string, counts ...int64) core.Result {
-	claim := &resourcev1.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, ResourceVersion: "1"}}
+	claim := &resourcev1.ResourceClaim{Namespace: namespace, Name: name, ResourceVersion: "1"}
 	for i, count := range counts {
 		claim.Spec.Devices.Requests = append(claim.Spec.Devices.Requests, resourcev1.DeviceRequest{Name: fmt.Sprint("r", i),
 			Exactly: &resourcev1.ExactDeviceRequest{DeviceClassName: "gpu", AllocationMode: resourcev1.DeviceAllocationModeExactCount, Count: count}})

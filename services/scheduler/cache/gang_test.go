@@ -23,7 +23,7 @@ import (
 	"github.com/musterhq/muster/services/scheduler/core"
 )
 
-var whole = &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "whole"},
+var whole = &schedulingv1beta1.PodGroup{Namespace: "default", Name: "whole",
 	Spec: schedulingv1beta1.PodGroupSpec{DisruptionMode: &schedulingv1beta1.DisruptionMode{All: &schedulingv1beta1.AllDisruptionMode{}}}}
 
 // running is a pod as "name cpu priority", with a group behind it if it is of one. The earlier ones
@@ -85,7 +85,7 @@ func TestCapacityForAll(t *testing.T) {
 			c := cache.New(nil)
 			c.SetGroup(whole)
 			if tt.budget != "" {
-				c.SetBudget(&policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "b"},
+				c.SetBudget(&policyv1.PodDisruptionBudget{Namespace: "default", Name: "b",
 					Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": tt.budget}}}})
 			}
 			for _, at := range slices.Sorted(maps.Keys(tt.nodes)) {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
@@ -94,5 +93,5 @@ func (s step) check(t *testing.T, pod string, verdicts []core.Verdict, res core.
 }
 
 func service(name string, selector map[string]string) *corev1.Service {
-	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: corev1.ServiceSpec{Selector: selector}}
+	return &corev1.Service{Namespace: "default", Name: name, Spec: corev1.ServiceSpec{Selector: selector}}
 }

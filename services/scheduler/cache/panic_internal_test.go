@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/scheduler/core"
 )
@@ -13,8 +12,8 @@ import (
 // A pod that the placer panics on waits, and the scheduler goes on.
 func TestPanicIsTheResultOfItsPod(t *testing.T) {
 	c := New(nil)
-	c.SetNode(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}})
-	pods := []*core.Pod{core.NewPod(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p", UID: "p"}})}
+	c.SetNode(&corev1.Node{Name: "n"})
+	pods := []*core.Pod{core.NewPod(&corev1.Pod{Namespace: "default", Name: "p", UID: "p"})}
 	placer := c.placer
 	c.placer = nil
 	if got := c.Place(pods)[0]; got.Node != nil || !strings.Contains(got.Message(), "panic while placing pod default/p") {

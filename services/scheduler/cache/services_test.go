@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/services/scheduler/cache"
@@ -25,7 +24,7 @@ func TestReplicasSpreadDespiteTheirOwnServices(t *testing.T) {
 		p := pod("web-"+strconv.Itoa(i+1), "")
 		p.Spec.Containers[0].Resources = corev1.ResourceRequirements{}
 		p.Labels = map[string]string{"app": "web", dockercompat.Replica: strconv.Itoa(i + 1)}
-		c.SetService(nil, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: p.Name}, Spec: corev1.ServiceSpec{Selector: p.Labels}})
+		c.SetService(nil, &corev1.Service{Namespace: "default", Name: p.Name, Spec: corev1.ServiceSpec{Selector: p.Labels}})
 		pods = append(pods, core.NewPod(p))
 	}
 	other := pod("other", "b") // Without spreading, the emptier node gets both replicas.

@@ -56,7 +56,7 @@ func newSpreadRule(pod *corev1.Pod, c *corev1.TopologySpreadConstraint) spreadRu
 		selected = labels.Nothing()
 	}
 	return spreadRule{
-		term:    term{key: c.TopologyKey, selector: selected, namespaces: map[string]bool{pod.Namespace: true}},
+		key: c.TopologyKey, selector: selected, namespaces: map[string]bool{pod.Namespace: true},
 		maxSkew: int(c.MaxSkew), minDomains: int(ptr.Deref(c.MinDomains, 1)),
 		anyAffinity: ptr.Deref(c.NodeAffinityPolicy, corev1.NodeInclusionPolicyHonor) == corev1.NodeInclusionPolicyIgnore,
 		honorTaints: ptr.Deref(c.NodeTaintsPolicy, corev1.NodeInclusionPolicyIgnore) == corev1.NodeInclusionPolicyHonor,

@@ -13,7 +13,7 @@ type nodeOption func(*corev1.Node)
 
 func node(name string, opts ...nodeOption) *core.Node {
 	n := &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"kubernetes.io/hostname": name}},
+		Name: name, Labels: map[string]string{"kubernetes.io/hostname": name},
 		Status: corev1.NodeStatus{
 			Allocatable: resources("cpu", "4", "memory", "8Gi", "ephemeral-storage", "20Gi", "pods", "110"),
 			Conditions:  []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
@@ -57,8 +57,8 @@ type podOption func(*corev1.Pod)
 
 func pod(name string, opts ...podOption) *core.Pod {
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: types.UID("uid-" + name)},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c"}}},
+		Namespace: "default", Name: name, UID: types.UID("uid-" + name),
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c"}}},
 	}
 	for _, o := range opts {
 		o(p)

@@ -99,7 +99,7 @@ func (pl *Placer) Place(p *Pod, nodes []*Node) Result {
 			if p.pinned {
 				i, _ = indexOf(nodes, n.Name)
 			}
-			pl.feasible = append(pl.feasible, candidate{rank: rank{node: i}, nodes: 1})
+			pl.feasible = append(pl.feasible, candidate{node: i, nodes: 1})
 			continue
 		}
 		if res.Reasons == nil {

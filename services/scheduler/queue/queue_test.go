@@ -16,7 +16,7 @@ import (
 )
 
 func pod(name string, priority int32) *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name)}, Spec: corev1.PodSpec{Priority: &priority}}
+	return &corev1.Pod{Name: name, UID: types.UID(name), Spec: corev1.PodSpec{Priority: &priority}}
 }
 
 // popWithin pops all that is active within a time.

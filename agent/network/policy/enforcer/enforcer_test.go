@@ -110,11 +110,11 @@ func create[T sdk.Object](t *testing.T, client *sdk.Client, obj T) T {
 }
 
 func pod(namespace, name, node string) *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"app": name}}, Spec: corev1.PodSpec{NodeName: node}}
+	return &corev1.Pod{Namespace: namespace, Name: name, Labels: map[string]string{"app": name}, Spec: corev1.PodSpec{NodeName: node}}
 }
 
 // letsIn has pods let in those of the app friend, whatever their namespace.
-var letsIn = &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "deny"}, Spec: networkingv1.NetworkPolicySpec{
+var letsIn = &networkingv1.NetworkPolicy{Namespace: "default", Name: "deny", Spec: networkingv1.NetworkPolicySpec{
 	PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
 	Ingress: []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{{
 		NamespaceSelector: &metav1.LabelSelector{}, PodSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "friend"}}}}}},

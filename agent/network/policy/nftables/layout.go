@@ -58,7 +58,7 @@ func (f family) sets() []*nftables.Set {
 
 // afterIPVS is the priority of the input chain. IPVS takes Service packets before it, and sends them on
 // through the output chain.
-var afterIPVS = nftables.ChainPriorityRef(*nftables.ChainPriorityNATSource + 10)
+var afterIPVS = new(*nftables.ChainPriorityNATSource + 10)
 
 var (
 	accept        = []expr.Any{&expr.Verdict{Kind: expr.VerdictAccept}}

@@ -13,7 +13,6 @@ import (
 	"github.com/vishvananda/netlink"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/agent/network/nettest"
@@ -78,7 +77,7 @@ func newRig(t testing.TB) *rig {
 	r.at["outside"] = netip.AddrPortFrom(outsideIP, port)
 	r.outside.Serve(t, r.at["outside"])
 	r.node.Do(t, func() error {
-		device := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "dns"}}
+		device := &netlink.Bridge{Name: "dns"}
 		if err := netlink.LinkAdd(device); err != nil {
 			return err
 		}
@@ -145,10 +144,10 @@ func (r *rig) rules(policies ...string) networkpolicy.Rules {
 		{Addresses: []netip.Addr{otherIP}, PodRanges: []netip.Prefix{netip.MustParsePrefix("10.244.2.0/24")}},
 	}}
 	for _, n := range []string{"x", "kube-system"} {
-		c.Namespaces = append(c.Namespaces, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: n, Labels: map[string]string{corev1.LabelMetadataName: n}}})
+		c.Namespaces = append(c.Namespaces, &corev1.Namespace{Name: n, Labels: map[string]string{corev1.LabelMetadataName: n}})
 	}
 	for name := range r.pods {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "x", Name: name, Labels: map[string]string{"pod": name}},
+		pod := &corev1.Pod{Namespace: "x", Name: name, Labels: map[string]string{"pod": name},
 			Spec:   corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{Name: "http", ContainerPort: port}}}}},
 			Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: r.at[name].Addr().String()}}}}
 		if name == "remote" {
@@ -158,7 +157,7 @@ func (r *rig) rules(policies ...string) networkpolicy.Rules {
 		}
 	}
 	for i, text := range policies {
-		p := &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "x", Name: fmt.Sprint("p", i)}}
+		p := &networkingv1.NetworkPolicy{Namespace: "x", Name: fmt.Sprint("p", i)}
 		if err := yaml.UnmarshalStrict([]byte(text), &p.Spec); err != nil {
 			r.Fatalf("%s: %v", text, err)
 		}

@@ -14,7 +14,6 @@ import (
 	"go.uber.org/goleak"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/agent/network/proxy/healthcheck"
@@ -25,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 var web = types.NamespacedName{Namespace: "default", Name: "web"}
 
 func TestChecks(t *testing.T) {
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: web.Namespace, Name: web.Name}, Spec: corev1.ServiceSpec{
+	service := &corev1.Service{Namespace: web.Namespace, Name: web.Name, Spec: corev1.ServiceSpec{
 		Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.96.0.7", ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal, HealthCheckNodePort: 30001}}
 	cluster := service.DeepCopy()
 	cluster.Name, cluster.Spec.ExternalTrafficPolicy = "cluster", corev1.ServiceExternalTrafficPolicyCluster
@@ -36,7 +35,7 @@ func TestChecks(t *testing.T) {
 	}
 	slice := func(name string) *discoveryv1.EndpointSlice {
 		return &discoveryv1.EndpointSlice{
-			ObjectMeta:  metav1.ObjectMeta{Namespace: web.Namespace, Labels: map[string]string{discoveryv1.LabelServiceName: name}},
+			Namespace: web.Namespace, Labels: map[string]string{discoveryv1.LabelServiceName: name},
 			AddressType: discoveryv1.AddressTypeIPv4, Ports: make([]discoveryv1.EndpointPort, 1),
 			Endpoints: []discoveryv1.Endpoint{endpoint("10.244.1.2", "a", true), endpoint("10.244.1.3", "a", false), endpoint("10.244.2.2", "b", true)},
 		}

@@ -57,7 +57,7 @@ func TestNodeAnswers(t *testing.T) {
 
 	now := metav1.Now()
 	there := corev1.Node{}
-	deleted := corev1.Node{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &now}}
+	deleted := corev1.Node{DeletionTimestamp: &now}
 	leaving := corev1.Node{Spec: corev1.NodeSpec{Taints: []corev1.Taint{{Key: "ToBeDeletedByClusterAutoscaler"}}}}
 	for _, tc := range []struct {
 		name          string

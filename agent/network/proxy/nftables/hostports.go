@@ -15,7 +15,7 @@ type hostPorts struct{ *Applier }
 
 // NewHostPorts checks that the kernel has nftables.
 func NewHostPorts(cfg Config) (proxy.Applier, error) {
-	a, err := newApplier(cfg, proxy.HostPortsTable, nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest-2))
+	a, err := newApplier(cfg, proxy.HostPortsTable, new(*nftables.ChainPriorityNATDest-2))
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ type InCluster struct{ *Applier }
 
 // NewInCluster checks that the kernel has nftables.
 func NewInCluster(cfg Config) (*InCluster, error) {
-	a, err := newApplier(cfg, proxy.InClusterTable, nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest-1))
+	a, err := newApplier(cfg, proxy.InClusterTable, new(*nftables.ChainPriorityNATDest-1))
 	if err != nil {
 		return nil, err
 	}

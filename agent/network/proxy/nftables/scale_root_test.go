@@ -35,10 +35,10 @@ func largeCluster() (services []*corev1.Service, endpoints []*discoveryv1.Endpoi
 		slice := &discoveryv1.EndpointSlice{ObjectMeta: meta, AddressType: discoveryv1.AddressTypeIPv4,
 			Ports: []discoveryv1.EndpointPort{{Port: ptr.To[int32](8000)}}}
 		for j := range 3 {
-			slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{NodeName: ptr.To("other"), Addresses: []string{fmt.Sprintf("10.244.%d.%d", i/64, 4*(i%64)+j)}})
+			slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{NodeName: new("other"), Addresses: []string{fmt.Sprintf("10.244.%d.%d", i/64, 4*(i%64)+j)}})
 		}
 		if i%50 == 0 {
-			slice.Endpoints[0].NodeName = ptr.To("here")
+			slice.Endpoints[0].NodeName = new("here")
 		}
 		endpoints = append(endpoints, slice)
 	}

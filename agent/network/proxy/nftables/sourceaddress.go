@@ -16,7 +16,7 @@ const (
 )
 
 // beforeMasquerade lets a pod that connects to its own Service see the cluster IP, not the node's address.
-var beforeMasquerade = nftables.ChainPriorityRef(*nftables.ChainPriorityNATSource - 1)
+var beforeMasquerade = new(*nftables.ChainPriorityNATSource - 1)
 
 func (f family) sourceSets() []*nftables.Set {
 	return []*nftables.Set{

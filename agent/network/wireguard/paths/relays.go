@@ -60,7 +60,7 @@ func (m *Manager) monitorRelays(ctx context.Context) {
 			ctx, stop := context.WithCancel(ctx)
 			r := &relayMonitor{stop: stop, created: time.Now()}
 			literal, _ := netip.ParseAddrPort(address) // A host name is resolved by the monitor.
-			r.contact.Store(&contact{relay: relay{address: literal}})
+			r.contact.Store(&contact{address: literal})
 			m.relays[address] = r
 			m.tasks.Go(func() { m.monitor(ctx, r, address) })
 		}

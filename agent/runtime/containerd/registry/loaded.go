@@ -20,7 +20,7 @@ const (
 // LoadedDigest returns the digest of a tag in the cluster's own registry. It is empty if the
 // registry does not have the tag, or if no server responds. No other registry is queried.
 func LoadedDigest(ctx context.Context, mirrors []Mirror, tag reference.NamedTagged) string {
-	p := pull{Config: Config{Mirrors: mirrors, Wait: DefaultWait}, failed: &failures{}}
+	p := pull{Mirrors: mirrors, Wait: DefaultWait, failed: &failures{}}
 	servers, _, err := p.servers(reference.Domain(tag))
 	if err != nil {
 		return "" // The pull reports it.

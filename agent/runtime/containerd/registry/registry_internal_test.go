@@ -63,7 +63,7 @@ func TestRetryAfter(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start, got := time.Now(), []int{}
-			p := &pull{Config: Config{Limits: &RateLimits{}}}
+			p := &pull{Limits: &RateLimits{}}
 			limited := p.limit(roundTripper(func(*http.Request) (*http.Response, error) {
 				got = append(got, int(time.Since(start).Seconds()))
 				return &http.Response{StatusCode: http.StatusTooManyRequests, Header: http.Header{"Retry-After": {value}}, Body: http.NoBody}, nil

@@ -214,8 +214,8 @@ func TestApplyTakesOverFromKubectl(t *testing.T) {
 	c := client(t)
 	for _, flags := range [][]string{nil, {"--atomic"}} {
 		written := &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: "{}"}},
-			Data:       map[string]string{"color": "red", "size": "3"},
+			Namespace: "default", Name: "a", Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: "{}"},
+			Data: map[string]string{"color": "red", "size": "3"},
 		}
 		if _, err := sdk.Create(t.Context(), c, written, sdk.FieldManager("kubectl-client-side-apply")); err != nil {
 			t.Fatal(err)

@@ -59,10 +59,9 @@ func startTracked(t *testing.T) *tracked {
 
 func newTracked(t *testing.T, name string) *tracked {
 	api := client(t)
-	return &tracked{T: t, Config: apply.Config{
+	return &tracked{T: t,
 		Client: api, Namespace: "default", Manager: "muster", Options: []sdk.WriteOption{sdk.Force()}, Out: io.Discard, Err: io.Discard,
-		Inventory: &inventory.Inventory{Client: api, Namespace: "default", Name: name},
-	}}
+		Inventory: &inventory.Inventory{Client: api, Namespace: "default", Name: name}}
 }
 
 func (x *tracked) ok(_ any, err error) {
@@ -140,8 +139,8 @@ func (x *tracked) createPod(name string, owners []metav1.OwnerReference, status 
 	x.Helper()
 	x.ok(sdk.Apply[*corev1.ServiceAccount](x.Context(), x.Client, "other", []byte(coreYAML("ServiceAccount", "default, namespace: default"))))
 	pod, err := sdk.Create(x.Context(), x.Client, &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, OwnerReferences: owners},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "app"}}},
+		Namespace: "default", Name: name, OwnerReferences: owners,
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "app"}}},
 	})
 	x.ok(pod, err)
 	status.QOSClass = pod.Status.QOSClass

@@ -18,7 +18,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workstation"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
@@ -124,7 +123,7 @@ func (f *composeFlags) connect(c *cobra.Command, name string, do func(context.Co
 	}
 	defer api.Close()
 	client := &compose.Client{
-		Scope:     scope.Scope{API: api, Project: name, Namespace: f.namespace},
+		API: api, Project: name, Namespace: f.namespace,
 		Access:    access,
 		LastLines: apply.TailLogs(access),
 		Report:    report.To(report.Terminal{Out: c.OutOrStdout(), Err: c.ErrOrStderr()}),

@@ -12,7 +12,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/internal/text/columns"
 	"github.com/musterhq/muster/internal/text/printable"
@@ -86,7 +85,7 @@ func newComposeLs() *cobra.Command {
 				return err
 			}
 			defer api.Close()
-			client := &compose.Client{Scope: scope.Scope{API: api, Namespace: f.namespace}, Access: access}
+			client := &compose.Client{API: api, Namespace: f.namespace, Access: access}
 			client.Report = report.To(report.Terminal{Out: c.ErrOrStderr(), Err: c.ErrOrStderr()})
 			projects, err := client.Projects(c.Context(), all)
 			if err != nil {

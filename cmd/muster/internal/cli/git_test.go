@@ -7,7 +7,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
@@ -72,7 +71,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: data, namespace: shop}
 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}`)
-	old := succeeds(sdk.Create(t.Context(), f.api, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "old"}}))
+	old := succeeds(sdk.Create(t.Context(), f.api, &corev1.Secret{Namespace: "shop", Name: "old"}))
 	vanished := gitStatusWith(gitstatus.Target{State: gitstatus.Vanished, HeldCount: 3, Held: []gitstatus.Held{
 		{Kind: "Namespace", Name: "shop", UID: "used", InUse: true},
 		{Kind: "Secret", Namespace: "shop", Name: "old", UID: old.UID},

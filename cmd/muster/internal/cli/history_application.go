@@ -13,7 +13,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/catalog"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revert"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/history"
@@ -123,7 +122,7 @@ func (f *undoFlags) rollBack(c *cobra.Command, client history.Client, t historyT
 func rollbackExecutors(c *cobra.Command, client history.Client) revert.Executors {
 	project := func(id application.ID) *compose.Client {
 		return &compose.Client{
-			Scope:     scope.Scope{API: client.SDK, Project: id.Name, Namespace: id.Namespace},
+			API: client.SDK, Project: id.Name, Namespace: id.Namespace,
 			Access:    client.Access,
 			LastLines: apply.TailLogs(client.Access),
 			Report:    report.To(report.Terminal{Out: c.ErrOrStderr(), Err: c.ErrOrStderr()}),

@@ -127,14 +127,14 @@ func TestUndoNamespaceDeletion(t *testing.T) {
 	// These requests stand in for the namespace controller.
 	succeeds(core.PersistentVolumeClaims("shop").Patch(ctx, "data", types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{}))
 	for group, resources := range map[string]string{"/api/v1": "secrets services serviceaccounts configmaps resourcequotas persistentvolumeclaims", "/apis/apps/v1": "deployments", "/apis/batch/v1": "jobs"} {
-		for _, resource := range strings.Fields(resources) {
+		for resource := range strings.FieldsSeq(resources) {
 			succeeds(core.RESTClient().Delete().AbsPath(group, "namespaces/shop", resource).Param("propagationPolicy", "Background").DoRaw(ctx))
 		}
 	}
 	namespace := succeeds(core.Namespaces().Get(ctx, "shop", metav1.GetOptions{}))
 	namespace.Spec.Finalizers = nil
 	succeeds(core.Namespaces().Finalize(ctx, namespace, metav1.UpdateOptions{}))
-	succeeds(core.Services("default").Create(ctx, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "other"},
+	succeeds(core.Services("default").Create(ctx, &corev1.Service{Name: "other",
 		Spec: corev1.ServiceSpec{ClusterIP: "10.96.0.77", Ports: []corev1.ServicePort{{Port: 80}}}}, metav1.CreateOptions{}))
 
 	out := prints(t, 0, "undo ns/shop --yes", "create shop/deployment/web", "update persistentvolume/v", "job/import: Restored suspended",
@@ -199,7 +199,7 @@ func TestUndoShowsNoSecretValues(t *testing.T) {
 func TestUndoKeepsHiddenAnnotationsOfSecret(t *testing.T) {
 	secrets := startWithHistory(t).CoreV1().Secrets("default")
 	hidden := map[string]string{corev1.LastAppliedConfigAnnotation: `{"data":{}}`}
-	succeeds(secrets.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "s", Annotations: hidden}}, metav1.CreateOptions{}))
+	succeeds(secrets.Create(t.Context(), &corev1.Secret{Name: "s", Annotations: hidden}, metav1.CreateOptions{}))
 	succeeds(secrets.Patch(t.Context(), "s", types.MergePatchType, []byte(`{"metadata":{"annotations":{"a":"b"}}}`), metav1.PatchOptions{}))
 	prints(t, 0, "undo secret/s --yes")
 	if got := succeeds(secrets.Get(t.Context(), "s", metav1.GetOptions{})).Annotations; !maps.Equal(got, hidden) {
@@ -245,7 +245,7 @@ func TestUndoNoticesVolumeDeletedAfterPreview(t *testing.T) {
 
 func TestEvents(t *testing.T) {
 	events := startWithHistory(t).CoreV1().Events("default")
-	succeeds(events.Create(t.Context(), &corev1.Event{ObjectMeta: metav1.ObjectMeta{Name: "e"}, Type: "Warning", Reason: "BackOff", Message: "a\x1b[2Jb",
+	succeeds(events.Create(t.Context(), &corev1.Event{Name: "e", Type: "Warning", Reason: "BackOff", Message: "a\x1b[2Jb",
 		InvolvedObject: corev1.ObjectReference{Kind: "Pod", Namespace: "default", Name: "p"}}, metav1.CreateOptions{}))
 	succeeds(0, events.Delete(t.Context(), "e", metav1.DeleteOptions{}))
 	prints(t, 0, "events po/p --warnings --since 1d", `Warning +BackOff +pod/p +a\\x1b\[2Jb`)

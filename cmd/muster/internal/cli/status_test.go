@@ -15,7 +15,7 @@ func TestStatus(t *testing.T) {
 	prints(t, 0, "status", "^No problems found.\n$")
 
 	pods := client.CoreV1().Pods("default")
-	pod := succeeds(pods.Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "job"},
+	pod := succeeds(pods.Create(t.Context(), &corev1.Pod{Name: "job",
 		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "busybox"}}}}, metav1.CreateOptions{}))
 	pod.Status.Phase, pod.Status.Message = corev1.PodFailed, "Red \x1b[31m"
 	succeeds(pods.UpdateStatus(t.Context(), pod, metav1.UpdateOptions{}))
@@ -32,11 +32,11 @@ func TestStatus(t *testing.T) {
 func TestStatusNoticeIsDismissed(t *testing.T) {
 	client := startWithHistory(t)
 	labels := map[string]string{"app": "db"}
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data"}}
+	claim := &corev1.PersistentVolumeClaim{Name: "data"}
 	claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 	claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
 	succeeds(client.CoreV1().PersistentVolumeClaims("default").Create(t.Context(), claim, metav1.CreateOptions{}))
-	db := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "db"}}
+	db := &appsv1.Deployment{Name: "db"}
 	db.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 	db.Spec.Template.Labels = labels
 	source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}

@@ -41,7 +41,7 @@ type configMaps struct {
 
 func (c configMaps) create(ref, color string) {
 	namespace, name, _ := strings.Cut(ref, "/")
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string]string{"color": color}}
+	object := &corev1.ConfigMap{Name: name, Data: map[string]string{"color": color}}
 	succeeds(c.client.CoreV1().ConfigMaps(namespace).Create(c.t.Context(), object, metav1.CreateOptions{}))
 }
 
@@ -181,8 +181,8 @@ func TestUndoLeavesReleasesToHelm(t *testing.T) {
 	admin.create("default/pruned", "blue")
 	helm.patch("default/web", `{"metadata":{"annotations":{"meta.helm.sh/release-name":"site"}},"data":{"color":"red"}}`)
 	helm.delete("default/pruned")
-	record := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
-		Name: "sh.helm.release.v1.site.v2", Labels: map[string]string{"owner": "helm", "name": "site"}}}
+	record := &corev1.Secret{
+		Name: "sh.helm.release.v1.site.v2", Labels: map[string]string{"owner": "helm", "name": "site"}}
 	succeeds(oneRun("embedded", "").CoreV1().Secrets("default").Create(t.Context(), record, metav1.CreateOptions{}))
 
 	prints(t, 1, "undo --yes", "helm rollback site -n default")

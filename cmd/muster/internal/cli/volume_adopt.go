@@ -181,7 +181,7 @@ func (a adoption) adopt(ctx context.Context, client *sdk.Client, found []orphan,
 		return errors.New("exactly one node must have reported it: check the name with `muster volume adopt`, and choose among several nodes with --node")
 	}
 	claim := &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: a.namespace, Name: a.claim},
+		Namespace: a.namespace, Name: a.claim,
 		Spec: corev1.PersistentVolumeClaimSpec{
 			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: &a.class, VolumeName: handle,
 			Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: size}},

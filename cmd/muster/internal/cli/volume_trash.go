@@ -239,7 +239,7 @@ func ensureNamespace(ctx context.Context, client *sdk.Client, name string) error
 	if _, err := sdk.Get[*corev1.Namespace](ctx, client, "", name); !apierrors.IsNotFound(err) {
 		return nil
 	}
-	_, err := sdk.Create(ctx, client, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}})
+	_, err := sdk.Create(ctx, client, &corev1.Namespace{Name: name})
 	return err
 }
 

@@ -16,7 +16,7 @@ func TestDownKeepsForwardingForDocker(t *testing.T) {
 		host := nettest.New(t, "host")
 		host.Do(t, func() error { return os.WriteFile(forwardingFile, []byte("1"), 0) })
 		if hasDocker {
-			host.Do(t, func() error { return netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "docker0"}}) })
+			host.Do(t, func() error { return netlink.LinkAdd(&netlink.Bridge{Name: "docker0"}) })
 		}
 		host.Do(t, (&Cluster{ForwardingWasOff: true}).restoreForwarding)
 		host.Do(t, func() error {

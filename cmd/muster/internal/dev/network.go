@@ -45,7 +45,7 @@ func (c *Cluster) createNetwork() error {
 			continue
 		}
 		c.setIndex(index)
-		bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: c.subnet().bridge()}}
+		bridge := &netlink.Bridge{Name: c.subnet().bridge()}
 		err := netlink.LinkAdd(bridge)
 		if errors.Is(err, unix.EEXIST) {
 			continue
@@ -175,7 +175,7 @@ func (s subnet) plug(m *Member, bridge netlink.Link, outside netns.NsHandle) err
 	}
 	defer inside.Close()
 	veth := &netlink.Veth{
-		LinkAttrs:     netlink.LinkAttrs{Name: s.veth(m), MasterIndex: bridge.Attrs().Index},
+		Name: s.veth(m), MasterIndex: bridge.Attrs().Index,
 		PeerName:      memberDevice,
 		PeerNamespace: netlink.NsFd(inside),
 		// The MAC address survives a power-off. Otherwise neighbours would use the old one for up to 10 seconds.

@@ -58,7 +58,7 @@ func (c *Cluster) restoreNetwork() error {
 	if used[c.Index] {
 		return fmt.Errorf("its subnet %s is in use: remove the interface or route that uses it", c.subnet().gateway().Masked())
 	}
-	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: c.subnet().bridge()}}
+	bridge := &netlink.Bridge{Name: c.subnet().bridge()}
 	if err := netlink.LinkAdd(bridge); err != nil {
 		return fmt.Errorf("create bridge %s: %w", c.subnet().bridge(), err)
 	}

@@ -112,7 +112,7 @@ func (r *run) findLeaver(ctx context.Context, l *leaver, argument string) error 
 	if _, err := ParseTarget(at.Destination, nil); err != nil {
 		return err
 	}
-	m := &machine{Target: Target{Destination: at.Destination}}
+	m := &machine{Destination: at.Destination}
 	r.say(m, "inspecting")
 	client := login.Client(r.SSH, at)
 	m.session, err = client.Open(ctx, m.Destination)

@@ -20,7 +20,7 @@ func inspected(t *testing.T, text string) (machines []*machine) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := &machine{Target: target, facts: facts{hostname: target.Destination}}
+		m := &machine{Target: target, hostname: target.Destination}
 		m.Role = cmp.Or(m.Role, Both)
 		for _, cidr := range fields[1:] {
 			m.addresses = append(m.addresses, netip.MustParsePrefix(cidr))
@@ -110,7 +110,7 @@ func TestServerWhoseNodeWasDeleted(t *testing.T) {
 		byDefault, want Role
 		hasVolumes      bool
 	}{{Both, Both, false}, {Node, Both, true}, {Node, Server, false}} {
-		m := &machine{Target: Target{Role: test.byDefault}, hasDefaultRole: true, succession: &succession{Name: "a", Role: Server}}
+		m := &machine{Role: test.byDefault, hasDefaultRole: true, succession: &succession{Name: "a", Role: Server}}
 		m.inheritRole(test.hasVolumes)
 		if m.Role != test.want || (m.Role == Server) != (len(m.succession.warnings) > 0) {
 			t.Errorf("%+v: got %s with %q", test, m.Role, m.succession.warnings)

@@ -67,9 +67,9 @@ func TestBuildSelectsArchitecturesAndRequiresVersion(t *testing.T) {
 	if err := os.WriteFile("make", []byte("#!/bin/sh\necho \"$@\" >>calls\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	r := run{Config: Config{Build: true, Stderr: io.Discard}, checkoutVersion: "v1.2.0+2026.abc"}
+	r := run{Build: true, Stderr: io.Discard, checkoutVersion: "v1.2.0+2026.abc"}
 	for _, architecture := range []string{"arm64", "amd64", "arm64"} {
-		r.machines = append(r.machines, &machine{facts: facts{architecture: architecture, pattern: `.*\.deb`}})
+		r.machines = append(r.machines, &machine{architecture: architecture, pattern: `.*\.deb`})
 	}
 	if err := r.loadPackages(t.Context()); err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ func TestPredecessor(t *testing.T) {
 	r := &run{cluster: clusterState{peers: []peer{
 		{name: "a", address: netip.MustParseAddr("10.0.0.1")}, {name: "b", address: netip.MustParseAddr("10.0.0.2")},
 	}}}
-	r.access.Entry = &kubeconfig.Entry{Record: kubeconfig.Record{Logins: map[string]kubeconfig.Login{"b": {Destination: "alias"}}}}
+	r.access.Entry = &kubeconfig.Entry{Logins: map[string]kubeconfig.Login{"b": {Destination: "alias"}}}
 	for text, want := range map[string]string{
 		"a 10.0.0.1/24":            "a true",
 		"a 10.0.0.9/24":            "a false",

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	apiserverv1 "k8s.io/apiserver/pkg/apis/apiserver/v1"
 )
 
@@ -56,8 +55,8 @@ func (o *oidcFlags) configuration() ([]byte, error) {
 		jwt.Issuer.CertificateAuthority = string(ca)
 	}
 	return json.Marshal(apiserverv1.AuthenticationConfiguration{
-		TypeMeta: metav1.TypeMeta{APIVersion: "apiserver.config.k8s.io/v1", Kind: "AuthenticationConfiguration"},
-		JWT:      []apiserverv1.JWTAuthenticator{jwt},
+		APIVersion: "apiserver.config.k8s.io/v1", Kind: "AuthenticationConfiguration",
+		JWT: []apiserverv1.JWTAuthenticator{jwt},
 	})
 }
 

@@ -42,7 +42,7 @@ func (c *cluster) startNodes(ctx context.Context) error {
 		}
 		if err == nil && !c.server.NoLocalStorage {
 			_, err = sdk.Create(ctx, client, &storagev1.CSIStorageCapacity{
-				ObjectMeta:       metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: volumebinding.CapacityName(name)},
+				Namespace: metav1.NamespaceSystem, Name: volumebinding.CapacityName(name),
 				StorageClassName: volumebinding.LocalClass, Capacity: node.Status.Capacity.StorageEphemeral(),
 				NodeTopology: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelHostname: name}},
 			})
@@ -63,9 +63,9 @@ func (c *cluster) startNodes(ctx context.Context) error {
 func newNode(name, address string) *corev1.Node {
 	now := metav1.Now()
 	return &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{
+		Name: name, Labels: map[string]string{
 			corev1.LabelHostname: name, corev1.LabelOSStable: "linux", corev1.LabelArchStable: runtime.GOARCH,
-		}},
+		},
 		Status: corev1.NodeStatus{
 			Capacity: corev1.ResourceList{
 				corev1.ResourceCPU: resource.MustParse("64"), corev1.ResourceMemory: resource.MustParse("256Gi"),

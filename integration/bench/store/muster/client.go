@@ -30,7 +30,7 @@ func (c *client) ready(ctx context.Context) error {
 }
 
 func (c *client) Prepare(ctx context.Context, namespace string) error {
-	_, err := sdk.Create(ctx, c.sdk, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
+	_, err := sdk.Create(ctx, c.sdk, &corev1.Namespace{Name: namespace})
 	return err
 }
 

@@ -39,9 +39,8 @@ func checkWhole(h *tar.Header, content io.Reader) error {
 
 // labelsLaterVolume recognizes the number that GNU tar appends to the label of each part.
 func labelsLaterVolume(label string) bool {
-	const word = " Volume "
-	at := strings.LastIndex(label, word)
-	return at >= 0 && exceeds(label[at+len(word):], 1)
+	_, number, ok := strings.CutLast(label, " Volume ")
+	return ok && exceeds(number, 1)
 }
 
 func exceeds(number string, limit int) bool {

@@ -69,7 +69,7 @@ func (b *bucket) connect() (*client, error) {
 	}
 	core.SetS3EnableDualstack(false) // It would contact Amazon hosts other than the configured one.
 	return &client{
-		requester: requester{host: b.endpoint.Host}, bucket: b.name, close: transport.CloseIdleConnections,
+		host: b.endpoint.Host, bucket: b.name, close: transport.CloseIdleConnections,
 		putObject: core.PutObject, getObject: core.GetObject, listObjects: core.ListObjectsIter, removeObject: core.RemoveObject,
 		beginUpload: core.NewMultipartUpload, putPart: core.PutObjectPart, completeUpload: core.CompleteMultipartUpload,
 		abortUpload: core.AbortMultipartUpload, listUploads: core.ListIncompleteUploads, getLifecycle: core.GetBucketLifecycle,

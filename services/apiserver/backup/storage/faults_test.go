@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -107,9 +108,7 @@ func TestDownloadsOutlastCutConnections(t *testing.T) {
 		response := httptest.NewRecorder()
 		s3.ServeHTTP(response, r)
 		body := response.Body.Bytes()
-		for name, values := range response.Header() {
-			w.Header()[name] = values
-		}
+		maps.Copy(w.Header(), response.Header())
 		if cuts.Add(-1) >= 0 {
 			body = body[:len(body)/2]
 		}

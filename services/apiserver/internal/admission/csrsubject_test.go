@@ -11,7 +11,6 @@ import (
 
 	certificatesv1 "k8s.io/api/certificates/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func TestSubjectOfCertificates(t *testing.T) {
@@ -29,14 +28,14 @@ func TestSubjectOfCertificates(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		obj := &certificatesv1.CertificateSigningRequest{ObjectMeta: metav1.ObjectMeta{Name: "c"}}
+		obj := &certificatesv1.CertificateSigningRequest{Name: "c"}
 		obj.Spec.SignerName, obj.Spec.Request = test.signer, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der})
 		expect(t, admit(t, stored(t), obj, nil), outcome{err: test.want})
 	}
 }
 
 func TestNewNodesAreTainted(t *testing.T) {
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}}
+	node := &corev1.Node{Name: "n"}
 	for range 2 {
 		expect(t, admit(t, stored(t), node, nil), outcome{})
 		if taints := node.Spec.Taints; len(taints) != 1 || taints[0].Key != "node.kubernetes.io/not-ready" || taints[0].Effect != corev1.TaintEffectNoSchedule {

@@ -22,7 +22,7 @@ func stays(pod *corev1.Pod) string {
 
 func ownedBy(pod *corev1.Pod, kind string) *corev1.Pod {
 	if kind != "" {
-		pod.OwnerReferences = []metav1.OwnerReference{{Kind: kind, Name: "o", Controller: ptr.To(true)}}
+		pod.OwnerReferences = []metav1.OwnerReference{{Kind: kind, Name: "o", Controller: new(true)}}
 	}
 	return pod
 }

@@ -3,6 +3,7 @@ package admission
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -30,10 +31,8 @@ func checkRestoredCopy(r *Request) error {
 	}
 	written := append(poddata.Written(&pod.Spec), writtenThroughClaims(r, pod)...)
 	for _, original := range hostpaths.OriginalPaths(namespace) {
-		for _, location := range written {
-			if original.ReachedBy(location) {
-				return r.deny(fmt.Sprintf(writesToOriginal, original, original.Namespace, r.Namespace, hostpaths.AnnotationOriginal))
-			}
+		if slices.ContainsFunc(written, original.ReachedBy) {
+			return r.deny(fmt.Sprintf(writesToOriginal, original, original.Namespace, r.Namespace, hostpaths.AnnotationOriginal))
 		}
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // The defaults are those of "Configure Default Memory Requests and Limits for a
@@ -73,7 +72,7 @@ spec: {limits: [{type: PersistentVolumeClaim, max: {storage: 2Gi}, min: {storage
 		"5Gi":   `persistentvolumeclaims "c" is forbidden: maximum storage usage per PersistentVolumeClaim is 2Gi, but request is 5Gi`,
 		"100Mi": `persistentvolumeclaims "c" is forbidden: minimum storage usage per PersistentVolumeClaim is 1Gi, but request is 100Mi`,
 	} {
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+		claim := &corev1.PersistentVolumeClaim{Namespace: "ns", Name: "c"}
 		claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}
 		expect(t, admit(t, v, claim, nil), outcome{err: want})
 	}
@@ -83,7 +82,7 @@ func TestClaimThatPredatesALimitCanBeBoundButNotResized(t *testing.T) {
 	v := stored(t, `limitrange
 metadata: {namespace: ns, name: storagelimits}
 spec: {limits: [{type: PersistentVolumeClaim, max: {storage: 2Gi}}]}`)
-	old := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	old := &corev1.PersistentVolumeClaim{Namespace: "ns", Name: "c"}
 	old.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("5Gi")}
 	bound, resized := old.DeepCopy(), old.DeepCopy()
 	bound.Spec.VolumeName = "v"

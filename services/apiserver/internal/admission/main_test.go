@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
@@ -115,7 +114,7 @@ func admitWith(t *testing.T, o admission.Options, v view, obj, old registry.Obje
 // pod makes a pod "p" of the namespace "ns" with a spec in YAML.
 func pod(t *testing.T, spec string) *corev1.Pod {
 	t.Helper()
-	obj := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p"}}
+	obj := &corev1.Pod{Namespace: "ns", Name: "p"}
 	if err := yaml.UnmarshalStrict([]byte(spec), &obj.Spec); err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,6 @@ import (
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/yaml"
@@ -17,9 +16,9 @@ import (
 
 func TestMatcher(t *testing.T) {
 	v := stored(t, namespace("team: blue"))
-	scaler := &autoscalingv2.HorizontalPodAutoscaler{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{"a": "b"}}}
+	scaler := &autoscalingv2.HorizontalPodAutoscaler{Namespace: "ns", Name: "p", Labels: map[string]string{"a": "b"}}
 	plain := pod(t, "{}")
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "new", Labels: map[string]string{"team": "red"}}}
+	ns := &corev1.Namespace{Name: "new", Labels: map[string]string{"team": "red"}}
 	selector := func(text string) labels.Selector {
 		s, err := labels.Parse(text)
 		if err != nil {

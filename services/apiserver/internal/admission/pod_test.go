@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 )
 
@@ -194,8 +193,8 @@ metadata: {name: newest, creationTimestamp: "2022-01-01T00:00:00Z"}`)
 	for _, test := range []struct {
 		says *string
 		want string
-	}{{nil, "new"}, {ptr.To(""), ""}, {ptr.To("old"), "old"}} {
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	}{{nil, "new"}, {new(""), ""}, {new("old"), "old"}} {
+		claim := &corev1.PersistentVolumeClaim{Namespace: "ns", Name: "c"}
 		claim.Spec.StorageClassName = test.says
 		expect(t, admit(t, v, claim, nil), outcome{})
 		if got := ptr.Deref(claim.Spec.StorageClassName, "none"); got != test.want {

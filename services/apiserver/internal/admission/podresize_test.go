@@ -41,8 +41,7 @@ func TestResizesThatNoNodeCouldGrant(t *testing.T) {
 				Operation: admission.Update, Kind: k, Namespace: "ns", Name: "p", Subresource: "resize", Object: obj, Old: old, View: v,
 			})
 			got, cause := "", ""
-			var status *apierrors.StatusError
-			if errors.As(err, &status) {
+			if status, ok := errors.AsType[*apierrors.StatusError](err); ok {
 				got = status.Error()
 				for _, c := range status.ErrStatus.Details.Causes {
 					cause += string(c.Type)

@@ -6,7 +6,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 const (
@@ -46,7 +45,7 @@ func TestPodSecurity(t *testing.T) {
 
 // A workload is stored whatever its template says, and its author warned.
 func TestPodSecurityOfTemplates(t *testing.T) {
-	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "d"}}
+	deployment := &appsv1.Deployment{Namespace: "ns", Name: "d"}
 	deployment.Spec.Template.Spec = pod(t, plainSpec).Spec
 	expect(t, admit(t, stored(t, namespace("pod-security.kubernetes.io/enforce: restricted")), deployment, nil), outcome{
 		warnings: []string{`would violate PodSecurity "restricted:latest": ` + notRestricted}})
@@ -56,7 +55,7 @@ func TestPodSecurityAnnotatesTheAuditLog(t *testing.T) {
 	const prefix = "pod-security.kubernetes.io/"
 	v := stored(t, account, namespace(prefix+"audit: restricted"))
 	want := map[string]string{prefix + "audit-violations": `would violate PodSecurity "restricted:latest": ` + notRestricted}
-	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "d"}}
+	deployment := &appsv1.Deployment{Namespace: "ns", Name: "d"}
 	deployment.Spec.Template.Spec = pod(t, plainSpec).Spec
 	if got := admit(t, v, deployment, nil); !maps.Equal(got.annotations, want) {
 		t.Errorf("a Deployment: got %q, want %q", got.annotations, want)
@@ -83,7 +82,7 @@ func TestPodSecurityOfUpdates(t *testing.T) {
 
 func TestPodSecurityLabels(t *testing.T) {
 	labelled := func(level string) *corev1.Namespace {
-		return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "ns", Labels: map[string]string{"pod-security.kubernetes.io/enforce": level}}}
+		return &corev1.Namespace{Name: "ns", Labels: map[string]string{"pod-security.kubernetes.io/enforce": level}}
 	}
 	v := stored(t, "pod\nmetadata: {namespace: ns, name: b}\nspec: "+loudSpec, "pod\nmetadata: {namespace: ns, name: a}\nspec: "+loudSpec,
 		"pod\nmetadata: {namespace: other, name: c}\nspec: "+loudSpec)

@@ -5,14 +5,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // A bound claim may ask for more where its class allows that.
 func TestPVCResizeNeedsExpandableClass(t *testing.T) {
 	v := stored(t, "storageclass\nmetadata: {name: growing}\nallowVolumeExpansion: true", "storageclass\nmetadata: {name: fixed}")
 	claim := func(class, size string, phase corev1.PersistentVolumeClaimPhase) *corev1.PersistentVolumeClaim {
-		return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}, Status: corev1.PersistentVolumeClaimStatus{Phase: phase},
+		return &corev1.PersistentVolumeClaim{Namespace: "ns", Name: "c", Status: corev1.PersistentVolumeClaimStatus{Phase: phase},
 			Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: &class, Resources: corev1.VolumeResourceRequirements{
 				Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}}}}
 	}

@@ -197,19 +197,19 @@ func mountToken(spec *corev1.PodSpec, random *rand.Rand) {
 }
 
 func tokenVolume(name string) corev1.Volume {
-	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{
+	return corev1.Volume{Name: name, Projected: &corev1.ProjectedVolumeSource{
 		DefaultMode: ptr.To(corev1.ProjectedVolumeSourceDefaultMode),
 		Sources: []corev1.VolumeProjection{
 			{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{Path: "token", ExpirationSeconds: new(int64(tokenSeconds))}},
 			{ConfigMap: &corev1.ConfigMapProjection{
-				LocalObjectReference: corev1.LocalObjectReference{Name: rootCAMap},
-				Items:                []corev1.KeyToPath{{Key: rootCAKey, Path: rootCAKey}},
+				Name:  rootCAMap,
+				Items: []corev1.KeyToPath{{Key: rootCAKey, Path: rootCAKey}},
 			}},
 			{DownwardAPI: &corev1.DownwardAPIProjection{Items: []corev1.DownwardAPIVolumeFile{{
 				Path: "namespace", FieldRef: &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: "metadata.namespace"},
 			}}}},
 		},
-	}}}
+	}}
 }
 
 // checkMountableSecrets rejects Secrets that the account does not list.

@@ -18,7 +18,6 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/testing/poll"
@@ -64,7 +63,7 @@ func (p *pond) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	list := metav1.PartialObjectMetadataList{}
 	for _, a := range p.animals[resource] {
-		obj := metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: a}}
+		obj := metav1.PartialObjectMetadata{Name: a}
 		if strings.HasPrefix(a, "kept") {
 			obj.Finalizers = []string{"pond.example/keep"}
 		}
@@ -104,17 +103,17 @@ func aggregator(t *testing.T, pond *pond, lost func(api, reason string)) (*aggre
 			t.Fatal(err)
 		}
 	}
-	service := &apiregistrationv1.ServiceReference{Namespace: "default", Name: "pond", Port: ptr.To(int32(443))}
-	create(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "pond", Namespace: "default"}, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 443}}}})
+	service := &apiregistrationv1.ServiceReference{Namespace: "default", Name: "pond", Port: new(int32(443))}
+	create(&corev1.Service{Name: "pond", Namespace: "default", Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 443}}}})
 	create(&discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Name: "pond", Namespace: "default", Labels: map[string]string{discoveryv1.LabelServiceName: "pond"}},
-		AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Port: ptr.To(int32(443))}},
+		Name: "pond", Namespace: "default", Labels: map[string]string{discoveryv1.LabelServiceName: "pond"},
+		AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Port: new(int32(443))}},
 		Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.9.8.7"}}},
 	})
 	for name, port := range map[string]int32{"pond": 443, "lake": 444} { // The service has no such port.
 		of := *service
 		of.Port = &port
-		create(&apiregistrationv1.APIService{ObjectMeta: metav1.ObjectMeta{Name: "v1." + name + ".example"}, Spec: apiregistrationv1.APIServiceSpec{
+		create(&apiregistrationv1.APIService{Name: "v1." + name + ".example", Spec: apiregistrationv1.APIServiceSpec{
 			Group: name + ".example", Version: "v1", GroupPriorityMinimum: 100, VersionPriority: 10, InsecureSkipTLSVerify: true, Service: &of,
 		}})
 	}

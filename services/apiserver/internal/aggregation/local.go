@@ -44,8 +44,8 @@ func Local(kinds []*registry.Kind) map[string]*apiregistrationv1.APIService {
 		}
 		p := standard(gv, k.DefinedBy != "")
 		out[name] = &apiregistrationv1.APIService{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{managed: since}},
-			Spec:       apiregistrationv1.APIServiceSpec{Group: gv.Group, Version: gv.Version, GroupPriorityMinimum: p.Group, VersionPriority: p.Version},
+			Name: name, Labels: map[string]string{managed: since},
+			Spec: apiregistrationv1.APIServiceSpec{Group: gv.Group, Version: gv.Version, GroupPriorityMinimum: p.Group, VersionPriority: p.Version},
 		}
 	}
 	return out

@@ -93,7 +93,7 @@ func TestLocalAPIServices(t *testing.T) {
 			t.Error("who installs metrics-server finds an APIService of somebody else's")
 		}
 
-		definition := &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: "things.a.example"}, Spec: apiextensionsv1.CustomResourceDefinitionSpec{
+		definition := &apiextensionsv1.CustomResourceDefinition{Name: "things.a.example", Spec: apiextensionsv1.CustomResourceDefinitionSpec{
 			Group: "a.example", Scope: apiextensionsv1.ClusterScoped, Names: apiextensionsv1.CustomResourceDefinitionNames{Plural: "things", Kind: "Thing"},
 			Versions: []apiextensionsv1.CustomResourceDefinitionVersion{{Name: "v1", Served: true, Storage: true, Schema: &apiextensionsv1.CustomResourceValidation{
 				OpenAPIV3Schema: &apiextensionsv1.JSONSchemaProps{Type: "object"},

@@ -30,7 +30,7 @@ func TestGitCredentialsAreNeverLogged(t *testing.T) {
 	} {
 		var out strings.Builder
 		log := audit.New(policy, &out, auth.NewAuthorizer(state.New()), slog.New(slog.DiscardHandler))
-		entry := log.Begin(audit.Call{Request: auth.Request{Resource: schema.GroupResource{Resource: tc.resource}, Name: tc.name}})
+		entry := log.Begin(audit.Call{Resource: schema.GroupResource{Resource: tc.resource}, Name: tc.name})
 		entry.Request([]byte(tc.body))
 		entry.Completed(http.StatusOK, nil, []byte(tc.body))
 		if !strings.Contains(out.String(), "ResponseComplete") || strings.Contains(out.String(), "hunter2") != tc.logged {

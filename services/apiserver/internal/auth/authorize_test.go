@@ -18,14 +18,13 @@ import (
 
 // cluster holds a pod on n1 that needs a secret.
 func cluster() *state.Store {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p", UID: "u1"}, Spec: corev1.PodSpec{
+	pod := &corev1.Pod{Namespace: "default", Name: "p", UID: "u1", Spec: corev1.PodSpec{
 		NodeName: "n1", ServiceAccountName: "robot",
 		ImagePullSecrets: []corev1.LocalObjectReference{{Name: "needed"}},
-		Volumes: []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{
-			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"},
-		}}},
+		Volumes: []corev1.Volume{{Name: "data",
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}},
 	}}
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "data"},
+	claim := &corev1.PersistentVolumeClaim{Namespace: "default", Name: "data",
 		Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "disk"}}
 	store := state.New()
 	for i, obj := range map[string]interface {
@@ -163,7 +162,7 @@ func TestForbiddenText(t *testing.T) {
 
 func TestNodeTouchesOnlyItsOwn(t *testing.T) {
 	pod := func(node string) *corev1.Pod {
-		return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}, Spec: corev1.PodSpec{NodeName: node}}
+		return &corev1.Pod{Name: "p", Spec: corev1.PodSpec{NodeName: node}}
 	}
 	request := auth.Request{User: node, Verb: "update", Resource: schema.GroupResource{Resource: "pods"}, Subresource: "status", Namespace: "default", Name: "p"}
 	if err := authorizer().AuthorizeChange(request, pod("n1"), pod("n1")); err != nil {
@@ -173,14 +172,14 @@ func TestNodeTouchesOnlyItsOwn(t *testing.T) {
 		t.Error("another node's pod was let through")
 	}
 	create := auth.Request{User: node, Verb: "create", Resource: schema.GroupResource{Resource: "nodes"}}
-	if err := authorizer().AuthorizeChange(create, nil, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}}); err == nil {
+	if err := authorizer().AuthorizeChange(create, nil, &corev1.Node{Name: "n2"}); err == nil {
 		t.Error("a node of another name was let through")
 	}
 }
 
 func TestNodeTouchesOnlyItsOwnEvents(t *testing.T) {
 	event := func(host string) *corev1.Event {
-		return &corev1.Event{ObjectMeta: metav1.ObjectMeta{Name: "e"}, Source: corev1.EventSource{Host: host}}
+		return &corev1.Event{Name: "e", Source: corev1.EventSource{Host: host}}
 	}
 	request := auth.Request{User: node, Verb: "get", Resource: schema.GroupResource{Resource: "events"}, Namespace: "default", Name: "e"}
 	for _, verb := range []string{"get", "create", "update", "patch"} {
@@ -202,7 +201,7 @@ func TestNodeTouchesOnlyItsOwnEvents(t *testing.T) {
 
 func TestNodeRestriction(t *testing.T) {
 	labelled := func(taint string, labels ...string) *corev1.Node {
-		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{}}}
+		n := &corev1.Node{Name: "n1", Labels: map[string]string{}}
 		for _, l := range labels {
 			n.Labels[l] = "x"
 		}
@@ -270,7 +269,7 @@ func TestControllerManagerWritesOnlySomeSecrets(t *testing.T) {
 		{"create", "muster-ingress", corev1.SecretTypeServiceAccountToken, false},
 	} {
 		var old metav1.Object
-		secret := &corev1.Secret{Type: c.kind, ObjectMeta: metav1.ObjectMeta{Name: "restart-on-change-1"}}
+		secret := &corev1.Secret{Type: c.kind, Name: "restart-on-change-1"}
 		if c.verb != "create" {
 			old = secret
 		}
@@ -283,7 +282,7 @@ func TestControllerManagerWritesOnlySomeSecrets(t *testing.T) {
 
 func TestControllerManagerCannotNameARecordFreely(t *testing.T) {
 	request := auth.Request{User: manager, Verb: "create", Resource: corev1.Resource("secrets"), Namespace: "default"}
-	secret := &corev1.Secret{Type: "muster.io/restart-on-change", ObjectMeta: metav1.ObjectMeta{Name: "password"}}
+	secret := &corev1.Secret{Type: "muster.io/restart-on-change", Name: "password"}
 	if err := authorizer().AuthorizeChange(request, nil, secret); err == nil {
 		t.Error("the controller manager can create a record with any name")
 	}

@@ -127,7 +127,7 @@ func TestNodeCannotWidenItsAccess(t *testing.T) {
 		t.Error("a node named a claim in a pod's status")
 	}
 	r = auth.Request{User: node, Verb: "update", Resource: corev1.Resource("nodes"), Name: "n1"}
-	if err := authorizer().AuthorizeChange(r, machine, &corev1.Node{ObjectMeta: metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{{Name: "gone"}}}}); err == nil {
+	if err := authorizer().AuthorizeChange(r, machine, &corev1.Node{OwnerReferences: []metav1.OwnerReference{{Name: "gone"}}}); err == nil {
 		t.Error("a node gave its Node an owner")
 	}
 }

@@ -30,14 +30,14 @@ func certified(t *testing.T) *auth.Authorizer {
 		op := &storev1.Operation{Key: &storev1.Key{Resource: resource, Namespace: obj.GetNamespace(), Name: obj.GetName()}, Action: storev1.Action_ACTION_PUT, Value: value}
 		store.Apply(store.View().Index()+1, &storev1.Command{Transactions: []*storev1.Transaction{{Operations: []*storev1.Operation{op}}}})
 	}
-	put("serviceaccounts", &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "robot", UID: "account"}})
+	put("serviceaccounts", &corev1.ServiceAccount{Namespace: "default", Name: "robot", UID: "account"})
 	for _, n := range []string{"n1", "n2"} {
-		put("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: n, UID: "node"}})
-		put("pods", &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "on-" + n, UID: "pod"}, Spec: corev1.PodSpec{
+		put("nodes", &corev1.Node{Name: n, UID: "node"})
+		put("pods", &corev1.Pod{Namespace: "default", Name: "on-" + n, UID: "pod", Spec: corev1.PodSpec{
 			NodeName: n, ServiceAccountName: "robot",
-			Volumes: []corev1.Volume{{Name: "tls", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{
+			Volumes: []corev1.Volume{{Name: "tls", Projected: &corev1.ProjectedVolumeSource{
 				Sources: []corev1.VolumeProjection{{PodCertificate: &corev1.PodCertificateProjection{SignerName: "example.com/s"}}},
-			}}}},
+			}}},
 		}})
 		request := wanted()
 		request.Name, request.Spec.NodeName = "of-"+n, types.NodeName(n)
@@ -48,7 +48,7 @@ func certified(t *testing.T) *auth.Authorizer {
 
 // wanted is a request that n1 may make.
 func wanted() *certificatesv1.PodCertificateRequest {
-	return &certificatesv1.PodCertificateRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "default"}, Spec: certificatesv1.PodCertificateRequestSpec{
+	return &certificatesv1.PodCertificateRequest{Namespace: "default", Spec: certificatesv1.PodCertificateRequestSpec{
 		SignerName: "example.com/s", PodName: "on-n1", PodUID: "pod", ServiceAccountName: "robot", ServiceAccountUID: "account", NodeName: "n1", NodeUID: "node",
 	}}
 }

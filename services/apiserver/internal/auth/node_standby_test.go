@@ -5,7 +5,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -70,7 +69,7 @@ func TestNodeReachesTheVolumesOfItsCopies(t *testing.T) {
 func TestStandbyWritesOnlyItsCondition(t *testing.T) {
 	authorizer := withCopy(t, localvolume.Placement{Standby: "n1"})
 	request := auth.Request{User: node, Verb: "patch", Resource: schema.GroupResource{Resource: "persistentvolumeclaims"}, Subresource: "status", Namespace: "default", Name: "db"}
-	old := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db"}}
+	old := &corev1.PersistentVolumeClaim{Namespace: "default", Name: "db"}
 	for i, status := range []corev1.PersistentVolumeClaimStatus{
 		{Conditions: []corev1.PersistentVolumeClaimCondition{{Type: localvolume.ConditionStandby}}},
 		{Conditions: []corev1.PersistentVolumeClaimCondition{{Type: corev1.PersistentVolumeClaimResizing}}},

@@ -19,8 +19,8 @@ import (
 func withDisk(t *testing.T) *auth.Authorizer {
 	t.Helper()
 	store := cluster()
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "own"}}
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "idle"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "own"}}
+	volume := &corev1.PersistentVolume{Name: "own"}
+	claim := &corev1.PersistentVolumeClaim{Name: "idle", Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "own"}}
 	for key, obj := range map[*storev1.Key]interface{ Marshal() ([]byte, error) }{
 		{Resource: "persistentvolumes", Name: "own"}:                             volume,
 		{Resource: "persistentvolumeclaims", Namespace: "default", Name: "idle"}: claim,
@@ -77,8 +77,8 @@ func TestNodeReachesItsOwnVolumes(t *testing.T) {
 
 func TestNodeChangesLittleOfAVolume(t *testing.T) {
 	volume := func(change func(*corev1.PersistentVolume)) *corev1.PersistentVolume {
-		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "own", Annotations: map[string]string{"a": "b"},
-			Finalizers: []string{volumebinding.VolumeProtection, volumebinding.LocalData}}}
+		pv := &corev1.PersistentVolume{Name: "own", Annotations: map[string]string{"a": "b"},
+			Finalizers: []string{volumebinding.VolumeProtection, volumebinding.LocalData}}
 		pv.Spec.CSI, pv.Spec.NodeAffinity = &corev1.CSIPersistentVolumeSource{Driver: volumebinding.LocalDriver}, localvolume.Affinity("n1")
 		change(pv)
 		return pv
@@ -125,7 +125,7 @@ func TestNodePublishesOnlyItsOwnCapacity(t *testing.T) {
 		name, host string
 		want       bool
 	}{{"local-n1", "n1", true}, {"local-n1", "n2", false}, {"local-n2", "n1", false}} {
-		room := &storagev1.CSIStorageCapacity{ObjectMeta: metav1.ObjectMeta{Name: test.name},
+		room := &storagev1.CSIStorageCapacity{Name: test.name,
 			NodeTopology: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelHostname: test.host}}}
 		if err := authorizer().AuthorizeChange(request, nil, room); (err == nil) != test.want {
 			t.Errorf("%s of %s: %v", test.name, test.host, err)

@@ -167,8 +167,7 @@ func TestExpiredPasswordEndsItsCallsAndIsStillListed(t *testing.T) {
 		user, _ := access.UserFrom(s.byToken(password))
 		call, done := s.While(t.Context(), user)
 		defer done()
-		time.Sleep(365 * day)
-		synctest.Wait()
+		synctest.Sleep(365 * day)
 		if !errors.Is(context.Cause(call), auth.ErrRevoked) || s.accepts(password) {
 			t.Errorf("the call has ended with %v", context.Cause(call))
 		}

@@ -16,14 +16,14 @@ import (
 func TestOnlyAdministratorsChangeUpgradeState(t *testing.T) {
 	board := func(change func(*corev1.ConfigMap)) *corev1.ConfigMap {
 		c := &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: upgrading.Namespace, Name: upgrading.Name},
-			Data:       map[string]string{upgrading.Unfinished: "the upgrade is stopped"},
+			Namespace: upgrading.Namespace, Name: upgrading.Name,
+			Data: map[string]string{upgrading.Unfinished: "the upgrade is stopped"},
 		}
 		change(c)
 		return c
 	}
 	n1 := func(key, value string) *corev1.Node {
-		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Annotations: map[string]string{key: value}}}
+		return &corev1.Node{Name: "n1", Annotations: map[string]string{key: value}}
 	}
 	held, released := board(func(*corev1.ConfigMap) {}), board(func(c *corev1.ConfigMap) { c.Data = nil })
 	bare, handed, reported := n1("other", "x"), n1(upgrading.OrderAnnotation, "x"), n1(upgrading.ReportAnnotation, "x")

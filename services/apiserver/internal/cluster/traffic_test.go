@@ -37,7 +37,7 @@ func (n networkSettings) Overlay(bool) (string, bool) {
 
 func putNode(t *testing.T, r *oneMember, name string, annotations ...string) {
 	t.Helper()
-	node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	node := corev1.Node{Name: name}
 	node.Status.NodeInfo.KubeletVersion = version.Kubernetes("test")
 	for _, key := range annotations {
 		metav1.SetMetaDataAnnotation(&node.ObjectMeta, key, "true")

@@ -16,9 +16,9 @@ import (
 
 func benchConfigMap() registry.Object {
 	return &corev1.ConfigMap{
-		TypeMeta:   metav1.TypeMeta{Kind: "ConfigMap", APIVersion: "v1"},
-		ObjectMeta: metav1.ObjectMeta{Name: "a", Namespace: "default", Labels: map[string]string{"app": "a"}},
-		Data:       map[string]string{"a": strings.Repeat("x", 500), "b": strings.Repeat("y", 300), "c": strings.Repeat("z", 200)},
+		Kind: "ConfigMap", APIVersion: "v1",
+		Name: "a", Namespace: "default", Labels: map[string]string{"app": "a"},
+		Data: map[string]string{"a": strings.Repeat("x", 500), "b": strings.Repeat("y", 300), "c": strings.Repeat("z", 200)},
 	}
 }
 
@@ -33,16 +33,16 @@ func benchPod() registry.Object {
 			Limits:   corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("128Mi")},
 		},
 		VolumeMounts:   []corev1.VolumeMount{{Name: "config", MountPath: "/etc/app"}, {Name: "data", MountPath: "/data"}},
-		ReadinessProbe: &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: "/ready", Port: intstr.FromInt32(8080)}}},
+		ReadinessProbe: &corev1.Probe{HTTPGet: &corev1.HTTPGetAction{Path: "/ready", Port: intstr.FromInt32(8080)}},
 	}
 	pod := &corev1.Pod{
-		TypeMeta:   metav1.TypeMeta{Kind: "Pod", APIVersion: "v1"},
-		ObjectMeta: metav1.ObjectMeta{Name: "a", Namespace: "default", UID: "1", Labels: map[string]string{"app": "a", "pod-template-hash": "12345"}, OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "a", UID: "2"}}},
+		Kind: "Pod", APIVersion: "v1",
+		Name: "a", Namespace: "default", UID: "1", Labels: map[string]string{"app": "a", "pod-template-hash": "12345"}, OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "a", UID: "2"}},
 		Spec: corev1.PodSpec{
 			Containers: []corev1.Container{container, container},
 			Volumes: []corev1.Volume{
-				{Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "a"}}}},
-				{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+				{Name: "config", ConfigMap: &corev1.ConfigMapVolumeSource{Name: "a"}},
+				{Name: "data", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 			},
 		},
 	}

@@ -236,8 +236,8 @@ func reword(r *rand.Rand, v reflect.Value, hard bool) {
 		}
 	case reflect.Struct:
 		if _, ok := marshaled[v.Type()]; !ok {
-			for i := range v.NumField() {
-				reword(r, v.Field(i), hard)
+			for _, field := range v.Fields() {
+				reword(r, field, hard)
 			}
 		}
 	case reflect.Slice:

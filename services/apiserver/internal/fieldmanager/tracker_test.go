@@ -29,7 +29,7 @@ func kindOf(name string) *registry.Kind {
 func configMaps() *registry.Kind { return kindOf("ConfigMap") }
 
 func newConfigMap(data map[string]string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}, ObjectMeta: metav1.ObjectMeta{Name: "a", UID: "1"}, Data: data}
+	return &corev1.ConfigMap{APIVersion: "v1", Kind: "ConfigMap", Name: "a", UID: "1", Data: data}
 }
 
 // TestName has what a client is called that names no manager.

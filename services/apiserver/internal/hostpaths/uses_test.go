@@ -44,7 +44,7 @@ func claiming(name string) corev1.PodSpec {
 
 func volume(name string, source corev1.PersistentVolumeSource) *corev1.PersistentVolume {
 	claim := &corev1.ObjectReference{Namespace: "shop", Name: name}
-	return &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source, ClaimRef: claim}}
+	return &corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source, ClaimRef: claim}}
 }
 
 func TestUses(t *testing.T) {
@@ -53,8 +53,8 @@ func TestUses(t *testing.T) {
 	job := batchv1.JobSpec{Template: template("a", "/job")}
 	objects := map[string][]interface{ Marshal() ([]byte, error) }{
 		"nodes": {
-			&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}},
-			&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "b", Labels: selecting.Spec.NodeSelector}},
+			&corev1.Node{Name: "a"},
+			&corev1.Node{Name: "b", Labels: selecting.Spec.NodeSelector},
 		},
 		"persistentvolumes": {
 			volume("host", corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/volume/host/"}}),

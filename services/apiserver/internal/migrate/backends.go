@@ -76,7 +76,7 @@ func servedDestinations(view state.View) (map[destination]bool, error) {
 			continue
 		}
 		for d := range shard.Destinations() {
-			to := destination{Use: backendgrant.Use{Namespace: d.Source.Namespace, ForAuth: d.Auth != nil}}
+			to := destination{Namespace: d.Source.Namespace, ForAuth: d.Auth != nil}
 			if d.Auth != nil {
 				to.host = d.Auth.Host()
 			} else {

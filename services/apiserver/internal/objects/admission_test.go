@@ -78,7 +78,7 @@ func TestSystemFieldsFollowMutatingAdmission(t *testing.T) {
 		obj.SetName(name)
 		obj.SetGenerateName("mine-")
 		obj.SetCreationTimestamp(metav1.Now())
-		obj.SetDeletionTimestamp(ptr(metav1.Now()))
+		obj.SetDeletionTimestamp(new(metav1.Now()))
 		return obj
 	}
 	for _, test := range []struct {
@@ -140,7 +140,7 @@ func TestPodWaitsForDefaultAccount(t *testing.T) {
 		if _, err := s.Create(admin, target(t, s, "Pod", ""), labelledPod("p", nil), false); !apierrors.IsForbidden(err) {
 			t.Errorf("without an account: %v", err)
 		}
-		time.AfterFunc(time.Second, func() { create(t, s, "sa", &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}) })
+		time.AfterFunc(time.Second, func() { create(t, s, "sa", &corev1.ServiceAccount{Name: "default"}) })
 		create(t, s, "Pod", labelledPod("p", nil))
 	})
 }

@@ -31,9 +31,9 @@ func autoscalerIn(t *testing.T, s *objects.Service, gv schema.GroupVersion, name
 
 func newAutoscaler(name string) *autoscalingv1.HorizontalPodAutoscaler {
 	return &autoscalingv1.HorizontalPodAutoscaler{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"},
+		Name: name, Namespace: "default",
 		Spec: autoscalingv1.HorizontalPodAutoscalerSpec{
-			MaxReplicas: 5, TargetCPUUtilizationPercentage: ptr(int32(50)),
+			MaxReplicas: 5, TargetCPUUtilizationPercentage: new(int32(50)),
 			ScaleTargetRef: autoscalingv1.CrossVersionObjectReference{APIVersion: "apps/v1", Kind: "Deployment", Name: "web"},
 		},
 	}

@@ -84,7 +84,7 @@ func (s *Service) Each(ctx context.Context, changes []Change, report BatchResult
 		if handler, ok := s.virtualHandlerFor(c); ok {
 			pending.Go(func() {
 				o, err := s.createVirtual(ctx, c.Target, c.Create, handler, c.DryRun)
-				report(BatchResult{Change: i, Outcome: Outcome{Object: o}, Err: err})
+				report(BatchResult{Change: i, Object: o, Err: err})
 			})
 			continue
 		}

@@ -33,7 +33,7 @@ func target(t testing.TB, s *objects.Service, kind, name string) objects.Target 
 }
 
 func configMap(name string, data map[string]string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"}, Data: data}
+	return &corev1.ConfigMap{Name: name, Namespace: "default", Data: data}
 }
 
 func create(t testing.TB, s *objects.Service, kind string, obj registry.Object) objects.Stored {
@@ -128,7 +128,7 @@ func TestNamespaceGuardsCreation(t *testing.T) {
 	if _, err := s.Create(admin, to, orphan, false); !apierrors.IsNotFound(err) || err.Error() != `namespaces "nowhere" not found` {
 		t.Errorf("no namespace: %v", err)
 	}
-	create(t, s, "Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "nowhere"}})
+	create(t, s, "Namespace", &corev1.Namespace{Name: "nowhere"})
 	if _, err := s.Delete(admin, target(t, s, "Namespace", "nowhere"), metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -179,15 +179,13 @@ func TestFinalizersHoldDeletion(t *testing.T) {
 func TestDeletePreconditions(t *testing.T) {
 	s, _ := objectstest.New(t)
 	create(t, s, "ConfigMap", configMap("a", nil))
-	for _, pre := range []metav1.Preconditions{{UID: ptr(types.UID("other"))}, {ResourceVersion: ptr("1")}} {
+	for _, pre := range []metav1.Preconditions{{UID: new(types.UID("other"))}, {ResourceVersion: new("1")}} {
 		_, err := s.Delete(admin, target(t, s, "ConfigMap", "a"), metav1.DeleteOptions{Preconditions: &pre})
 		if !apierrors.IsConflict(err) || !strings.Contains(err.Error(), "in the precondition (") {
 			t.Errorf("%+v: %v", pre, err)
 		}
 	}
 }
-
-func ptr[T any](v T) *T { return &v }
 
 // A transaction does all or nothing and says what refused.
 func TestTransact(t *testing.T) {
@@ -225,7 +223,7 @@ func TestTransact(t *testing.T) {
 func TestClaims(t *testing.T) {
 	s, _ := objectstest.New(t)
 	service := func(name, ip string) *corev1.Service {
-		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"}, Spec: corev1.ServiceSpec{
+		return &corev1.Service{Name: name, Namespace: "default", Spec: corev1.ServiceSpec{
 			ClusterIP: ip, Ports: []corev1.ServicePort{{Port: 80}},
 		}}
 	}

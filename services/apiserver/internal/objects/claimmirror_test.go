@@ -14,7 +14,7 @@ import (
 )
 
 func serviceAt(name, ip string) *corev1.Service {
-	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"}, Spec: corev1.ServiceSpec{
+	return &corev1.Service{Name: name, Namespace: "default", Spec: corev1.ServiceSpec{
 		ClusterIP: ip, Ports: []corev1.ServicePort{{Port: 80}},
 	}}
 }
@@ -60,7 +60,7 @@ func TestAddressesOfServices(t *testing.T) {
 func TestReservedAddress(t *testing.T) {
 	s, replica := objectstest.New(t)
 	reserve := func(name string) error {
-		_, err := s.Create(admin, addressTarget(t, s, ""), &networkingv1.IPAddress{ObjectMeta: metav1.ObjectMeta{Name: name},
+		_, err := s.Create(admin, addressTarget(t, s, ""), &networkingv1.IPAddress{Name: name,
 			Spec: networkingv1.IPAddressSpec{ParentRef: &networkingv1.ParentReference{Resource: "machines", Name: "m"}}}, false)
 		return err
 	}
@@ -96,7 +96,7 @@ func TestAddressesByLevel(t *testing.T) {
 	}
 	ranges := target(t, s, "ServiceCIDR", "")
 	ranges.Namespace = ""
-	further := &networkingv1.ServiceCIDR{ObjectMeta: metav1.ObjectMeta{Name: "more"}, Spec: networkingv1.ServiceCIDRSpec{CIDRs: []string{"172.20.0.0/16"}}}
+	further := &networkingv1.ServiceCIDR{Name: "more", Spec: networkingv1.ServiceCIDRSpec{CIDRs: []string{"172.20.0.0/16"}}}
 	if _, err := s.Create(admin, ranges, further, false); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "upgrade confirm") {
 		t.Errorf("a further range at level 1: %v", err)
 	}

@@ -27,7 +27,7 @@ func allow(t *testing.T, s *objects.Service, user string, verbs ...string) conte
 // To delete a collection is one permission, and not that to list and that to delete.
 func TestCollectionsNeedOnePermission(t *testing.T) {
 	s, _ := objectstest.New(t)
-	create(t, s, "configmap", &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "one"}})
+	create(t, s, "configmap", &corev1.ConfigMap{Namespace: "default", Name: "one"})
 	to := target(t, s, "configmap", "")
 	lister := allow(t, s, "lister", "list", "delete")
 	if _, err := s.DeleteCollection(lister, to, objects.ListOptions{}, metav1.DeleteOptions{}); !apierrors.IsForbidden(err) {

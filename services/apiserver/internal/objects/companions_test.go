@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -14,7 +13,7 @@ import (
 // A namespace, its own default account and a pod in it come in one transaction.
 func TestNamespaceAndPodAtOnce(t *testing.T) {
 	s, replica := objectstest.New(t)
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "new", Name: "default"},
+	account := &corev1.ServiceAccount{Namespace: "new", Name: "default",
 		ImagePullSecrets: []corev1.LocalObjectReference{{Name: "pull"}}}
 	pod := labelledPod("p", nil)
 	pod.Namespace = "new"
@@ -23,7 +22,7 @@ func TestNamespaceAndPodAtOnce(t *testing.T) {
 		to.Namespace = "new"
 		return objects.Change{Target: to, Create: obj}
 	}
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "new"}}
+	namespace := &corev1.Namespace{Name: "new"}
 	done, err := s.Transact(admin, []objects.Change{
 		{Target: target(t, s, "Namespace", ""), Create: namespace}, in("ServiceAccount", account), in("Pod", pod),
 	}, false)

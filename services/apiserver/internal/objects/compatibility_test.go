@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
@@ -189,7 +188,7 @@ func TestPodsGetTheTopologyLabelsOfTheirNode(t *testing.T) {
 	put(t, s, "pod", `{metadata: {name: bound}, spec: {`+oneContainer+`}}`)
 	to := target(t, s, "pod", "bound")
 	to.Subresource = "binding"
-	binding := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: "bound"}, Target: corev1.ObjectReference{Kind: "Node", Name: "node"}}
+	binding := &corev1.Binding{Name: "bound", Target: corev1.ObjectReference{Kind: "Node", Name: "node"}}
 	if _, err := s.Create(admin, to, binding, false); err != nil {
 		t.Fatal(err)
 	}
@@ -279,7 +278,7 @@ func TestABindingDoesNotRaceWithUpdatesOfItsNode(t *testing.T) {
 	}
 	to := target(t, s, "pod", "x")
 	to.Subresource = "binding"
-	binding := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: "x"}, Target: corev1.ObjectReference{Kind: "Node", Name: "x"}}
+	binding := &corev1.Binding{Name: "x", Target: corev1.ObjectReference{Kind: "Node", Name: "x"}}
 	if _, err := s.Create(admin, to, binding, false); err != nil {
 		t.Fatal(err)
 	}

@@ -17,12 +17,12 @@ import (
 // Component statuses are not stored: they tell who renews a Lease.
 func TestComponentStatuses(t *testing.T) {
 	s, _ := objectstest.New(t)
-	create(t, s, "Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system"}})
+	create(t, s, "Namespace", &corev1.Namespace{Name: "kube-system"})
 	for name, age := range map[string]time.Duration{"kube-scheduler": 0, "kube-controller-manager": 2 * time.Hour} {
 		at := metav1.NewMicroTime(time.Now().Add(-age))
 		lease := &coordinationv1.Lease{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "kube-system"},
-			Spec:       coordinationv1.LeaseSpec{HolderIdentity: ptr("a"), LeaseDurationSeconds: ptr(int32(3600)), RenewTime: &at},
+			Name: name, Namespace: "kube-system",
+			Spec: coordinationv1.LeaseSpec{HolderIdentity: new("a"), LeaseDurationSeconds: new(int32(3600)), RenewTime: &at},
 		}
 		to := target(t, s, "Lease", "")
 		to.Namespace = "kube-system"
@@ -49,7 +49,7 @@ func TestComponentStatuses(t *testing.T) {
 	if _, err := s.Get(admin, target(t, s, "cs", "other"), ""); !apierrors.IsNotFound(err) {
 		t.Errorf("other: %v", err)
 	}
-	if _, err := s.Create(admin, target(t, s, "cs", ""), &corev1.ComponentStatus{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, false); !apierrors.IsMethodNotSupported(err) {
+	if _, err := s.Create(admin, target(t, s, "cs", ""), &corev1.ComponentStatus{Name: "a"}, false); !apierrors.IsMethodNotSupported(err) {
 		t.Errorf("create: %v", err)
 	}
 }
@@ -58,10 +58,10 @@ func TestComponentStatuses(t *testing.T) {
 func TestBindings(t *testing.T) {
 	s, _ := objectstest.New(t)
 	create(t, s, "Pod", &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "a", Namespace: "default"},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "a", Image: "a"}}},
+		Name: "a", Namespace: "default",
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "a", Image: "a"}}},
 	})
-	binding := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Target: corev1.ObjectReference{Kind: "Node", Name: "n"}}
+	binding := &corev1.Binding{Name: "a", Target: corev1.ObjectReference{Kind: "Node", Name: "n"}}
 	if _, err := s.Create(admin, target(t, s, "Binding", ""), binding, false); err != nil {
 		t.Fatal(err)
 	}

@@ -19,10 +19,9 @@ type editor struct{ saw []string }
 func (*editor) Defined(admission.View) bool { return true }
 
 func (e *editor) look(r *admission.Request) (*registry.Kind, registry.Unstructured, error) {
-	rule := admissionregistrationv1.NamedRuleWithOperations{RuleWithOperations: admissionregistrationv1.RuleWithOperations{
+	rule := admissionregistrationv1.NamedRuleWithOperations{
 		Operations: []admissionregistrationv1.OperationType{"*"},
-		Rule:       admissionregistrationv1.Rule{APIGroups: []string{"example.com"}, APIVersions: []string{"v1"}, Resources: []string{"books"}},
-	}}
+		APIGroups:  []string{"example.com"}, APIVersions: []string{"v1"}, Resources: []string{"books"}}
 	k, err := (&admission.Matcher{Rules: []admissionregistrationv1.NamedRuleWithOperations{rule}}).Match(r)
 	if k == nil || err != nil {
 		return nil, nil, err

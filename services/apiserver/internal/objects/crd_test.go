@@ -203,7 +203,7 @@ func TestRulesOfVersions(t *testing.T) {
 	if _, err := s.Patch(admin, scale, objects.Patch{Type: types.MergePatchType, Data: []byte(`{"spec":{"replicas":4}}`)}, false); err != nil {
 		t.Fatalf("scale a boat that says nothing of its oars: %v", err)
 	}
-	of := &autoscalingv1.Scale{ObjectMeta: metav1.ObjectMeta{Name: "v1", UID: "the boat before"}, Spec: autoscalingv1.ScaleSpec{Replicas: 5}}
+	of := &autoscalingv1.Scale{Name: "v1", UID: "the boat before", Spec: autoscalingv1.ScaleSpec{Replicas: 5}}
 	if _, err := s.Update(admin, scale, of, false); !apierrors.IsConflict(err) {
 		t.Errorf("scale another boat of that name: %v", err)
 	}

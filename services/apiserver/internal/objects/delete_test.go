@@ -24,10 +24,10 @@ func TestWatchersSeeAPodTerminateOnce(t *testing.T) {
 		}
 	}
 	containers := []corev1.Container{{Name: "web", Image: "web"}}
-	create(t, s, "Pod", &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "pending"}, Spec: corev1.PodSpec{Containers: containers}})
+	create(t, s, "Pod", &corev1.Pod{Name: "pending", Spec: corev1.PodSpec{Containers: containers}})
 	remove("pending", metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}}, true)
 	remove("pending", metav1.DeleteOptions{}, true)
-	create(t, s, "Pod", &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "bound"}, Spec: corev1.PodSpec{Containers: containers, NodeName: "node1"}})
+	create(t, s, "Pod", &corev1.Pod{Name: "bound", Spec: corev1.PodSpec{Containers: containers, NodeName: "node1"}})
 	remove("bound", metav1.DeleteOptions{}, false)
 	remove("bound", metav1.DeleteOptions{GracePeriodSeconds: new(int64(0))}, true)
 	if got, want := fmt.Sprint(script(t, w, 6)), "[ADDED pending MODIFIED pending DELETED pending ADDED bound MODIFIED bound DELETED bound]"; got != want {

@@ -185,7 +185,7 @@ func TestQuotaOfExtendedResourceClaims(t *testing.T) {
 	}
 	c.do(admin, "exceeded quota", c.create("resourceclaim", `{metadata: {name: more}, spec: {`+gpuRequest+`}}`))
 	c.do(admin, "exceeded quota", claimOf("one"), claimOf("two"))
-	bind := objects.Change{Target: target(t, s, "pod", "p"), Create: &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: "p"}, Target: corev1.ObjectReference{Name: "n1"}}}
+	bind := objects.Change{Target: target(t, s, "pod", "p"), Create: &corev1.Binding{Name: "p", Target: corev1.ObjectReference{Name: "n1"}}}
 	bind.Target.Subresource = "binding"
 	c.do(asScheduler, "", claimOf("of-p"), c.patch("resourceclaim", "of-p", "status", `status: {`+gpuAllocation+`}`),
 		c.patch("pod", "p", "status", `status: {extendedResourceClaimStatus: {resourceClaimName: of-p, requestMappings: [{containerName: c, resourceName: example.com/gpu, requestName: a}]}}`), bind)

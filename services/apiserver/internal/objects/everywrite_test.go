@@ -92,7 +92,7 @@ func TestHooksSeeTokenRequestsWithoutTheToken(t *testing.T) {
 	wantParts(t, string(issued.Value), "secret")
 	wantParts(t, hook.mutating, `"metadata":{"namespace":"default"}`, `"expirationSeconds":3600`, `"dryRun":["All"]`)
 	wantParts(t, hook.validating, `"name":"a","namespace":"default","uid":"`, `"creationTimestamp":"`, `"token":""`)
-	if _, err := s.Create(admin, to, &authenticationv1.TokenRequest{ObjectMeta: metav1.ObjectMeta{UID: "x"}}, false); !apierrors.IsConflict(err) {
+	if _, err := s.Create(admin, to, &authenticationv1.TokenRequest{UID: "x"}, false); !apierrors.IsConflict(err) {
 		t.Errorf("another UID: %v", err)
 	} else {
 		wantParts(t, err.Error(), "TokenRequest.authentication.k8s.io")

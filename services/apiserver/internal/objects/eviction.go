@@ -6,7 +6,6 @@ import (
 
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
-	"github.com/musterhq/muster/services/apiserver/internal/store/transaction"
 )
 
 // evictStep plans an action that deletes its object and may update others, such as an eviction.
@@ -62,7 +61,7 @@ func (s *Service) evictStep(ctx context.Context, t Target, sub *registry.Subreso
 
 // scratch returns a plan on the same state that is never committed, for a dry run.
 func (p *plan) scratch() *plan {
-	return &plan{Draft: transaction.Draft{View: p.View}, kinds: p.kinds, fields: p.fields, now: p.now, dryRun: true}
+	return &plan{View: p.View, kinds: p.kinds, fields: p.fields, now: p.now, dryRun: true}
 }
 
 // others gives a kind access to other objects within a plan's transaction.

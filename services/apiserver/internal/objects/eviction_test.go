@@ -39,7 +39,7 @@ func evict(t *testing.T, s *objects.Service, o *metav1.DeleteOptions) error {
 	t.Helper()
 	to := target(t, s, "pod", "web")
 	to.Subresource = "eviction"
-	_, err := s.Create(admin, to, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: "web", Namespace: "default"}, DeleteOptions: o}, false)
+	_, err := s.Create(admin, to, &policyv1.Eviction{Name: "web", Namespace: "default", DeleteOptions: o}, false)
 	return err
 }
 
@@ -75,7 +75,7 @@ func TestEviction(t *testing.T) {
 		{"pending", `status: {phase: Pending}`, []string{`spec: {` + selects + `}`}, nil, "", 0},
 		{"ended", `status: {phase: Failed}`, []string{`spec: {` + selects + `}`}, nil, "", 0},
 		{"another pod", readyPod, []string{`spec: {` + selects + `}, status: {observedGeneration: 1, disruptionsAllowed: 2}`},
-			&metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: ptr("1")}},
+			&metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: new("1")}},
 			`conflict`, 2},
 	}
 	for _, tt := range tests {
@@ -133,7 +133,7 @@ func budget(t *testing.T, s *objects.Service) *policyv1.PodDisruptionBudget {
 // An eviction takes its time as a deletion does, and says in the pod what it is.
 func TestEvictionIsNotedWhereItShows(t *testing.T) {
 	s, _ := objectstest.New(t)
-	create(t, s, "node", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}})
+	create(t, s, "node", &corev1.Node{Name: "n1"})
 	put(t, s, "pod", `{metadata: {name: web, labels: {app: web}}, spec: {nodeName: n1, containers: [{name: c, image: i}]}, `+readyPod+`}`)
 	put(t, s, "pdb", `{metadata: {name: b0}, spec: {`+selects+`}, status: {observedGeneration: 1, disruptionsAllowed: 1}}`)
 	if err := evict(t, s, &metav1.DeleteOptions{DryRun: []string{"All"}}); err != nil {
@@ -173,7 +173,7 @@ func TestRacingEvictions(t *testing.T) {
 	replica.BeforeApply = func() {
 		rival := target(t, s, "pod", "rival")
 		rival.Subresource = "eviction"
-		if _, err := s.Create(admin, rival, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: "rival"}}, false); err != nil {
+		if _, err := s.Create(admin, rival, &policyv1.Eviction{Name: "rival"}, false); err != nil {
 			t.Error(err)
 		}
 	}

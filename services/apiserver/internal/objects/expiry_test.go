@@ -21,7 +21,7 @@ func TestExpiryFollowsTheObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, replica := objectstest.New(t)
 		start := time.Now()
-		create(t, s, "ev", &corev1.Event{ObjectMeta: metav1.ObjectMeta{Name: "e"}, InvolvedObject: corev1.ObjectReference{Namespace: "default"}})
+		create(t, s, "ev", &corev1.Event{Name: "e", InvolvedObject: corev1.ObjectReference{Namespace: "default"}})
 		for _, change := range []struct {
 			patch string
 			want  int64
@@ -45,8 +45,8 @@ func TestExpiryFollowsTheObject(t *testing.T) {
 // An expired Lease still holds its holder and its count of transitions, which clients use as a fencing token.
 func TestLeasesAreNeverDeleted(t *testing.T) {
 	s, replica := objectstest.New(t)
-	create(t, s, "Lease", &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: "l"},
-		Spec: coordinationv1.LeaseSpec{HolderIdentity: ptr("a"), RenewTime: ptr(metav1.NowMicro()), LeaseDurationSeconds: ptr(int32(15))}})
+	create(t, s, "Lease", &coordinationv1.Lease{Name: "l",
+		Spec: coordinationv1.LeaseSpec{HolderIdentity: new("a"), RenewTime: new(metav1.NowMicro()), LeaseDurationSeconds: new(int32(15))}})
 	if e, _ := replica.Store().View().Get(state.Key{Resource: "leases.coordination.k8s.io", Namespace: "default", Name: "l"}); e.Expires != 0 {
 		t.Errorf("the Lease expires at %d", e.Expires)
 	}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -17,7 +16,7 @@ func TestListByPlainFields(t *testing.T) {
 	s, _ := objectstest.New(t)
 	pods := target(t, s, "Pod", "")
 	for i, phase := range []corev1.PodPhase{"", corev1.PodRunning, corev1.PodSucceeded, corev1.PodFailed} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("p", i), Namespace: "default"}, Spec: corev1.PodSpec{
+		pod := &corev1.Pod{Name: fmt.Sprint("p", i), Namespace: "default", Spec: corev1.PodSpec{
 			RestartPolicy: []corev1.RestartPolicy{"", corev1.RestartPolicyNever}[i%2], SchedulerName: []string{"", "other"}[i/2],
 			Containers: []corev1.Container{{Name: "x", Image: "i"}},
 		}}

@@ -80,7 +80,7 @@ func TestHooks(t *testing.T) {
 	maps, _ := s.Kinds().ByShortName("cm")
 	in := objects.Target{Kind: maps, Namespace: "default"}
 
-	stored, err := s.Create(ctx, in, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "a-"}}, false)
+	stored, err := s.Create(ctx, in, &corev1.ConfigMap{GenerateName: "a-"}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func TestHooks(t *testing.T) {
 		t.Error("deleted what the hook keeps")
 	}
 	in.Name = ""
-	if _, err = s.Create(ctx, in, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "b"}}, false); err == nil || err.Error() != `configmaps "b" is forbidden: no` {
+	if _, err = s.Create(ctx, in, &corev1.ConfigMap{Name: "b"}, false); err == nil || err.Error() != `configmaps "b" is forbidden: no` {
 		t.Errorf("refused with %v", err)
 	}
 }
@@ -116,7 +116,7 @@ func TestHooksOfMany(t *testing.T) {
 	const many = 300
 	changes := make([]objects.Change, many)
 	for i := range changes {
-		changes[i] = objects.Change{Target: in, Create: &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("m", i)}}}
+		changes[i] = objects.Change{Target: in, Create: &corev1.ConfigMap{Name: fmt.Sprint("m", i)}}
 	}
 	if _, err := s.Transact(ctx, changes, false); err != nil {
 		t.Fatal(err)
@@ -136,7 +136,7 @@ func TestHooksWithQuota(t *testing.T) {
 	ctx := objectstest.As(pki.AdminIdentity())
 	quotas, _ := s.Kinds().ByShortName("quota")
 	maps, _ := s.Kinds().ByShortName("cm")
-	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "q"}}
+	quota := &corev1.ResourceQuota{Name: "q"}
 	quota.Spec.Hard = corev1.ResourceList{"count/configmaps": resource.MustParse("10")}
 	if _, err := s.Create(ctx, objects.Target{Kind: quotas, Namespace: "default"}, quota, false); err != nil {
 		t.Fatal(err)
@@ -144,7 +144,7 @@ func TestHooksWithQuota(t *testing.T) {
 	answered := make([]error, 8)
 	changes := make([]objects.Change, len(answered))
 	for i := range changes {
-		changes[i] = objects.Change{Target: objects.Target{Kind: maps, Namespace: "default"}, Create: &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("m", i)}}}
+		changes[i] = objects.Change{Target: objects.Target{Kind: maps, Namespace: "default"}, Create: &corev1.ConfigMap{Name: fmt.Sprint("m", i)}}
 	}
 	s.Each(ctx, changes, func(answers ...objects.BatchResult) {
 		for _, a := range answers {

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -24,8 +23,8 @@ func listable(f *testing.F) (*objects.Service, objects.Target) {
 	s, _ := objectstest.New(f)
 	for i := range 9 {
 		create(f, s, "Pod", &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("p", i), Namespace: "default", Labels: map[string]string{"app": []string{"web", "db", ""}[i%3], fmt.Sprint("n", i%2): fmt.Sprint(i)}},
-			Spec:       corev1.PodSpec{NodeName: []string{"", "n1", "n2"}[i/3], Containers: []corev1.Container{{Name: "x", Image: "i"}}},
+			Name: fmt.Sprint("p", i), Namespace: "default", Labels: map[string]string{"app": []string{"web", "db", ""}[i%3], fmt.Sprint("n", i%2): fmt.Sprint(i)},
+			Spec: corev1.PodSpec{NodeName: []string{"", "n1", "n2"}[i/3], Containers: []corev1.Container{{Name: "x", Image: "i"}}},
 		})
 	}
 	return s, target(f, s, "Pod", "")

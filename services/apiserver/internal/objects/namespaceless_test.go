@@ -16,7 +16,7 @@ func TestNamespaceOfClusterWideObjects(t *testing.T) {
 	s, _ := objectstest.New(t)
 	to := target(t, s, "clusterrole", "reader")
 	to.Namespace = ""
-	obj := &rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: "reader", Namespace: "shop"}}
+	obj := &rbacv1.ClusterRole{Name: "reader", Namespace: "shop"}
 	apply := objects.Patch{Type: types.ApplyYAMLPatchType, Force: true, Data: []byte(
 		`{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "reader", "namespace": "shop"}}`)}
 	for how, write := range map[string]func() (objects.Stored, error){

@@ -24,7 +24,7 @@ func TestWatchForNetworkPolicies(t *testing.T) {
 	pod.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: 80}}
 	create(t, s, "Pod", pod)
 	to := target(t, s, "Pod", "")
-	w, err := s.Watch(admin, to, objects.WatchOptions{SendInitialEvents: ptr(true), ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan, Bookmarks: true, NetworkOnly: true})
+	w, err := s.Watch(admin, to, objects.WatchOptions{SendInitialEvents: new(true), ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan, Bookmarks: true, NetworkOnly: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -82,8 +82,8 @@ func TestPatchRefusals(t *testing.T) {
 
 func simplePod(labels map[string]string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "a", Namespace: "default", Labels: labels},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "a"}}},
+		Name: "a", Namespace: "default", Labels: labels,
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "a"}}},
 	}
 }
 

@@ -32,7 +32,7 @@ type plan struct {
 }
 
 func (c *committer) newPlan(view state.View, now time.Time) *plan {
-	return &plan{Draft: transaction.Draft{View: view}, log: c.log, kinds: c.kinds.at(view), fields: c.fields, witness: c.witness, now: now}
+	return &plan{View: view, log: c.log, kinds: c.kinds.at(view), fields: c.fields, witness: c.witness, now: now}
 }
 
 // take plans a step. Steps of several callers are planned together, so a panic fails only its own step.

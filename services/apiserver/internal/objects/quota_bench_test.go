@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -33,8 +32,8 @@ func BenchmarkCreateConfigMap(b *testing.B) {
 				b.RunParallel(func(pb *testing.PB) {
 					for pb.Next() {
 						obj := &corev1.ConfigMap{
-							ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint("c-", n.Add(1))},
-							Data:       map[string]string{"key": "value"},
+							Namespace: "default", Name: fmt.Sprint("c-", n.Add(1)),
+							Data: map[string]string{"key": "value"},
 						}
 						if _, err := s.Create(admin, objects.Target{Kind: kind, Namespace: "default"}, obj, false); err != nil {
 							b.Error(err)

@@ -116,12 +116,12 @@ func overCounted(t *testing.T, took time.Duration) (*objects.Service, *counted) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	create(t, s, "Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default"}})
+	create(t, s, "Namespace", &corev1.Namespace{Name: "default"})
 	return s, c
 }
 
 func hard(values map[corev1.ResourceName]string) *corev1.ResourceQuota {
-	q := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "q"}, Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{}}}
+	q := &corev1.ResourceQuota{Namespace: "default", Name: "q", Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{}}}
 	for name, value := range values {
 		q.Spec.Hard[name] = resource.MustParse(value)
 	}
@@ -197,7 +197,7 @@ func disturb(t *testing.T, s *objects.Service, random *rand.Rand, client int) {
 }
 
 func changeService(t *testing.T, s *objects.Service, random *rand.Rand, name string) error {
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: corev1.ServiceSpec{
+	service := &corev1.Service{Namespace: "default", Name: name, Spec: corev1.ServiceSpec{
 		Selector: map[string]string{"a": "b"}, Ports: []corev1.ServicePort{{Port: 80}}}}
 	if random.IntN(2) == 0 {
 		service.Spec.Type = corev1.ServiceTypeNodePort

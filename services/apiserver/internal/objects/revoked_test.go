@@ -5,7 +5,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
@@ -28,7 +27,7 @@ func TestRevocationOvertakesRegistration(t *testing.T) {
 				}
 			}
 			register := func() error {
-				node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+				node := &corev1.Node{Name: "n1"}
 				_, err := s.Create(objectstest.As(pki.NodeIdentity("n1")), target(t, s, "node", ""), node, false)
 				return err
 			}

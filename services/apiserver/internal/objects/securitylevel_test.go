@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -22,7 +21,7 @@ func TestSecurityLevelDependsOnTheCallerOnlyWithoutALabel(t *testing.T) {
 		{"privileged", "privileged", "privileged"},
 		{"restricted", "restricted", "restricted"},
 	} {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "ns" + c.label}}
+		namespace := &corev1.Namespace{Name: "ns" + c.label}
 		if c.label != "" {
 			namespace.Labels = map[string]string{"pod-security.kubernetes.io/enforce": c.label}
 		}

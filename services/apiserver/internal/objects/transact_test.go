@@ -111,7 +111,7 @@ func TestOperationsAreRefusedByThoseBeforeThem(t *testing.T) {
 func TestClaimsPassWithinATransaction(t *testing.T) {
 	s, _ := objectstest.New(t)
 	service := func(name string) *corev1.Service {
-		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"},
+		return &corev1.Service{Name: name, Namespace: "default",
 			Spec: corev1.ServiceSpec{ClusterIP: "10.96.1.1", Ports: []corev1.ServicePort{{Port: 80}}}}
 	}
 	create(t, s, "Service", service("a"))
@@ -133,7 +133,7 @@ func TestANamespaceAndItsObjectsComeTogether(t *testing.T) {
 	inside := configMap("inside", nil)
 	inside.Namespace = "fresh"
 	changes := []objects.Change{
-		{Target: target(t, s, "Namespace", ""), Create: &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "fresh"}}},
+		{Target: target(t, s, "Namespace", ""), Create: &corev1.Namespace{Name: "fresh"}},
 		{Target: objects.Target{Kind: target(t, s, "ConfigMap", "").Kind, Namespace: "fresh"}, Create: inside},
 	}
 	for _, dryRun := range []bool{true, false} {

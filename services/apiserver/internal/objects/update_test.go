@@ -26,10 +26,10 @@ func TestImmutableConfigMap(t *testing.T) {
 		}
 		return decode[*corev1.ConfigMap](t, stored), nil
 	}
-	if got, err := update("1", ptr(true)); err != nil || got.Data["n"] != "1" || got.UID != uid || got.CreationTimestamp.IsZero() {
+	if got, err := update("1", new(true)); err != nil || got.Data["n"] != "1" || got.UID != uid || got.CreationTimestamp.IsZero() {
 		t.Errorf("update of one that is not immutable: %+v, %v", got, err)
 	}
-	if _, err := update("2", ptr(true)); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "data: Forbidden") {
+	if _, err := update("2", new(true)); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "data: Forbidden") {
 		t.Errorf("update of an immutable one: %v", err)
 	}
 	if _, err := update("1", nil); !apierrors.IsInvalid(err) {

@@ -15,7 +15,7 @@ import (
 )
 
 func labelledPod(name string, labels map[string]string) *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default", Labels: labels},
+	return &corev1.Pod{Name: name, Namespace: "default", Labels: labels,
 		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "busybox"}}}}
 }
 

@@ -122,7 +122,7 @@ func TestWatchBookmarks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		create(t, s, "Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "elsewhere"}})
+		create(t, s, "Namespace", &corev1.Namespace{Name: "elsewhere"})
 		began := time.Now()
 		events, err := w.Next(t.Context())
 		if err != nil || len(events) != 1 || events[0].Type != watch.Bookmark || events[0].Revision != replica.Store().View().Revision() {
@@ -245,7 +245,7 @@ func TestExpired(t *testing.T) {
 func TestListByIndex(t *testing.T) {
 	s, _ := objectstest.New(t)
 	for name, node := range map[string]string{"a": "n1", "b": "n2", "c": ""} {
-		create(t, s, "Pod", &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"},
+		create(t, s, "Pod", &corev1.Pod{Name: name, Namespace: "default",
 			Spec: corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "main", Image: "busybox"}}}})
 	}
 	for selector, want := range map[string]string{

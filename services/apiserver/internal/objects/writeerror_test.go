@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -56,8 +55,8 @@ func TestUnsettledWriteIsNotRefused(t *testing.T) {
 			t.Fatal(newErr)
 		}
 		to := target(t, s, "ConfigMap", "a")
-		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}
-		other := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "b"}}
+		object := &corev1.ConfigMap{Namespace: "default", Name: "a"}
+		other := &corev1.ConfigMap{Namespace: "default", Name: "b"}
 		if _, got := s.Create(admin, to, object, false); !apierrors.IsTimeout(got) && !errors.Is(got, context.Canceled) {
 			t.Errorf("%v is answered by %v", err, got)
 		}
@@ -81,7 +80,7 @@ func TestWriteWithFullDiskIsRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}
+	object := &corev1.ConfigMap{Namespace: "default", Name: "a"}
 	_, got := s.Create(admin, target(t, s, "ConfigMap", "a"), object, false)
 	answer := apierrors.APIStatus(nil)
 	if !errors.As(got, &answer) || answer.Status().Code != http.StatusInsufficientStorage || !strings.Contains(answer.Status().Message, "free space there") {

@@ -86,7 +86,7 @@ func TestWebhookWithoutItsAgent(t *testing.T) {
 		randtest.Bubble(t, func(t *testing.T) {
 			s, _ := objectstest.New(t)
 			for _, name := range []string{"n1", "n2"} {
-				put(t, s, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{
+				put(t, s, &corev1.Node{Name: name, Status: corev1.NodeStatus{
 					Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.1"}},
 					Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 				}})

@@ -50,7 +50,7 @@ func put(t *testing.T, s *objects.Service, all ...registry.Object) {
 
 func endpoint(pod, address string, ready bool) discoveryv1.Endpoint {
 	return discoveryv1.Endpoint{
-		Addresses: []string{address}, Conditions: discoveryv1.EndpointConditions{Ready: &ready}, NodeName: ptr.To("n1"),
+		Addresses: []string{address}, Conditions: discoveryv1.EndpointConditions{Ready: &ready}, NodeName: new("n1"),
 		TargetRef: &corev1.ObjectReference{Kind: "Pod", Name: pod, UID: "u1"},
 	}
 }
@@ -58,19 +58,19 @@ func endpoint(pod, address string, ready bool) discoveryv1.Endpoint {
 // A service is reached by its ready pods, through the agents of their nodes.
 func TestService(t *testing.T) {
 	s, _ := objectstest.New(t)
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	node := &corev1.Node{Name: "n1"}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.1"}}
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = 10250
 	meta := metav1.ObjectMeta{Name: "web", Namespace: "default"}
 	slice := &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{Name: "web-1", Namespace: "default", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}}, AddressType: discoveryv1.AddressTypeIPv4,
-		Ports:     []discoveryv1.EndpointPort{{Name: ptr.To("https"), Port: ptr.To[int32](8443), Protocol: ptr.To(corev1.ProtocolTCP)}},
+		Name: "web-1", Namespace: "default", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}, AddressType: discoveryv1.AddressTypeIPv4,
+		Ports:     []discoveryv1.EndpointPort{{Name: new("https"), Port: ptr.To[int32](8443), Protocol: ptr.To(corev1.ProtocolTCP)}},
 		Endpoints: []discoveryv1.Endpoint{endpoint("starting", "10.244.0.2", false), endpoint("ready", "10.244.0.3", true)},
 	}
 	put(t, s, node,
 		&corev1.Service{ObjectMeta: meta, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Name: "https", Port: 443}, {Name: "other", Port: 80}}}}, slice,
-		&corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "idle", Namespace: "default"}, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 443}}}},
-		&corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "outside", Namespace: "default"}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName, ExternalName: "example.com"}})
+		&corev1.Service{Name: "idle", Namespace: "default", Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 443}}}},
+		&corev1.Service{Name: "outside", Namespace: "default", Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName, ExternalName: "example.com"}})
 	var through agents
 	f := podproxy.New(s, &through)
 

@@ -33,11 +33,9 @@ func scaleSubresource(parts func(Object) Scaled) Subresource {
 				return nil, fmt.Errorf("scale of %s/%s: %w", obj.GetNamespace(), obj.GetName(), err)
 			}
 			return &autoscalingv1.Scale{
-				TypeMeta: metav1.TypeMeta{APIVersion: "autoscaling/v1", Kind: "Scale"},
-				ObjectMeta: metav1.ObjectMeta{
-					Name: obj.GetName(), Namespace: obj.GetNamespace(), UID: obj.GetUID(),
-					ResourceVersion: obj.GetResourceVersion(), CreationTimestamp: obj.GetCreationTimestamp(),
-				},
+				APIVersion: "autoscaling/v1", Kind: "Scale",
+				Name: obj.GetName(), Namespace: obj.GetNamespace(), UID: obj.GetUID(),
+				ResourceVersion: obj.GetResourceVersion(), CreationTimestamp: obj.GetCreationTimestamp(),
 				Spec:   autoscalingv1.ScaleSpec{Replicas: ptr.Deref(*p.Spec, 0)},
 				Status: autoscalingv1.ScaleStatus{Replicas: p.Status, Selector: selector.String()},
 			}, nil

@@ -17,8 +17,8 @@ var sizes = []int{0, 1, 100, 200, 20_000}
 
 func pod(label, manager int) *corev1.Pod {
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "web", Labels: map[string]string{"app": strings.Repeat("l", label)}},
-		Spec:       corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "a", Image: "secret"}, {Name: "b"}}},
+		Name: "web", Labels: map[string]string{"app": strings.Repeat("l", label)},
+		Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "a", Image: "secret"}, {Name: "b"}}},
 	}
 	if manager > 0 {
 		p.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: strings.Repeat("m", manager)}, {Manager: "other"}}
@@ -50,7 +50,7 @@ func TestMask(t *testing.T) {
 	for _, size := range sizes {
 		p := pod(size, size)
 		raw, got := encode(t, p), &corev1.Pod{}
-		want := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: p.Labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "a"}, {Name: "b"}}}}
+		want := &corev1.Pod{Labels: p.Labels, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "a"}, {Name: "b"}}}}
 		if err := got.Unmarshal(mask.Append([]byte("x"), raw)[1:]); err != nil || !equality.Semantic.DeepEqual(got, want) {
 			t.Errorf("size %d: got %v, %v", size, got, err)
 		}

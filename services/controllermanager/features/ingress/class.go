@@ -6,7 +6,6 @@ import (
 
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/ingressclass"
 	"github.com/musterhq/muster/sdk"
@@ -52,8 +51,8 @@ func (c *Class) Reconcile(ctx context.Context, key controller.Request) (controll
 	switch class, there := c.classes.Get("", key.Name); {
 	case !there && key.Name == ingressclass.Muster && !c.Disabled:
 		_, err = sdk.Create(ctx, c.Client, &networkingv1.IngressClass{
-			ObjectMeta: metav1.ObjectMeta{Name: key.Name, Labels: map[string]string{configstore.ManagedBy: configstore.Manager}},
-			Spec:       networkingv1.IngressClassSpec{Controller: ingressclass.Controller},
+			Name: key.Name, Labels: map[string]string{configstore.ManagedBy: configstore.Manager},
+			Spec: networkingv1.IngressClassSpec{Controller: ingressclass.Controller},
 		})
 	case !there || class.Spec.Controller != ingressclass.Controller:
 	case c.Disabled && key.Name == ingressclass.Muster && class.Labels[configstore.ManagedBy] == configstore.Manager:

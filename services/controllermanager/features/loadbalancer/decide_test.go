@@ -19,8 +19,8 @@ import (
 // service is a balanced one that was made so many seconds after the first.
 func service(name string, age int, ports ...int32) *corev1.Service {
 	s := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(time.Unix(int64(age), 0))},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer},
+		Namespace: "default", Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(time.Unix(int64(age), 0)),
+		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer},
 	}
 	for _, p := range ports {
 		s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{Name: fmt.Sprint(p), Protocol: corev1.ProtocolTCP, Port: p})
@@ -29,7 +29,7 @@ func service(name string, age int, ports ...int32) *corev1.Service {
 }
 
 func node(n int) *corev1.Node {
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("n%d", n), Labels: map[string]string{}}}
+	node := &corev1.Node{Name: fmt.Sprintf("n%d", n), Labels: map[string]string{}}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeHostName, Address: node.Name}, {Type: corev1.NodeInternalIP, Address: fmt.Sprintf("192.0.2.%d", n)}}
 	node.Status.NodeInfo.KubeletVersion = version.Kubernetes(version.Version)
 	ready(node, true)
@@ -114,7 +114,7 @@ func TestDecide(t *testing.T) {
 	}{
 		{"all nodes", func(*cluster, *corev1.Service) {}, "1:80 2:80 3:80"},
 		{"one of our class", func(_ *cluster, web *corev1.Service) { web.Spec.LoadBalancerClass = ptr.To(loadbalancer.Class) }, "1:80 2:80 3:80"},
-		{"one of another class", func(_ *cluster, web *corev1.Service) { web.Spec.LoadBalancerClass = ptr.To("example.com/a") }, ""},
+		{"one of another class", func(_ *cluster, web *corev1.Service) { web.Spec.LoadBalancerClass = new("example.com/a") }, ""},
 		{"another type", func(_ *cluster, web *corev1.Service) { web.Spec.Type = corev1.ServiceTypeNodePort }, ""},
 		{"a node that is not ready", func(c *cluster, _ *corev1.Service) { ready(c.Nodes[1], false) }, "1:80 3:80"},
 		{"a node that takes no such traffic", func(c *cluster, _ *corev1.Service) { c.Nodes[0].Labels[corev1.LabelNodeExcludeBalancers] = "" }, "2:80 3:80"},

@@ -32,12 +32,12 @@ func newWorld() *world {
 	w := &world{nodes: map[string]*corev1.Node{}, free: map[string]int64{"a": 10, "b": 30, "c": 20}}
 	for name := range w.free {
 		w.nodes[name] = &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}},
+			Name: name, Labels: map[string]string{corev1.LabelHostname: name},
 			Status: corev1.NodeStatus{DeclaredFeatures: []string{nodefeatures.VolumeData},
 				Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
 		}
 	}
-	w.pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "db", OwnerReferences: []metav1.OwnerReference{{Controller: new(true)}}}, Spec: corev1.PodSpec{NodeName: "a"}}
+	w.pod = &corev1.Pod{Name: "db", OwnerReferences: []metav1.OwnerReference{{Controller: new(true)}}, Spec: corev1.PodSpec{NodeName: "a"}}
 	return w
 }
 
@@ -70,7 +70,7 @@ func leaving(host string) func(*world) {
 
 // volume builds a volume of 5 bytes on node a from "KEY=VALUE...", where keys lack their domain.
 func volume(name, text string) *corev1.PersistentVolume {
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{UID: types.UID(name)}}
+	claim := &corev1.PersistentVolumeClaim{UID: types.UID(name)}
 	claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("5")}
 	pv := volumebinding.NewLocal(claim, &storagev1.StorageClass{}, "a")
 	for word := range strings.FieldsSeq(text) {
@@ -196,7 +196,7 @@ func TestGroups(t *testing.T) {
 	got := ""
 	for _, g := range localvolume.Groups(volumes, func(pv *corev1.PersistentVolume) (users []*corev1.Pod) {
 		for _, name := range pods[pv.Name] {
-			users = append(users, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}})
+			users = append(users, &corev1.Pod{Name: name})
 		}
 		return users
 	}) {

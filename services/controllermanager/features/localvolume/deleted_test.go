@@ -31,7 +31,7 @@ func TestPodOfADeletedClaimStays(t *testing.T) {
 	} {
 		w := newWorld()
 		test.change(w)
-		other := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "nfs"}}
+		other := &corev1.PersistentVolumeClaim{Namespace: "shop", Name: "nfs"}
 		g := localvolume.Group{
 			Volumes: []*corev1.PersistentVolume{volume("0", test.volume)}, Pods: []*corev1.Pod{w.pod}, Held: []volumebinding.Held{{Claim: other}},
 		}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/finding"
@@ -70,7 +69,7 @@ func TestFailedRequestStaysVisible(t *testing.T) {
 }
 
 func TestProblemNamesItsCause(t *testing.T) {
-	held := volumebinding.Held{Claim: &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "nfs"}}}
+	held := volumebinding.Held{Claim: &corev1.PersistentVolumeClaim{Name: "nfs"}}
 	for want, steps := range map[finding.Finding][]localvolume.Step{
 		model.CauseDataLost("pvc-0"):   decide(newWorld(), volume("0", `move-to=b data-lost=gone`)),
 		model.CauseDeletedClaim("nfs"): decide(newWorld(), volume("0", `move-to=b`), held),

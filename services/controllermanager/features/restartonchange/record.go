@@ -69,9 +69,8 @@ func (c *Controller) loadRecord(ctx context.Context, w *workload, s *session) er
 	secret, err := sdk.Get[*corev1.Secret](ctx, c.client, w.GetNamespace(), recordName(w))
 	if apierrors.IsNotFound(err) {
 		owner := metav1.OwnerReference{APIVersion: "apps/v1", Kind: w.kind, Name: w.GetName(), UID: w.GetUID()}
-		secret = &corev1.Secret{Type: configrestart.SecretType, ObjectMeta: metav1.ObjectMeta{
-			Namespace: w.GetNamespace(), Name: recordName(w), OwnerReferences: []metav1.OwnerReference{owner},
-		}}
+		secret = &corev1.Secret{Type: configrestart.SecretType,
+			Namespace: w.GetNamespace(), Name: recordName(w), OwnerReferences: []metav1.OwnerReference{owner}}
 	} else if err != nil {
 		return fmt.Errorf("read secret %s: %w", recordName(w), err)
 	} else if secret.Type != configrestart.SecretType {

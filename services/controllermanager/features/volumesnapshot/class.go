@@ -35,8 +35,8 @@ func (s *served) ensureClass(ctx context.Context, _ controller.Request) (time.Du
 	tx.Update(system)
 	if _, exists := s.classes.Get("", volumebinding.LocalClass); !exists {
 		class := &snapshotv1.VolumeSnapshotClass{
-			ObjectMeta: metav1.ObjectMeta{Name: volumebinding.LocalClass},
-			Driver:     volumebinding.LocalDriver, DeletionPolicy: snapshotv1.VolumeSnapshotContentDelete,
+			Name:   volumebinding.LocalClass,
+			Driver: volumebinding.LocalDriver, DeletionPolicy: snapshotv1.VolumeSnapshotContentDelete,
 		}
 		if len(defaults(s.classes.List())) == 0 {
 			class.Annotations = map[string]string{annotationDefault: "true"}

@@ -97,7 +97,7 @@ func (s *served) createContent(ctx context.Context, snapshot *snapshotv1.VolumeS
 		return s.report(ctx, snapshot, "SnapshotContentCreationFailed", err.Error())
 	}
 	content := &snapshotv1.VolumeSnapshotContent{
-		ObjectMeta: metav1.ObjectMeta{Name: contentName(snapshot), Finalizers: []string{contentFinalizer}},
+		Name: contentName(snapshot), Finalizers: []string{contentFinalizer},
 		Spec: snapshotv1.VolumeSnapshotContentSpec{
 			VolumeSnapshotRef: corev1.ObjectReference{
 				APIVersion: snapshotv1.SchemeGroupVersion.String(), Kind: "VolumeSnapshot",

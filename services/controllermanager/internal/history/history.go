@@ -121,12 +121,10 @@ func create(set Set, data []byte, number int64) (*appsv1.ControllerRevision, err
 		return nil, err
 	}
 	r := &appsv1.ControllerRevision{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: set.Owner.GetNamespace(), Name: name(set.Owner.GetName(), hash),
-			Labels: maps.Clone(set.Template.Labels), Annotations: maps.Clone(set.Owner.GetAnnotations()),
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(set.Owner, set.Kind)},
-		},
-		Data: runtime.RawExtension{Raw: data}, Revision: number,
+		Namespace: set.Owner.GetNamespace(), Name: name(set.Owner.GetName(), hash),
+		Labels: maps.Clone(set.Template.Labels), Annotations: maps.Clone(set.Owner.GetAnnotations()),
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(set.Owner, set.Kind)},
+		Data:            runtime.RawExtension{Raw: data}, Revision: number,
 	}
 	delete(r.Annotations, rollout.StateAnnotation) // Only the controller writes it.
 	metav1.SetMetaDataLabel(&r.ObjectMeta, set.HashLabel, hash)

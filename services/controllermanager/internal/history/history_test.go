@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/controllermanager/internal/history"
 )
@@ -19,10 +18,10 @@ const label = appsv1.ControllerRevisionHashLabelKey
 
 func setOf(image string) (*appsv1.DaemonSet, history.Set) {
 	ds := &appsv1.DaemonSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "log", UID: "ds", Annotations: map[string]string{"kubernetes.io/change-cause": image}},
+		Namespace: "default", Name: "log", UID: "ds", Annotations: map[string]string{"kubernetes.io/change-cause": image},
 		Spec: appsv1.DaemonSetSpec{Template: corev1.PodTemplateSpec{
 			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "log"}},
-			Spec: corev1.PodSpec{TerminationGracePeriodSeconds: ptr.To(int64(30)), Containers: []corev1.Container{{
+			Spec: corev1.PodSpec{TerminationGracePeriodSeconds: new(int64(30)), Containers: []corev1.Container{{
 				Name: "c", Image: image, Args: []string{"<&>"}, Ports: []corev1.ContainerPort{{ContainerPort: 80}},
 				Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{"cpu": resource.MustParse("1500m")}}}}},
 		}},
@@ -111,11 +110,11 @@ func TestSameTemplateEncodedDifferently(t *testing.T) {
 func TestCollisionsGiveAnotherName(t *testing.T) {
 	_, set := setOf("v1")
 	before := decide(t, set).Current.Name
-	set.Collisions = ptr.To(int32(0))
+	set.Collisions = new(int32(0))
 	if after := decide(t, set).Current.Name; after != before {
 		t.Errorf("%s without a collision, want %s", after, before)
 	}
-	set.Collisions = ptr.To(int32(1))
+	set.Collisions = new(int32(1))
 	if after := decide(t, set).Current.Name; after == before {
 		t.Errorf("still %s", after)
 	}
@@ -133,7 +132,7 @@ func TestNameFitsALabel(t *testing.T) {
 func TestExcess(t *testing.T) {
 	var old []*appsv1.ControllerRevision
 	for _, name := range []string{"a", "b", "c", "d"} {
-		old = append(old, &appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		old = append(old, &appsv1.ControllerRevision{Name: name})
 	}
 	for _, tc := range []struct {
 		limit int

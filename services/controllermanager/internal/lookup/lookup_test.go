@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
@@ -31,9 +30,9 @@ func TestCandidates(t *testing.T) {
 		for _, p := range []struct{ namespace, name, owner string }{
 			{"a", "owned", "web"}, {"a", "orphan", ""}, {"a", "another's", "db"}, {"b", "orphan elsewhere", ""},
 		} {
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.namespace, Name: p.name}}
+			pod := &corev1.Pod{Namespace: p.namespace, Name: p.name}
 			if p.owner != "" {
-				pod.OwnerReferences = []metav1.OwnerReference{{Kind: "ReplicaSet", Name: p.owner, UID: types.UID("uid of " + p.owner), Controller: ptr.To(true)}}
+				pod.OwnerReferences = []metav1.OwnerReference{{Kind: "ReplicaSet", Name: p.owner, UID: types.UID("uid of " + p.owner), Controller: new(true)}}
 			}
 			if _, err := sdk.Create(t.Context(), client, pod); err != nil {
 				t.Fatal(err)
@@ -41,7 +40,7 @@ func TestCandidates(t *testing.T) {
 		}
 		synctest.Wait()
 		var got []string
-		for _, p := range pods.Candidates(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", UID: "uid of web"}}) {
+		for _, p := range pods.Candidates(&corev1.Pod{Namespace: "a", UID: "uid of web"}) {
 			got = append(got, p.Name)
 		}
 		slices.Sort(got)

@@ -9,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
@@ -22,14 +21,14 @@ var kind = appsv1.SchemeGroupVersion.WithKind("ReplicaSet")
 // set selects the pods with a label app.
 func set(namespace, name, app string) *appsv1.ReplicaSet {
 	return &appsv1.ReplicaSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID(namespace + "/" + name)},
-		Spec:       appsv1.ReplicaSetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": app}}},
+		Namespace: namespace, Name: name, UID: types.UID(namespace + "/" + name),
+		Spec: appsv1.ReplicaSetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": app}}},
 	}
 }
 
 // pod has a label app and, unless owner is nil, that controller.
 func pod(name, app string, owner *appsv1.ReplicaSet) *corev1.Pod {
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name, Labels: map[string]string{"app": app}}}
+	p := &corev1.Pod{Namespace: "a", Name: name, Labels: map[string]string{"app": app}}
 	if owner != nil {
 		ownership.Adopted(owner, kind, p)
 	}
@@ -76,7 +75,7 @@ func TestSort(t *testing.T) {
 func TestReleasedIsTheOppositeOfAdopted(t *testing.T) {
 	owner, other := set("a", "web", "web"), set("a", "other", "web")
 	p := pod("p", "web", other)
-	p.OwnerReferences[0].Controller = ptr.To(false)
+	p.OwnerReferences[0].Controller = new(false)
 	ownership.Adopted(owner, kind, p)
 	if !metav1.IsControlledBy(p, owner) || len(p.OwnerReferences) != 2 {
 		t.Errorf("adopted: %v", p.OwnerReferences)

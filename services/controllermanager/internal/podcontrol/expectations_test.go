@@ -5,11 +5,10 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 )
 
-func pod(name string) *corev1.Pod { return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}} }
+func pod(name string) *corev1.Pod { return &corev1.Pod{Name: name} }
 
 func TestExpectations(t *testing.T) {
 	p, now := newExpectations(), time.Unix(1000, 0)

@@ -164,12 +164,10 @@ func NewPod(owner metav1.Object, kind schema.GroupVersionKind, template *corev1.
 	delete(template.Annotations, completion.PodAnnotation) // The template may be a copy of a pod.
 	prefix := owner.GetName() + "-"
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: owner.GetNamespace(), Name: generate(prefix), GenerateName: prefix,
-			Labels: template.Labels, Annotations: template.Annotations, Finalizers: template.Finalizers,
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(owner, kind)},
-		},
-		Spec: template.Spec,
+		Namespace: owner.GetNamespace(), Name: generate(prefix), GenerateName: prefix,
+		Labels: template.Labels, Annotations: template.Annotations, Finalizers: template.Finalizers,
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(owner, kind)},
+		Spec:            template.Spec,
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -40,7 +39,7 @@ func TestPodsAreCreatedAndDeleted(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- caches.Run(ctx) }()
 		defer func() { cancel(); <-done }()
-		owner := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: strings.Repeat("long", 20), UID: "owner"}}
+		owner := &appsv1.ReplicaSet{Namespace: "a", Name: strings.Repeat("long", 20), UID: "owner"}
 
 		var pods []*corev1.Pod
 		for range 30 {
@@ -97,7 +96,7 @@ func TestPodsAreCreatedAndDeleted(t *testing.T) {
 
 func TestRetriesOfARejectedPodHaveOneEventMessage(t *testing.T) {
 	const want = `Error creating: pods "web-" is forbidden: exceeded quota`
-	owner := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
+	owner := &appsv1.ReplicaSet{Name: "web"}
 	pod := podcontrol.NewPod(owner, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"), &corev1.PodTemplateSpec{})
 	rejected := fmt.Errorf("pods %q is forbidden: exceeded quota", pod.Name)
 	control := podcontrol.New(nil, lookup.ByOwner[*corev1.Pod]{}, nil)
@@ -124,7 +123,7 @@ func TestEventOfARejectedPodHasTheServersFinding(t *testing.T) {
 		cluster.Fail(func(string, any) error { return sdktest.Refuse(rejected) })
 		var got findings
 		control := podcontrol.New(client, lookup.ByOwner[*corev1.Pod]{}, &got)
-		owner := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "web"}}
+		owner := &appsv1.ReplicaSet{Namespace: "a", Name: "web"}
 		pod := podcontrol.NewPod(owner, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"), &corev1.PodTemplateSpec{})
 		err := control.Create(t.Context(), owner, 1, func(int) *corev1.Pod { return pod })
 		if finding.First(got) != want {

@@ -14,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -103,8 +102,7 @@ func list[T sdk.Object](c *cluster) []T {
 
 // settle lets the controllers react, including their first retries.
 func (c *cluster) settle() {
-	time.Sleep(20 * time.Millisecond)
-	synctest.Wait()
+	synctest.Sleep(20 * time.Millisecond)
 	before := c.pods
 	c.pods = list[*corev1.Pod](c)
 	slices.SortFunc(c.pods, func(a, b *corev1.Pod) int { return strings.Compare(slot(a)+image(a), slot(b)+image(b)) })
@@ -130,7 +128,7 @@ func (c *cluster) advance(pod *corev1.Pod) bool {
 	var err error
 	switch {
 	case pod.DeletionTimestamp != nil:
-		err = sdk.Delete[*corev1.Pod](ctx, c.client, pod.Namespace, pod.Name, sdk.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0))})
+		err = sdk.Delete[*corev1.Pod](ctx, c.client, pod.Namespace, pod.Name, sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))})
 	case pod.Spec.NodeName == "":
 		_, err = c.client.Transact(ctx, sdk.BindOp(pod, "n"+slot(pod)))
 	case pod.Status.Phase != corev1.PodRunning:
@@ -176,7 +174,7 @@ func slot(pod *corev1.Pod) string {
 func (c *cluster) evict(n int) {
 	for _, pod := range c.pods {
 		if slot(pod) == fmt.Sprint(n) {
-			if err := sdk.Delete[*corev1.Pod](c.t.Context(), c.client, pod.Namespace, pod.Name, sdk.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0))}); err != nil && !apierrors.IsNotFound(err) {
+			if err := sdk.Delete[*corev1.Pod](c.t.Context(), c.client, pod.Namespace, pod.Name, sdk.DeleteOptions{GracePeriodSeconds: new(int64(0))}); err != nil && !apierrors.IsNotFound(err) {
 				c.t.Fatal(err)
 			}
 		}

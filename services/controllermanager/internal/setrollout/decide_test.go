@@ -15,7 +15,7 @@ import (
 
 func TestNewLeaderReplacesNoPodOnAStaleStatus(t *testing.T) {
 	revision := func(name string, number int64) *appsv1.ControllerRevision {
-		r := &appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Name: name}, Revision: number}
+		r := &appsv1.ControllerRevision{Name: name, Revision: number}
 		r.Data.Raw = []byte(`{"spec":{"template":{}}}`)
 		return r
 	}
@@ -24,7 +24,7 @@ func TestNewLeaderReplacesNoPodOnAStaleStatus(t *testing.T) {
 	state := &rollout.State{Strategy: rollout.Rolling, Phase: rollout.Starting, Stable: "v1", Attempt: 1, Revision: 3, Started: started}
 	current := revision("v3", 3)
 	metav1.SetMetaDataAnnotation(&current.ObjectMeta, rollout.StateAnnotation, state.String())
-	abandoned := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "abandoned"}}
+	abandoned := &corev1.Pod{UID: "abandoned"}
 	abandoned.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
 	o := setrollout.Observed{
 		Policy:  &rollout.Policy{Strategy: rollout.Rolling, Steps: make([]rollout.Step, 1), Checks: rollout.Checks{ReadyTimeout: time.Hour}},

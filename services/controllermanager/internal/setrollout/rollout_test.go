@@ -76,8 +76,8 @@ func TestDisruptionBudgetLowersMaxUnavailable(t *testing.T) {
 			t.Run(fmt.Sprint(kind, " with minAvailable ", minAvailable), func(t *testing.T) {
 				inCluster(t, set, func(c *cluster) {
 					must(sdk.Create(c.t.Context(), c.client, &policyv1.PodDisruptionBudget{
-						ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"},
-						Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}, MinAvailable: new(intstr.FromInt32(minAvailable))},
+						Namespace: "default", Name: "a",
+						Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}, MinAvailable: new(intstr.FromInt32(minAvailable))},
 					}))
 					c.settle()
 					most := 0

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/sdk"
@@ -47,10 +46,10 @@ func (c *cluster) apply(image string) {
 	if image != w.image {
 		w.image, w.generation = image, w.generation+1
 	}
-	labels, limit := map[string]string{"app": "a"}, ptr.To(intstr.FromInt(w.limit))
-	template := corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: image}}}}
+	labels, limit := map[string]string{"app": "a"}, new(intstr.FromInt(w.limit))
+	template := corev1.PodTemplateSpec{Labels: labels, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: image}}}}
 	if !w.stateless {
-		template.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/data"}}}}
+		template.Spec.Volumes = []corev1.Volume{{Name: "data", HostPath: &corev1.HostPathVolumeSource{Path: "/data"}}}
 	}
 	if w.daemon {
 		strategy := appsv1.DaemonSetUpdateStrategy{Type: appsv1.RollingUpdateDaemonSetStrategyType, RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: limit}}
@@ -66,9 +65,9 @@ func (c *cluster) apply(image string) {
 		})
 		return
 	}
-	spec := appsv1.StatefulSetSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: template, Replicas: ptr.To(int32(w.size)), RevisionHistoryLimit: new(int32),
+	spec := appsv1.StatefulSetSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: template, Replicas: new(int32(w.size)), RevisionHistoryLimit: new(int32),
 		UpdateStrategy: appsv1.StatefulSetUpdateStrategy{Type: appsv1.RollingUpdateStatefulSetStrategyType,
-			RollingUpdate: &appsv1.RollingUpdateStatefulSetStrategy{MaxUnavailable: limit, Partition: ptr.To(int32(w.partition))}}}
+			RollingUpdate: &appsv1.RollingUpdateStatefulSetStrategy{MaxUnavailable: limit, Partition: new(int32(w.partition))}}}
 	if w.parallel {
 		spec.PodManagementPolicy = appsv1.ParallelPodManagement
 	}
@@ -103,7 +102,7 @@ func (c *cluster) scale(size int) {
 		return
 	}
 	for n := len(list[*corev1.Node](c)); n < size; n++ {
-		must(sdk.Create(c.t.Context(), c.client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("n", n)}}))
+		must(sdk.Create(c.t.Context(), c.client, &corev1.Node{Name: fmt.Sprint("n", n)}))
 		c.set.size = n + 1
 		c.settle()
 	}

@@ -18,8 +18,8 @@ func at(seconds int) metav1.Time { return metav1.Unix(1e9+int64(seconds), 0) }
 
 func podWith(c corev1.PodCondition, containers ...corev1.ContainerStatus) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "web", CreationTimestamp: at(-1000)},
-		Status:     corev1.PodStatus{Conditions: []corev1.PodCondition{c}, ContainerStatuses: containers},
+		Name: "web", CreationTimestamp: at(-1000),
+		Status: corev1.PodStatus{Conditions: []corev1.PodCondition{c}, ContainerStatuses: containers},
 	}
 }
 

@@ -47,15 +47,15 @@ type flight struct {
 func newSim(rt *rapid.T) *sim {
 	s := &sim{rt: rt, book: storage.NewCache(), room: map[string]int64{}, claims: map[string]*corev1.PersistentVolumeClaim{}, volumes: map[string]*corev1.PersistentVolume{}}
 	for _, class := range []struct{ name, provisioner string }{{"local", volumebinding.LocalProvisioner}, {"static", "kubernetes.io/no-provisioner"}} {
-		s.book.SetClass(nil, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: class.name}, Provisioner: class.provisioner,
+		s.book.SetClass(nil, &storagev1.StorageClass{Name: class.name, Provisioner: class.provisioner,
 			VolumeBindingMode: ptr.To(storagev1.VolumeBindingWaitForFirstConsumer)})
 	}
 	for i := range rapid.IntRange(1, 3).Draw(rt, "nodes") {
 		name, size := fmt.Sprint("n", i), rapid.IntRange(0, 12).Draw(rt, "room")
-		s.nodes = append(s.nodes, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}})
+		s.nodes = append(s.nodes, &corev1.Node{Name: name, Labels: map[string]string{corev1.LabelHostname: name}})
 		s.room[name] = int64(size) * gib
-		s.book.SetCapacity(nil, &storagev1.CSIStorageCapacity{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{volumebinding.AnnotationPromised: "0"}},
-			StorageClassName: volumebinding.LocalClass, Capacity: ptr.To(gibs(size)[corev1.ResourceStorage]),
+		s.book.SetCapacity(nil, &storagev1.CSIStorageCapacity{Name: name, Annotations: map[string]string{volumebinding.AnnotationPromised: "0"},
+			StorageClassName: volumebinding.LocalClass, Capacity: new(gibs(size)[corev1.ResourceStorage]),
 			NodeTopology: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelHostname: name}}})
 	}
 	return s
@@ -89,7 +89,7 @@ func (s *sim) step(what string) {
 	switch what {
 	case "claim":
 		s.setClaim(&corev1.PersistentVolumeClaim{ObjectMeta: s.object("c"), Spec: corev1.PersistentVolumeClaimSpec{
-			StorageClassName: ptr.To(rapid.SampledFrom([]string{"local", "static"}).Draw(rt, "class")),
+			StorageClassName: new(rapid.SampledFrom([]string{"local", "static"}).Draw(rt, "class")),
 			AccessModes:      []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			Resources:        corev1.VolumeResourceRequirements{Requests: gibs(rapid.IntRange(1, 5).Draw(rt, "size"))}}})
 	case "volume":
@@ -117,8 +117,8 @@ func (s *sim) place() {
 	pod := &corev1.Pod{ObjectMeta: s.object("p")}
 	for name := range s.claims {
 		if len(pod.Spec.Volumes) < 3 && rapid.Bool().Draw(s.rt, "used") {
-			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{VolumeSource: corev1.VolumeSource{
-				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}}})
+			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{
+				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}})
 		}
 	}
 	wants := s.book.ResolveClaims(pod)
@@ -197,11 +197,11 @@ func TestNoVolumeOrCapacityIsAllocatedTwice(t *testing.T) {
 					free -= volumebinding.Size(v.Spec.Capacity)
 				}
 			}
-			c := &corev1.PersistentVolumeClaim{ObjectMeta: s.object("last"), Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: ptr.To("local"),
+			c := &corev1.PersistentVolumeClaim{ObjectMeta: s.object("last"), Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: new("local"),
 				AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, Resources: corev1.VolumeResourceRequirements{Requests: gibs(int(free / gib))}}}
 			s.book.SetClaim(nil, c)
-			pod := &corev1.Pod{Spec: corev1.PodSpec{Volumes: []corev1.Volume{{VolumeSource: corev1.VolumeSource{
-				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: c.Name}}}}}}
+			pod := &corev1.Pod{Spec: corev1.PodSpec{Volumes: []corev1.Volume{{
+				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: c.Name}}}}}
 			if why := s.book.ResolveClaims(pod).Filter(node); len(why) > 0 {
 				rt.Fatalf("node %d has %d GiB left, and refuses as much: %v", host, free/gib, why)
 			}

@@ -11,7 +11,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/data"
@@ -209,7 +208,7 @@ func (d *deployment) dryRun(ctx context.Context) ([]result, error) {
 	}
 	var prerequisites []txn.Step
 	if d.NewNamespace {
-		account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: "default"}}
+		account := &corev1.ServiceAccount{Namespace: d.Namespace, Name: "default"}
 		for _, op := range []sdk.Operation{sdk.CreateOp(d.NamespaceObject()), sdk.CreateOp(account)} {
 			prerequisites = append(prerequisites, txn.Step{Subject: "namespace " + d.Namespace, Ops: []sdk.Operation{op}})
 		}

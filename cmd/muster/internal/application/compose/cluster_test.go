@@ -25,7 +25,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workstation"
 	"github.com/musterhq/muster/internal/model/dockercompat"
@@ -272,7 +271,7 @@ func (c *cluster) client() *compose.Client {
 	c.output.Reset()
 	tail := func(context.Context, string, string, string, bool) []string { return []string{"last words"} }
 	return &compose.Client{
-		Scope: scope.Scope{API: c.api, Project: namespace, Namespace: namespace}, LastLines: tail,
+		API: c.api, Project: namespace, Namespace: namespace, LastLines: tail,
 		Report: report.To(report.Terminal{Out: &c.output, Err: &c.output}), Local: &workstation.Machine{},
 		OpenFiles: c.openFiles,
 	}

@@ -11,7 +11,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/internal/model/application"
@@ -169,8 +168,8 @@ func TestPruning(t *testing.T) {
 
 func TestChecksChangeNothing(t *testing.T) {
 	simulate(t, func(c *cluster) {
-		_, _ = sdk.Create(c.Context(), c.api, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "web"}})
-		other, _ := sdk.Create(c.Context(), c.api, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "blog", Name: "site"}})
+		_, _ = sdk.Create(c.Context(), c.api, &corev1.Service{Namespace: namespace, Name: "web"})
+		other, _ := sdk.Create(c.Context(), c.api, &corev1.Service{Namespace: "blog", Name: "site"})
 		other.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1", Ports: []corev1.PortStatus{{Port: 8080}}}}
 		_, _ = sdk.UpdateStatus(c.Context(), c.api, other)
 		c.write("docker", "#!/bin/sh\necho shop_data")
@@ -199,10 +198,10 @@ func TestNodeIsRememberedAfterDown(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		const file = "services: {web: {image: runs, volumes: ['/srv/data:/data']}}"
 		c.fails(c.up(file, options{}), "--node")
-		_, _ = sdk.Create(c.Context(), c.api, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}})
+		_, _ = sdk.Create(c.Context(), c.api, &corev1.Node{Name: "n1"})
 		c.must(c.up(file, options{}))
 		c.down(nil, compose.DownOptions{Volumes: true})
-		_, _ = sdk.Create(c.Context(), c.api, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n0"}})
+		_, _ = sdk.Create(c.Context(), c.api, &corev1.Node{Name: "n0"})
 		c.must(c.up(file, options{}))
 		if affinity := list[*appsv1.Deployment](c.Context(), c)[0].Spec.Template.Spec.Affinity.String(); !strings.Contains(affinity, "n1") {
 			c.Error(affinity)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
@@ -88,17 +87,15 @@ func (c *Client) copyPod(u *unit.Unit, name string) *corev1.Pod {
 	svc, _ := u.Service(name)
 	original := workload.Container(&template.Spec, svc.Container)
 	all := dockercompat.OptionsOf(template.Annotations, svc.Container)
-	kept := dockercompat.Options{User: all.User, Groups: all.Groups, FillVolumes: all.FillVolumes, FileOwners: all.FileOwners}
-	kept.SeededFiles = all.SeededFiles // Otherwise the agent would create a directory in place of a file that is not seeded yet.
+	kept := dockercompat.Options{User: all.User, Groups: all.Groups, FillVolumes: all.FillVolumes, FileOwners: all.FileOwners,
+		SeededFiles: all.SeededFiles} // Otherwise the agent would create a directory in place of a file that is not seeded yet.
 	options := map[string]dockercompat.Options{svc.Container: kept}
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:    c.Namespace,
-			GenerateName: u.Workload.GetName() + "-cp-",
-			Labels:       c.Labels(),
-			Annotations:  map[string]string{copyAnnotation: name, dockercompat.ContainerOptions: dockercompat.EncodeOptions(options)},
-		},
-		Spec: template.Spec,
+		Namespace:    c.Namespace,
+		GenerateName: u.Workload.GetName() + "-cp-",
+		Labels:       c.Labels(),
+		Annotations:  map[string]string{copyAnnotation: name, dockercompat.ContainerOptions: dockercompat.EncodeOptions(options)},
+		Spec:         template.Spec,
 	}
 	pod.Spec.RestartPolicy = corev1.RestartPolicyNever
 	pod.Spec.TerminationGracePeriodSeconds = new(int64(1))

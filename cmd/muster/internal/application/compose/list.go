@@ -13,7 +13,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/observed"
@@ -37,7 +36,7 @@ func (c *Client) Projects(ctx context.Context, all bool) ([]ListedProject, error
 	for _, stored := range records {
 		var r record
 		_ = json.Unmarshal([]byte(stored.Data[recordField]), &r) // The label also names the project.
-		one := &Client{Scope: scope.Scope{API: c.API, Project: cmp.Or(r.Project, stored.Labels[translate.LabelProject]), Namespace: stored.Namespace}}
+		one := &Client{API: c.API, Project: cmp.Or(r.Project, stored.Labels[translate.LabelProject]), Namespace: stored.Namespace}
 		if watched.KeyOf(stored) != one.RecordKey() {
 			continue
 		}

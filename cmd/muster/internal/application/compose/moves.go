@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/moved"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
@@ -53,7 +52,7 @@ func (d *deployment) checkMove(ctx context.Context) error {
 	}
 	var matches []Location
 	for _, location := range d.formerTargets() {
-		former := &Client{Scope: scope.Scope{API: d.API, Project: location.Project, Namespace: location.Namespace}}
+		former := &Client{API: d.API, Project: location.Project, Namespace: location.Namespace}
 		s, err := d.snapshotOf(ctx, former)
 		if err != nil {
 			return fmt.Errorf("read project %s in namespace %s: %w", location.Project, location.Namespace, err)
@@ -74,7 +73,7 @@ func (d *deployment) checkMove(ctx context.Context) error {
 func (d *deployment) formerTargets() []Location {
 	locations := slices.Clone(d.Source.Neighbours.Vanished)
 	for _, configMap := range watched.All[*corev1.ConfigMap](d.Before) {
-		other := &Client{Scope: scope.Scope{Project: d.OtherOwner(configMap), Namespace: d.Namespace}}
+		other := &Client{Project: d.OtherOwner(configMap), Namespace: d.Namespace}
 		if other.Project == "" || other.RecordKey() != watched.KeyOf(configMap) {
 			continue
 		}

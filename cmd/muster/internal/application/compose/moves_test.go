@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/sdk"
@@ -70,7 +69,7 @@ func TestMovedProjectIsRejectedInAnyNamespace(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(c *cluster) {
-				_, _ = sdk.Create(c.Context(), c.api, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}) // A host path needs its node.
+				_, _ = sdk.Create(c.Context(), c.api, &corev1.Node{Name: "n1"}) // A host path needs its node.
 				c.equal(c.deployTarget(inShop("old")[0], test.former, compose.Neighbours{}, false), "")
 				for _, to := range []string{namespace, "new"} {
 					next := compose.Location{Namespace: to, Project: "new"}

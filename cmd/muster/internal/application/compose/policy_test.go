@@ -11,7 +11,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
@@ -53,7 +52,7 @@ func disablePruning[T sdk.Object](name string) func(*cluster) {
 }
 
 func autoscale(c *cluster) {
-	scaler := &autoscalingv2.HorizontalPodAutoscaler{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "a"}}
+	scaler := &autoscalingv2.HorizontalPodAutoscaler{Namespace: namespace, Name: "a"}
 	scaler.Spec.ScaleTargetRef = autoscalingv2.CrossVersionObjectReference{APIVersion: "apps/v1", Kind: "Deployment", Name: "a"}
 	_, err := sdk.Create(c.Context(), c.api, scaler)
 	c.must(err)

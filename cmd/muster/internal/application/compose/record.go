@@ -53,7 +53,7 @@ type record struct {
 }
 
 func (c *Client) record(s watched.Snapshot) (record, error) {
-	r := record{Record: images.Record{Images: map[string]images.Pinned{}, Checked: map[string]string{}}}
+	r := record{Images: map[string]images.Pinned{}, Checked: map[string]string{}}
 	stored, ok := s.Get(c.RecordKey()).(*corev1.ConfigMap)
 	if !ok || !c.Owns(stored) {
 		return r, nil

@@ -38,8 +38,8 @@ func (c *Client) ResolveTag(ctx context.Context, service, tag string) (digest st
 		d := c.newDeployment(v, File{}, UpOptions{})
 		_, err := sdk.Get[*corev1.Namespace](ctx, c.API, "", c.Namespace)
 		d.NewNamespace = apierrors.IsNotFound(err)
-		config := types.ServiceConfig{Name: service}
-		config.Image = tag
+		config := types.ServiceConfig{Name: service,
+			Image: tag}
 		digest, err = d.images.ResolveOnNode(ctx, config)
 		return err
 	})

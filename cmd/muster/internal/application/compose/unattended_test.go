@@ -13,7 +13,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	apitypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
@@ -108,7 +107,7 @@ func TestCommitKeepsReplicasAndChecksOnlyReversibleUpdates(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		const file = "services: {db: {image: %s, volumes: [/d]}, web: {image: %[1]s, scale: %d}}"
 		c.push(fmt.Sprintf(file, "runs", 1))
-		scaler := &autoscalingv2.HorizontalPodAutoscaler{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "web"}}
+		scaler := &autoscalingv2.HorizontalPodAutoscaler{Namespace: namespace, Name: "web"}
 		scaler.Spec.ScaleTargetRef = autoscalingv2.CrossVersionObjectReference{APIVersion: "apps/v1", Kind: "Deployment", Name: "web"}
 		_, err := sdk.Create(c.Context(), c.api, scaler)
 		c.must(err)

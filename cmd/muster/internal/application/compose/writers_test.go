@@ -20,7 +20,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/internal/model/application"
@@ -211,7 +210,7 @@ func (w *writers) twoStacks() outcome {
 
 func (w *writers) quietClient(project string) *compose.Client {
 	return &compose.Client{
-		Scope:     scope.Scope{API: w.api, Project: project, Namespace: namespace},
+		API: w.api, Project: project, Namespace: namespace,
 		LastLines: func(context.Context, string, string, string, bool) []string { return nil },
 		Report:    report.To(report.Terminal{Out: io.Discard, Err: io.Discard}),
 	}

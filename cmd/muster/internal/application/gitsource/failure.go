@@ -19,11 +19,10 @@ func (c *Client) explain(err error, f advice.Failure) error {
 func (s *Source) target() advice.Target { return advice.GitSource(s.Namespace, s.Name) }
 
 func (c *Client) errSuspended(s *Source) error {
-	return c.explain(s.errSuspended(), advice.Failure{Cause: advice.Cause{
+	return c.explain(s.errSuspended(), advice.Failure{
 		Explanation: "Source " + s.Name + " is suspended.",
 		Next:        "Resume the source, which deploys its newest commit.",
-		Actions:     []advice.Action{{Kind: advice.Resume, Target: s.target()}},
-	}})
+		Actions:     []advice.Action{{Kind: advice.Resume, Target: s.target()}}})
 }
 
 func failureOf(t gitstatus.Target) *gitstatus.Failure {

@@ -48,10 +48,9 @@ func (id ID) newNamespace() *corev1.Namespace {
 	if id.isAdmin() {
 		level = psaapi.LevelRestricted
 	}
-	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+	return &corev1.Namespace{
 		Name:   id.Namespace,
-		Labels: map[string]string{psaapi.EnforceLevelLabel: string(level)},
-	}}
+		Labels: map[string]string{psaapi.EnforceLevelLabel: string(level)}}
 }
 
 // runnerObjects returns the objects that do not depend on the settings.

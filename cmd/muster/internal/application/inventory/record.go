@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/inventorymeta"
@@ -58,7 +57,7 @@ func (inv Inventory) read(ctx context.Context) (*record, error) {
 	switch {
 	case apierrors.IsNotFound(err):
 		stored = &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: at.Namespace, Name: at.Name, Labels: map[string]string{inventorymeta.FormatLabel: format}},
+			Namespace: at.Namespace, Name: at.Name, Labels: map[string]string{inventorymeta.FormatLabel: format},
 		}
 	case err != nil:
 		return nil, err

@@ -12,7 +12,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/internal/text/printable"
@@ -21,7 +20,7 @@ import (
 
 func (t *task) composeClient(namespace, name string) *compose.Client {
 	return &compose.Client{
-		Scope:     scope.Scope{API: t.api, Project: name, Namespace: namespace},
+		API: t.api, Project: name, Namespace: namespace,
 		Access:    t.Access,
 		LastLines: apply.TailLogs(t.Access),
 		Report:    report.To(reporter{task: t}),

@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/readiness"
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -32,8 +31,8 @@ func TestUnusedClaimIsReadyWithoutAccessToItsClass(t *testing.T) {
 		defer cancel()
 		w := &readiness.Waiter{Client: cluster.Client(t), Out: io.Discard, Err: io.Discard}
 		must(sdk.Create(ctx, w.Client, &corev1.PersistentVolumeClaim{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "data"},
-			Spec:       corev1.PersistentVolumeClaimSpec{StorageClassName: new("local")},
+			Namespace: "a", Name: "data",
+			Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: new("local")},
 		}))
 		claim := readiness.Object{GroupVersionKind: corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"), Namespace: "a", Name: "data"}
 		if err := w.Wait(ctx, []readiness.Object{claim}); err != nil {

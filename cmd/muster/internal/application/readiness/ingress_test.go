@@ -42,15 +42,15 @@ func TestWaitForIngress(t *testing.T) {
 			defer cancel()
 			for class, controller := range map[string]string{"muster": "muster.io/ingress", "other": "example.com/other"} {
 				if class != "muster" || !c.off {
-					must(sdk.Create(ctx, client, &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: class}, Spec: networkingv1.IngressClassSpec{Controller: controller}}))
+					must(sdk.Create(ctx, client, &networkingv1.IngressClass{Name: class, Spec: networkingv1.IngressClassSpec{Controller: controller}}))
 				}
 			}
-			ing := must(sdk.Create(ctx, client, &networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "site"}, Spec: networkingv1.IngressSpec{
+			ing := must(sdk.Create(ctx, client, &networkingv1.Ingress{Namespace: "a", Name: "site", Spec: networkingv1.IngressSpec{
 				IngressClassName: &c.class, DefaultBackend: &networkingv1.IngressBackend{Service: &networkingv1.IngressServiceBackend{Name: "web"}},
 			}}))
 			for i, e := range [][2]string{{string(ing.UID), "port 80 is taken"}, {"deleted", "of an earlier one"}} {
 				must(sdk.Create(ctx, client, &corev1.Event{
-					ObjectMeta: metav1.ObjectMeta{Namespace: "a", GenerateName: "e"}, Type: corev1.EventTypeWarning, Message: e[1], LastTimestamp: metav1.Unix(int64(i+1), 0),
+					Namespace: "a", GenerateName: "e", Type: corev1.EventTypeWarning, Message: e[1], LastTimestamp: metav1.Unix(int64(i+1), 0),
 					InvolvedObject: corev1.ObjectReference{Kind: "Ingress", Name: "site", UID: types.UID(e[0])},
 				}))
 			}

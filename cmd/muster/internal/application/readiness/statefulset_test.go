@@ -24,17 +24,17 @@ var statefulSetKind = appsv1.SchemeGroupVersion.WithKind("StatefulSet")
 func createStatefulSet(t *testing.T, api *sdk.Client, strategy appsv1.StatefulSetUpdateStrategy, pods ...string) {
 	ctx := t.Context()
 	labels := map[string]string{"app": "db"}
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "db"}}
+	set := &appsv1.StatefulSet{Namespace: "a", Name: "db"}
 	set.Spec = appsv1.StatefulSetSpec{Replicas: new(int32(len(pods))), Selector: &metav1.LabelSelector{MatchLabels: labels}, UpdateStrategy: strategy}
 	set = must(sdk.Create(ctx, api, set))
 	owner := []metav1.OwnerReference{*metav1.NewControllerRef(set, statefulSetKind)}
-	revision := &appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "new", Labels: labels, OwnerReferences: owner}}
+	revision := &appsv1.ControllerRevision{Namespace: "a", Name: "new", Labels: labels, OwnerReferences: owner}
 	revision.Data.Raw = []byte(`{"spec":{"template":{}}}`)
 	must(sdk.Create(ctx, api, revision))
 	set.Status = appsv1.StatefulSetStatus{ObservedGeneration: set.Generation, CurrentRevision: "old", UpdateRevision: "new"}
 	for i, text := range pods {
 		hash, state, _ := strings.Cut(text, " ")
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: fmt.Sprint("db-", i), OwnerReferences: owner}}
+		pod := &corev1.Pod{Namespace: "a", Name: fmt.Sprint("db-", i), OwnerReferences: owner}
 		pod.Labels = map[string]string{"app": "db", appsv1.ControllerRevisionHashLabelKey: hash}
 		pod = must(sdk.Create(ctx, api, pod))
 		pod.Status = podStatus(state)

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,8 +23,7 @@ func TestReportWaiting(t *testing.T) {
 			c.SetContext(t.Context())
 			flags.Add(c)
 			flags.ReportWaiting(kubeconfig.Access{GRPC: []string{"10.0.0.1:6442"}}, func() string { return server })
-			time.Sleep(grpccall.NoticeAfter + 1)
-			synctest.Wait()
+			synctest.Sleep(grpccall.NoticeAfter + 1)
 			if strings.Contains(out.String(), "waiting for a response from 10.0.0.1:6442") != (server == "") {
 				t.Errorf("with server %q in use: %q", server, &out)
 			}

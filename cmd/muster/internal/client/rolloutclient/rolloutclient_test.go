@@ -37,19 +37,19 @@ func must[T any](value T, err error) T {
 var (
 	labels   = map[string]string{"app": "web"}
 	selector = &metav1.LabelSelector{MatchLabels: labels}
-	template = corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}}
+	template = corev1.PodTemplateSpec{Labels: labels}
 )
 
 func newWorld(t *testing.T, state rollout.State) *world {
-	w := &world{t: t, Client: rolloutclient.Client{API: sdktest.New(t).Client(t), Target: rolloutclient.Target{Kind: "Deployment", Namespace: "default", Name: "web"}}}
+	w := &world{t: t, API: sdktest.New(t).Client(t), Target: rolloutclient.Target{Kind: "Deployment", Namespace: "default", Name: "web"}}
 	w.deployment = must(sdk.Create(t.Context(), w.API, &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", Annotations: map[string]string{rollout.StrategyAnnotation: "canary"}},
-		Spec:       appsv1.DeploymentSpec{Selector: selector, Template: template},
+		Namespace: "default", Name: "web", Annotations: map[string]string{rollout.StrategyAnnotation: "canary"},
+		Spec: appsv1.DeploymentSpec{Selector: selector, Template: template},
 	}))
 	w.set = must(sdk.Create(t.Context(), w.API, &appsv1.ReplicaSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web-2", Labels: labels, Annotations: map[string]string{"deployment.kubernetes.io/revision": "2"},
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(w.deployment, appsv1.SchemeGroupVersion.WithKind("Deployment"))}},
-		Spec: appsv1.ReplicaSetSpec{Template: template},
+		Namespace: "default", Name: "web-2", Labels: labels, Annotations: map[string]string{"deployment.kubernetes.io/revision": "2"},
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(w.deployment, appsv1.SchemeGroupVersion.WithKind("Deployment"))},
+		Spec:            appsv1.ReplicaSetSpec{Template: template},
 	}))
 	w.setState(state)
 	w.change(func(*appsv1.Deployment) {})
@@ -106,13 +106,13 @@ func TestStatusOfStatefulSet(t *testing.T) {
 		c := rolloutclient.Client{API: sdktest.New(t).Client(t), Target: must(rolloutclient.ParseTarget([]string{"sts", "db"}))}
 		c.Target.Namespace = "default"
 		set := must(sdk.Create(t.Context(), c.API, &appsv1.StatefulSet{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db", Annotations: map[string]string{rollout.StrategyAnnotation: "rolling"}},
-			Spec:       appsv1.StatefulSetSpec{Selector: selector, Template: template},
+			Namespace: "default", Name: "db", Annotations: map[string]string{rollout.StrategyAnnotation: "rolling"},
+			Spec: appsv1.StatefulSetSpec{Selector: selector, Template: template},
 		}))
 		must(sdk.Create(t.Context(), c.API, &appsv1.ControllerRevision{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db-2", Labels: labels, Annotations: map[string]string{rollout.StateAnnotation: `{"phase":"Halted"}`},
-				OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}},
-			Revision: 2, Data: runtime.RawExtension{Raw: []byte(`{"spec":{"template":{"$patch":"replace","metadata":{"labels":{"app":"web"}}}}}`)},
+			Namespace: "default", Name: "db-2", Labels: labels, Annotations: map[string]string{rollout.StateAnnotation: `{"phase":"Halted"}`},
+			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))},
+			Revision:        2, Data: runtime.RawExtension{Raw: []byte(`{"spec":{"template":{"$patch":"replace","metadata":{"labels":{"app":"web"}}}}}`)},
 		}))
 		for observed, want := range map[int64]rollout.Phase{set.Generation - 1: rolloutclient.Pending, set.Generation: rollout.Halted} {
 			set.Status.ObservedGeneration = observed
@@ -170,7 +170,7 @@ func TestPrinter(t *testing.T) {
 	var log, screen strings.Builder
 	printers := []*rolloutclient.Printer{{Out: &log}, {Out: &screen, Width: func() int { return 80 }}}
 	for i, phase := range []rollout.Phase{rollout.Observing, rollout.Observing, rollout.Observing, rollout.RolledBack} {
-		s := rolloutclient.Status{Target: rolloutclient.Target{Kind: "Deployment", Name: "web"}, Revision: 2, Phase: phase, Message: "Text\x1b.", State: &rollout.State{
+		s := rolloutclient.Status{Kind: "Deployment", Name: "web", Revision: 2, Phase: phase, Message: "Text\x1b.", State: &rollout.State{
 			Strategy: rollout.Canary, Phase: phase, Steps: 2, Traffic: &rollout.Traffic{Weight: 10},
 			Results: []rollout.Result{{Check: "Errors", Outcome: rollout.Passing, New: fmt.Sprint(i, " failed")}},
 		}}

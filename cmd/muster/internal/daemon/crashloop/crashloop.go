@@ -111,6 +111,6 @@ func (g *Guard) Run(ctx context.Context, started <-chan struct{}, logger *slog.L
 			save(saved)
 		}
 	}
-	save(record{State: State{Crashes: saved.Crashes, Cause: saved.Cause}})
+	save(record{Crashes: saved.Crashes, Cause: saved.Cause})
 	_ = debug.SetCrashOutput(nil, debug.CrashOptions{}) // It cannot fail without a file.
 }

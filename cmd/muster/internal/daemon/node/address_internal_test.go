@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -56,10 +57,8 @@ func TestFollowAddress(t *testing.T) {
 				changes := make(chan struct{}, 1)
 				m := machine{
 					device: func(ip netip.Addr) (string, error) {
-						for _, a := range eth0 {
-							if a == ip {
-								return "eth0", nil
-							}
+						if slices.Contains(eth0, ip) {
+							return "eth0", nil
 						}
 						return "", nil
 					},

@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
@@ -67,7 +66,7 @@ type user struct {
 
 func newAdmin(t *testing.T) user {
 	u := user{T: t, namespace: fmt.Sprint("test-", namespaces.Add(1))}.connect("")
-	must(sdk.Create(t.Context(), u.api, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: u.namespace}}))
+	must(sdk.Create(t.Context(), u.api, &corev1.Namespace{Name: u.namespace}))
 	return u
 }
 
@@ -84,9 +83,9 @@ func (u user) connect(impersonated string) user {
 func (u user) with(role string) user {
 	name := role + "-" + u.namespace
 	must(sdk.Create(u.Context(), u.api, &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: u.namespace, Name: role},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role},
-		Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: "User", Name: name}},
+		Namespace: u.namespace, Name: role,
+		RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role},
+		Subjects: []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: "User", Name: name}},
 	}))
 	return u.connect(name)
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/musterhq/muster/agent/network/forward"
 	"github.com/musterhq/muster/agent/network/podnetwork"
 )
 
@@ -89,7 +88,7 @@ func (s firewalldState) steps(n needs) []Step {
 	var direct []rule
 	for _, r := range n.forwardRules() {
 		if slices.Contains(n.peers, r.Source) {
-			direct = append(direct, rule{Rule: forward.Rule{Source: r.Source, Dest: r.Dest}})
+			direct = append(direct, rule{Source: r.Source, Dest: r.Dest})
 		}
 	}
 	return slices.Concat(s.zoneSteps(n), s.policySteps(inputPolicy, "HOST", n.portRules()), s.policySteps(forwardPolicy, "ANY", direct))

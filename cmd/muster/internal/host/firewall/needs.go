@@ -104,12 +104,12 @@ func (n needs) podRules() (rules []rule) {
 	}
 	if !n.plugins {
 		for _, name := range []string{podnetwork.DefaultBridge, podnetwork.VXLANDevice, wireguard.Interface} {
-			rules = append(rules, rule{Rule: forward.Rule{In: name}})
+			rules = append(rules, rule{In: name})
 		}
 	}
 	if n.plugins || len(n.peers) > 0 {
 		for _, cidr := range n.podCIDRs {
-			rules = append(rules, rule{Rule: forward.Rule{Source: cidr}})
+			rules = append(rules, rule{Source: cidr})
 		}
 	}
 	return rules
@@ -122,7 +122,7 @@ func (n needs) outputRules() []rule {
 		rules[i].Source, rules[i].Dest = netip.Prefix{}, rules[i].Source
 	}
 	for _, cidr := range n.podCIDRs {
-		rules = append(rules, rule{Rule: forward.Rule{Dest: cidr}})
+		rules = append(rules, rule{Dest: cidr})
 	}
 	return rules
 }
@@ -176,7 +176,7 @@ func (n *needs) trust(networks, serviceCIDRs []netip.Prefix) {
 	for _, network := range networks {
 		for _, services := range serviceCIDRs {
 			if network.Addr().Is6() == services.Addr().Is6() {
-				n.trusted = append(n.trusted, rule{Rule: forward.Rule{Source: network, Dest: services}})
+				n.trusted = append(n.trusted, rule{Source: network, Dest: services})
 			}
 		}
 	}

@@ -136,7 +136,7 @@ func TestAnExpiredNodeIsToldWhatToDo(t *testing.T) {
 		must(t, err)
 		pair, err := ca.IssuePair(pki.NodeIdentity("n1"), nil, day)
 		must(t, err)
-		node := datadir.Member{Membership: join.Membership{Name: "n1"}, Kind: datadir.Node, Dir: t.TempDir()}
+		node := datadir.Member{Name: "n1", Kind: datadir.Node, Dir: t.TempDir()}
 		must(t, pair.Save(join.PKIDir(node.Dir), provision.NodePair))
 		time.Sleep(2 * day)
 		r := certificates.Renewer{Renewed: func(certificates.Certificate) {}}

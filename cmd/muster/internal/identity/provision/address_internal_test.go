@@ -2,6 +2,7 @@ package provision
 
 import (
 	"errors"
+	"maps"
 	"net/netip"
 	"strings"
 	"testing"
@@ -13,9 +14,7 @@ func TestChooseAddress(t *testing.T) {
 	docker, six := netip.MustParseAddr("172.17.0.1"), netip.MustParseAddr("fd77::5")
 	own := map[netip.Addr]string{netip.MustParseAddr("127.0.0.1"): "lo", docker: "docker0", lan: "eth1"}
 	with := func(more map[netip.Addr]string) map[netip.Addr]string {
-		for a, device := range own {
-			more[a] = device
-		}
+		maps.Copy(more, own)
 		return more
 	}
 	for name, test := range map[string]struct {

@@ -52,7 +52,7 @@ func TestWarnsOfTheOnlyBackups(t *testing.T) {
 	own := &backupv1.Place{Name: "a:/dir", Location: "/dir", Servers: []string{"a"}, Files: files}
 	other := &backupv1.Place{Name: "b:/dir", Location: "/dir", Servers: []string{"b"}, Files: files}
 	for leaving, want := range map[string]int{"a": 0, "a b": 1} {
-		d := &Departure{Request: Request{Name: "a"}}
+		d := &Departure{Name: "a"}
 		d.warnOfBackups([]*backupv1.Place{own, other}, strings.Fields(leaving))
 		if len(d.Consequences) != want {
 			t.Errorf("without %s: %q", leaving, d.Consequences)
@@ -70,12 +70,12 @@ func TestNamesTheTrashThatStaysBehind(t *testing.T) {
 		{Node: "b", Claim: claim("evicted"), Evicted: true},
 		{Node: "c", Claim: claim("elsewhere")},
 	}
-	d := &Departure{Request: Request{Name: "a"}}
+	d := &Departure{Name: "a"}
 	d.warnOfTrash(entries)
 	if len(d.Consequences) != 1 || !strings.Contains(d.Consequences[0], "restore points of orphan, shop/db. ") {
 		t.Errorf("node a: %q", d.Consequences)
 	}
-	d = &Departure{Request: Request{Name: "b"}}
+	d = &Departure{Name: "b"}
 	d.warnOfTrash(entries)
 	if len(d.Consequences) != 0 {
 		t.Errorf("node b: %q", d.Consequences)

@@ -19,10 +19,9 @@ func node(name string, ready corev1.ConditionStatus, pressure corev1.NodeConditi
 	return n
 }
 
-var remembering = kubeconfig.Access{Entry: &kubeconfig.Entry{Record: kubeconfig.Record{
+var remembering = kubeconfig.Access{Entry: &kubeconfig.Entry{
 	Members: map[string][]string{"a": {"10.0.0.1:6442"}, "former": {"10.0.0.9:6442"}},
-	Logins:  map[string]kubeconfig.Login{"a": {Destination: "pi@first"}, "c": {Destination: "third"}},
-}}}
+	Logins:  map[string]kubeconfig.Login{"a": {Destination: "pi@first"}, "c": {Destination: "third"}}}}
 
 func TestCombine(t *testing.T) {
 	members := []*clusterv1.Member{

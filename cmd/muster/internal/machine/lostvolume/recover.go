@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -163,9 +162,8 @@ func deleteUsers(ctx context.Context, client *sdk.Client, claim *corev1.Persiste
 
 func withoutVolume(old *corev1.PersistentVolumeClaim) *corev1.PersistentVolumeClaim {
 	old = old.DeepCopy()
-	claim := &corev1.PersistentVolumeClaim{Spec: old.Spec, ObjectMeta: metav1.ObjectMeta{
-		Namespace: old.Namespace, Name: old.Name, Labels: old.Labels, Annotations: old.Annotations, OwnerReferences: old.OwnerReferences,
-	}}
+	claim := &corev1.PersistentVolumeClaim{Spec: old.Spec,
+		Namespace: old.Namespace, Name: old.Name, Labels: old.Labels, Annotations: old.Annotations, OwnerReferences: old.OwnerReferences}
 	claim.Spec.VolumeName, claim.Spec.DataSource, claim.Spec.DataSourceRef = "", nil, nil
 	for _, key := range []string{
 		volumebinding.AnnotationBindCompleted, volumebinding.AnnotationBoundByController, volumebinding.AnnotationSelectedNode,

@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
@@ -14,14 +13,14 @@ import (
 
 func TestDeleteLostKeepsTheRestoredClaim(t *testing.T) {
 	ctx, client := t.Context(), sdktest.New(t).Client(t)
-	holder := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db-swap"}}
+	holder := &corev1.PersistentVolumeClaim{Namespace: "default", Name: "db-swap"}
 	holder.Spec.VolumeName = "pv"
 	holder, err := sdk.Create(ctx, client, holder)
 	if err != nil {
 		t.Fatal(err)
 	}
 	v := lost("db", "", 0, time.Hour)
-	v.pv = &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+	v.pv = &corev1.PersistentVolume{Name: "pv"}
 	v.pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "default", Name: "db-swap"}
 	if _, err := sdk.Create(ctx, client, v.pv); err != nil {
 		t.Fatal(err)

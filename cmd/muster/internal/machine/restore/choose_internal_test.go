@@ -66,7 +66,7 @@ func withFiles(t *testing.T, files ...saved) (*Restore, *strings.Builder) {
 		write(t, filepath.Join(dir, file.name()), file)
 	}
 	out := new(strings.Builder)
-	return &Restore{Config: Config{Location: dir, Out: out, Progress: out, Stderr: out}, read: readSaved}, out
+	return &Restore{Location: dir, Out: out, Progress: out, Stderr: out, read: readSaved}, out
 }
 
 func TestChoice(t *testing.T) {
@@ -141,7 +141,7 @@ func TestLocationsInBuckets(t *testing.T) {
 		"s3://backups/prod/name.age": {"s3://backups/prod", "name.age"},
 	} {
 		bucket := func(location string) (storage.Config, error) { return storage.Config{Location: location}, nil }
-		r := &Restore{Config: Config{Location: location, Bucket: bucket}}
+		r := &Restore{Location: location, Bucket: bucket}
 		if err := r.locate(); err != nil || [2]string{r.place.Location, r.name} != want {
 			t.Errorf("%s: got %q and %q: %v", location, r.place.Location, r.name, err)
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 func pod(name string, ready corev1.ConditionStatus, claims ...string) *corev1.Pod {
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}}
+	p := &corev1.Pod{Namespace: "shop", Name: name}
 	p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}
 	for _, claim := range claims {
 		source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}
@@ -64,7 +64,7 @@ func TestHoldKeepsTheUsersTaints(t *testing.T) {
 
 func TestNamesakeInheritsOnlyTheAdministratorsChoices(t *testing.T) {
 	node := func(labels map[string]string, taints ...string) *corev1.Node {
-		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "first", Labels: labels}}
+		n := &corev1.Node{Name: "first", Labels: labels}
 		for _, key := range taints {
 			n.Spec.Taints = append(n.Spec.Taints, corev1.Taint{Key: key, Effect: corev1.TaintEffectNoSchedule})
 		}

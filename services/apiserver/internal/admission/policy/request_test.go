@@ -70,7 +70,7 @@ spec: {policyName: all, validationActions: [Deny]}`)
 			return err
 		},
 		"UPDATE deployments scale Scale Scale": func() error {
-			scale := &autoscalingv1.Scale{TypeMeta: metav1.TypeMeta{APIVersion: "autoscaling/v1", Kind: "Scale"}, ObjectMeta: metav1.ObjectMeta{Name: "d", Namespace: "default"}, Spec: autoscalingv1.ScaleSpec{Replicas: 3}}
+			scale := &autoscalingv1.Scale{APIVersion: "autoscaling/v1", Kind: "Scale", Name: "d", Namespace: "default", Spec: autoscalingv1.ScaleSpec{Replicas: 3}}
 			_, err := w.objects.Update(w.context(), target("deploy", "d", "scale"), scale, false)
 			return err
 		},

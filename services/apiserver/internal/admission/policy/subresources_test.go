@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
@@ -54,7 +53,7 @@ spec: {policyName: most}`)
 			if !ok {
 				t.Fatalf("no kind %s", name)
 			}
-			scale := &autoscalingv1.Scale{TypeMeta: metav1.TypeMeta{APIVersion: "autoscaling/v1", Kind: "Scale"}, ObjectMeta: metav1.ObjectMeta{Name: "d", Namespace: "default"}, Spec: autoscalingv1.ScaleSpec{Replicas: 5}}
+			scale := &autoscalingv1.Scale{APIVersion: "autoscaling/v1", Kind: "Scale", Name: "d", Namespace: "default", Spec: autoscalingv1.ScaleSpec{Replicas: 5}}
 			stored, err := w.objects.Update(w.context(), objects.Target{Kind: k, Namespace: "default", Name: "d", Subresource: "scale"}, scale, false)
 			if err != nil {
 				t.Errorf("%s: %v", name, err)

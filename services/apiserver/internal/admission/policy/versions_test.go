@@ -52,7 +52,7 @@ spec:
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var rules []string
-			for _, version := range strings.Fields(test.versions) {
+			for version := range strings.FieldsSeq(test.versions) {
 				rules = append(rules, `{apiGroups: [example.com], apiVersions: [`+version+`], operations: [CREATE], resources: [tests]}`)
 			}
 			w := newWorldWith(t, convert, kind+`

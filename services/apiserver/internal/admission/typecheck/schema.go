@@ -41,7 +41,7 @@ func typeOf(k *registry.Kind, name string) (*cel.DeclType, error) {
 func (all schemas) resolve(s *spec.Schema, within map[string]bool) *spec.Schema {
 	if name := referred(s); name != "" {
 		if within[name] || all[name] == nil {
-			return &spec.Schema{SchemaProps: spec.SchemaProps{Type: spec.StringOrArray{"object"}}}
+			return &spec.Schema{Type: spec.StringOrArray{"object"}}
 		}
 		within[name] = true
 		defer delete(within, name)

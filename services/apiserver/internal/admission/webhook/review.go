@@ -36,7 +36,7 @@ func newReview(r *admission.Request, as *seen, versions []string) *admissionv1.A
 		user.Extra[key] = values
 	}
 	return &admissionv1.AdmissionReview{
-		TypeMeta: metav1.TypeMeta{APIVersion: admissionv1.GroupName + "/" + version, Kind: "AdmissionReview"},
+		APIVersion: admissionv1.GroupName + "/" + version, Kind: "AdmissionReview",
 		Request: &admissionv1.AdmissionRequest{
 			UID:         uuid.NewUUID(),
 			Kind:        metav1.GroupVersionKind(as.VersionedKind),

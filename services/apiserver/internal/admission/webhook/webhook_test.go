@@ -14,7 +14,6 @@ import (
 	admissionv1 "k8s.io/api/admission/v1"
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/security/pki"
@@ -99,17 +98,17 @@ func (c *cluster) create(obj registry.Object) (registry.Object, error) {
 // mutate registers webhooks, which are asked in this order.
 func (c *cluster) mutate(policy admissionregistrationv1.FailurePolicyType, again admissionregistrationv1.ReinvocationPolicyType, paths ...string) {
 	c.t.Helper()
-	all := &admissionregistrationv1.MutatingWebhookConfiguration{ObjectMeta: metav1.ObjectMeta{Name: "all"}}
+	all := &admissionregistrationv1.MutatingWebhookConfiguration{Name: "all"}
 	for _, path := range paths {
 		all.Webhooks = append(all.Webhooks, admissionregistrationv1.MutatingWebhook{
 			Name: path[1:] + ".example.com", FailurePolicy: &policy, ReinvocationPolicy: &again, AdmissionReviewVersions: []string{"v1"},
 			SideEffects: ptr.To(admissionregistrationv1.SideEffectClassNone),
 			ClientConfig: admissionregistrationv1.WebhookClientConfig{
-				URL: ptr.To(c.program.URL + path), CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.program.Certificate().Raw}),
+				URL: new(c.program.URL + path), CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.program.Certificate().Raw}),
 			},
 			Rules: []admissionregistrationv1.RuleWithOperations{{
 				Operations: []admissionregistrationv1.OperationType{admissionregistrationv1.Create},
-				Rule:       admissionregistrationv1.Rule{APIGroups: []string{""}, APIVersions: []string{"v1"}, Resources: []string{"configmaps"}},
+				APIGroups:  []string{""}, APIVersions: []string{"v1"}, Resources: []string{"configmaps"},
 			}},
 		})
 	}
@@ -119,7 +118,7 @@ func (c *cluster) mutate(policy admissionregistrationv1.FailurePolicyType, again
 }
 
 func configMap(name string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	return &corev1.ConfigMap{Name: name}
 }
 
 // What a webhook answers decides, and its failure policy only where there is no answer.

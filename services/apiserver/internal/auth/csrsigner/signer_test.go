@@ -16,8 +16,6 @@ import (
 	certificatesv1 "k8s.io/api/certificates/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/csrsigner"
@@ -117,8 +115,8 @@ func TestSigning(t *testing.T) {
 				go func() { done <- signer.Run(ctx) }()
 				defer func() { cancel(); <-done }()
 				w := world{t, s}
-				csr := &certificatesv1.CertificateSigningRequest{ObjectMeta: metav1.ObjectMeta{Name: "r"}, Spec: certificatesv1.CertificateSigningRequestSpec{
-					Request: request(t, tt.subject, tt.names...), SignerName: tt.signer, Usages: tt.usages, ExpirationSeconds: ptr.To(int32(3600))}}
+				csr := &certificatesv1.CertificateSigningRequest{Name: "r", Spec: certificatesv1.CertificateSigningRequestSpec{
+					Request: request(t, tt.subject, tt.names...), SignerName: tt.signer, Usages: tt.usages, ExpirationSeconds: new(int32(3600))}}
 				if _, err := s.Create(admin, w.target(""), csr, false); err != nil {
 					t.Fatal(err)
 				}
@@ -173,7 +171,7 @@ func TestSigningGrantsNoPrivileges(t *testing.T) {
 	s, _ := objectstest.New(t)
 	w := world{t, s}
 	for _, group := range []string{"system:masters", "muster:servers"} {
-		csr := &certificatesv1.CertificateSigningRequest{ObjectMeta: metav1.ObjectMeta{Name: "r"}, Spec: certificatesv1.CertificateSigningRequestSpec{
+		csr := &certificatesv1.CertificateSigningRequest{Name: "r", Spec: certificatesv1.CertificateSigningRequestSpec{
 			Request:    request(t, pkix.Name{CommonName: "eve", Organization: []string{"dev", group}}),
 			SignerName: certificatesv1.KubeAPIServerClientSignerName, Usages: []certificatesv1.KeyUsage{"client auth"}}}
 		_, err := s.Create(admin, w.target(""), csr, false)

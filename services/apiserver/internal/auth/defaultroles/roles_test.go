@@ -114,7 +114,7 @@ func TestReconcile(t *testing.T) {
 func TestAggregateOfRolesThatAreFilledFromEachOther(t *testing.T) {
 	role := func(name, from, verb string) *rbacv1.ClusterRole {
 		return &rbacv1.ClusterRole{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{name: "true"}},
+			Name: name, Labels: map[string]string{name: "true"},
 			AggregationRule: &rbacv1.AggregationRule{ClusterRoleSelectors: []metav1.LabelSelector{
 				{MatchLabels: map[string]string{from: "true"}},
 			}},
@@ -138,7 +138,7 @@ func TestController(t *testing.T) {
 			return k
 		}
 		for _, name := range []string{"kube-system", "kube-public"} {
-			ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+			ns := &corev1.Namespace{Name: name}
 			if _, err := s.Create(admin, objects.Target{Kind: kindOf("namespaces")}, ns, false); err != nil {
 				t.Fatal(err)
 			}
@@ -171,8 +171,8 @@ func TestController(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- keeper.Run(ctx) }()
 		more := &rbacv1.ClusterRole{
-			ObjectMeta: metav1.ObjectMeta{Name: "more", Labels: map[string]string{"rbac.authorization.k8s.io/aggregate-to-view": "true"}},
-			Rules:      []rbacv1.PolicyRule{{Verbs: []string{"get"}, APIGroups: []string{"example.com"}, Resources: []string{"things"}}},
+			Name: "more", Labels: map[string]string{"rbac.authorization.k8s.io/aggregate-to-view": "true"},
+			Rules: []rbacv1.PolicyRule{{Verbs: []string{"get"}, APIGroups: []string{"example.com"}, Resources: []string{"things"}}},
 		}
 		synctest.Wait()
 		if _, err := s.Create(admin, objects.Target{Kind: clusterRole}, more, false); err != nil {

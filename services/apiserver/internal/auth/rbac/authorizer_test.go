@@ -53,20 +53,20 @@ func (c *cluster) apply(op *storev1.Operation) {
 }
 
 func (c *cluster) clusterRole(name string, rules ...rbacv1.PolicyRule) {
-	c.put("clusterroles", &rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: name}, Rules: rules})
+	c.put("clusterroles", &rbacv1.ClusterRole{Name: name, Rules: rules})
 }
 
 func (c *cluster) role(namespace, name string, rules ...rbacv1.PolicyRule) {
-	c.put("roles", &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Rules: rules})
+	c.put("roles", &rbacv1.Role{Namespace: namespace, Name: name, Rules: rules})
 }
 
 func (c *cluster) bindCluster(name, role string, subjects ...rbacv1.Subject) {
-	c.put("clusterrolebindings", &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: name}, Subjects: subjects,
+	c.put("clusterrolebindings", &rbacv1.ClusterRoleBinding{Name: name, Subjects: subjects,
 		RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role}})
 }
 
 func (c *cluster) bind(namespace, name, kind, role string, subjects ...rbacv1.Subject) {
-	c.put("rolebindings", &rbacv1.RoleBinding{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Subjects: subjects,
+	c.put("rolebindings", &rbacv1.RoleBinding{Namespace: namespace, Name: name, Subjects: subjects,
 		RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: kind, Name: role}})
 }
 

@@ -57,11 +57,9 @@ const (
 // newClaims returns the claims of a token that is valid for life from now.
 func newClaims(issuer string, account *corev1.ServiceAccount, audiences []string, now time.Time, life time.Duration) *claims {
 	return &claims{
-		Claims: jwt.Claims{
-			Issuer: issuer, Subject: username(account.Namespace, account.Name), Audience: audiences,
-			IssuedAt: jwt.NewNumericDate(now), NotBefore: jwt.NewNumericDate(now), Expiry: jwt.NewNumericDate(now.Add(life)),
-			ID: string(uuid.NewUUID()),
-		},
+		Issuer: issuer, Subject: username(account.Namespace, account.Name), Audience: audiences,
+		IssuedAt: jwt.NewNumericDate(now), NotBefore: jwt.NewNumericDate(now), Expiry: jwt.NewNumericDate(now.Add(life)),
+		ID:         string(uuid.NewUUID()),
 		Kubernetes: bound{Namespace: account.Namespace, Account: *refOf(account)},
 	}
 }

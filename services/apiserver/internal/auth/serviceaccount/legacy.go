@@ -57,6 +57,6 @@ type legacyClaims struct {
 func (t *Tokens) IssueLegacy(account *corev1.ServiceAccount, secret *corev1.Secret) (string, error) {
 	return t.sign(legacyClaims{
 		Issuer: legacyIssuer, Subject: username(account.Namespace, account.Name),
-		legacy: legacy{Namespace: account.Namespace, Account: account.Name, AccountUID: account.UID, Secret: secret.Name},
+		Namespace: account.Namespace, Account: account.Name, AccountUID: account.UID, Secret: secret.Name,
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/auth/serviceaccount"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -82,7 +81,7 @@ func TestTokenGainsNoNamedAudience(t *testing.T) {
 
 func TestIssuerWaitsForFeatureLevel(t *testing.T) {
 	r := rig{t, objectstest.NewReplicaLevel1()}
-	r.put("serviceaccounts", &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "robot"}})
+	r.put("serviceaccounts", &corev1.ServiceAccount{Namespace: "default", Name: "robot"})
 	tokens := r.server(newKey(t), serviceaccount.Options{Issuers: []string{"https://a.example"}, KeysURI: "https://keys.example"})
 	for i, want := range []string{builtIn, "https://a.example"} {
 		if err := r.replica.Raise(uint32(4 + i)); err != nil {

@@ -178,16 +178,16 @@ func TestTokensEnd(t *testing.T) {
 		"no node":    {to("Node", "n1"), func(r rig) { r.delete("nodes", "", "n1") }, "service account token has been invalidated"},
 		"pod's node": {to("Pod", "pod"), func(r rig) { r.delete("nodes", "", "n1") }, "good"},
 		"new account": {nil, func(r rig) {
-			r.put("serviceaccounts", &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "robot", UID: "other"}})
+			r.put("serviceaccounts", &corev1.ServiceAccount{Namespace: "default", Name: "robot", UID: "other"})
 		}, "service account UID (other) does not match claim (uid-robot)"},
 		"ending pod": {to("Pod", "pod"), func(r rig) {
 			now := metav1.Now()
-			r.put("pods", &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "pod", UID: "uid-pod", DeletionTimestamp: &now}})
+			r.put("pods", &corev1.Pod{Namespace: "default", Name: "pod", UID: "uid-pod", DeletionTimestamp: &now})
 			time.Sleep(59 * time.Second)
 		}, "good"},
 		"ended pod": {to("Pod", "pod"), func(r rig) {
 			now := metav1.Now()
-			r.put("pods", &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "pod", UID: "uid-pod", DeletionTimestamp: &now}})
+			r.put("pods", &corev1.Pod{Namespace: "default", Name: "pod", UID: "uid-pod", DeletionTimestamp: &now})
 			time.Sleep(62 * time.Second)
 		}, "service account token has been invalidated"},
 	} {
@@ -275,8 +275,8 @@ func TestRefusals(t *testing.T) {
 func TestLegacyTokens(t *testing.T) {
 	r := newRig(t)
 	tokens := r.tokens(newKey(t))
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "robot", UID: "uid-robot"}}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "secret", UID: "uid-secret"}}
+	account := &corev1.ServiceAccount{Namespace: "default", Name: "robot", UID: "uid-robot"}
+	secret := &corev1.Secret{Namespace: "default", Name: "secret", UID: "uid-secret"}
 	token, err := tokens.IssueLegacy(account, secret)
 	if err != nil {
 		t.Fatal(err)

@@ -32,7 +32,7 @@ func authentication(ca *pki.CA) (*corev1.ConfigMap, error) {
 		return nil, fmt.Errorf("extension-apiserver-authentication: %w", err)
 	}
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "extension-apiserver-authentication"},
+		Namespace: metav1.NamespaceSystem, Name: "extension-apiserver-authentication",
 		Data: map[string]string{
 			"client-ca-file":                     string(ca.CertificatePEM()),
 			"requestheader-client-ca-file":       string(front.CertificatePEM()),

@@ -112,7 +112,7 @@ func (c *Controller) Run(ctx context.Context) error {
 
 func (c *Controller) reconcile(ctx context.Context) error {
 	for _, name := range []string{"default", "kube-system", "kube-public", "kube-node-lease"} {
-		if err := c.ensure(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
+		if err := c.ensure(ctx, &corev1.Namespace{Name: name}); err != nil {
 			return err
 		}
 	}
@@ -175,8 +175,8 @@ func (c *Controller) serviceCIDR() *networkingv1.ServiceCIDR {
 		ranges = append(ranges, r.Masked().String())
 	}
 	return &networkingv1.ServiceCIDR{
-		ObjectMeta: metav1.ObjectMeta{Name: networking.DefaultServiceCIDR},
-		Spec:       networkingv1.ServiceCIDRSpec{CIDRs: ranges},
+		Name: networking.DefaultServiceCIDR,
+		Spec: networkingv1.ServiceCIDRSpec{CIDRs: ranges},
 		Status: networkingv1.ServiceCIDRStatus{Conditions: []metav1.Condition{{
 			Type: networkingv1.ServiceCIDRConditionReady, Status: metav1.ConditionTrue,
 			Message: "Kubernetes default Service CIDR is ready", LastTransitionTime: metav1.Now(),
@@ -222,18 +222,18 @@ func (c *Controller) services() []*corev1.Service {
 		dns = dns.Next()
 	}
 	return []*corev1.Service{{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "kubernetes",
-			Labels: map[string]string{"component": "apiserver", "provider": "kubernetes"}},
+		Namespace: "default", Name: "kubernetes",
+		Labels: map[string]string{"component": "apiserver", "provider": "kubernetes"},
 		Spec: corev1.ServiceSpec{
 			ClusterIP: api.String(), ClusterIPs: []string{api.String()}, Type: corev1.ServiceTypeClusterIP,
 			// No selector: the servers write the endpoints themselves.
 			Ports: []corev1.ServicePort{{Name: "https", Protocol: corev1.ProtocolTCP, Port: 443, TargetPort: intstr.FromInt32(6443)}},
 		},
 	}, {
-		ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "kube-dns",
-			// The last label makes other service proxies ignore this Service. It has no endpoints, so Cilium
-			// would drop DNS queries, even alongside kube-proxy.
-			Labels: map[string]string{"k8s-app": "kube-dns", "kubernetes.io/name": "CoreDNS", "service.kubernetes.io/service-proxy-name": "muster"}},
+		Namespace: "kube-system", Name: "kube-dns",
+		// The last label makes other service proxies ignore this Service. It has no endpoints, so Cilium
+		// would drop DNS queries, even alongside kube-proxy.
+		Labels: map[string]string{"k8s-app": "kube-dns", "kubernetes.io/name": "CoreDNS", "service.kubernetes.io/service-proxy-name": "muster"},
 		Spec: corev1.ServiceSpec{
 			ClusterIP: dns.String(), ClusterIPs: []string{dns.String()}, Type: corev1.ServiceTypeClusterIP,
 			// No selector: every node serves this address itself.

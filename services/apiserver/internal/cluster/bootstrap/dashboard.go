@@ -107,11 +107,11 @@ func (d Dashboard) ingress() *networkingv1.Ingress {
 	out := &networkingv1.Ingress{ObjectMeta: dashboardMeta(dashboardName), Spec: networkingv1.IngressSpec{
 		IngressClassName: new("muster"),
 		TLS:              []networkingv1.IngressTLS{{Hosts: []string{d.Host}, SecretName: dashboardTLS}},
-		Rules: []networkingv1.IngressRule{{Host: d.Host, IngressRuleValue: networkingv1.IngressRuleValue{HTTP: &networkingv1.HTTPIngressRuleValue{
+		Rules: []networkingv1.IngressRule{{Host: d.Host, HTTP: &networkingv1.HTTPIngressRuleValue{
 			Paths: []networkingv1.HTTPIngressPath{{Path: "/", PathType: new(networkingv1.PathTypePrefix), Backend: networkingv1.IngressBackend{
 				Service: &networkingv1.IngressServiceBackend{Name: dashboardName, Port: networkingv1.ServiceBackendPort{Name: portName}},
 			}}},
-		}}}},
+		}}},
 	}}
 	out.Annotations = map[string]string{
 		ingressconfig.CertificateKey:       d.Issuer,

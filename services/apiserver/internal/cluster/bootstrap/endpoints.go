@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -38,9 +37,8 @@ func (c *Controller) ensureEndpoints(ctx context.Context) error {
 }
 
 func endpoints(addresses []netip.AddrPort) *corev1.Endpoints { //nolint:staticcheck // Clients still read it.
-	out := &corev1.Endpoints{ObjectMeta: metav1.ObjectMeta{ //nolint:staticcheck // As above.
-		Namespace: "default", Name: "kubernetes", Labels: map[string]string{discoveryv1.LabelSkipMirror: "true"},
-	}}
+	out := &corev1.Endpoints{ //nolint:staticcheck // As above.
+		Namespace: "default", Name: "kubernetes", Labels: map[string]string{discoveryv1.LabelSkipMirror: "true"}}
 	byPort := map[uint16]int{}
 	for _, a := range addresses {
 		i, ok := byPort[a.Port()]
@@ -61,9 +59,7 @@ func endpoints(addresses []netip.AddrPort) *corev1.Endpoints { //nolint:staticch
 func endpointSlice(addresses []netip.AddrPort) *discoveryv1.EndpointSlice {
 	name, port, protocol, ready := portName, int32(addresses[0].Port()), corev1.ProtocolTCP, true
 	out := &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "default", Name: "kubernetes", Labels: map[string]string{discoveryv1.LabelServiceName: "kubernetes"},
-		},
+		Namespace: "default", Name: "kubernetes", Labels: map[string]string{discoveryv1.LabelServiceName: "kubernetes"},
 		AddressType: discoveryv1.AddressTypeIPv4,
 		Ports:       []discoveryv1.EndpointPort{{Name: &name, Port: &port, Protocol: &protocol}},
 	}

@@ -41,12 +41,12 @@ func TestAdditionalServiceCIDR(t *testing.T) {
 			k, _ := s.Kinds().Of(obj)
 			return objects.Target{Kind: k, Namespace: obj.GetNamespace(), Name: obj.GetName()}
 		}
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.7"}}}}
+		node := &corev1.Node{Name: "n", Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.7"}}}}
 		if _, err := s.Create(admin, objects.Target{Kind: to(node).Kind}, node, false); err != nil {
 			t.Fatal(err)
 		}
 		add := func(name string, cidr string) error {
-			obj := &networkingv1.ServiceCIDR{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: networkingv1.ServiceCIDRSpec{CIDRs: []string{cidr}}}
+			obj := &networkingv1.ServiceCIDR{Name: name, Spec: networkingv1.ServiceCIDRSpec{CIDRs: []string{cidr}}}
 			_, err := s.Create(admin, objects.Target{Kind: to(obj).Kind}, obj, false)
 			return err
 		}
@@ -54,7 +54,7 @@ func TestAdditionalServiceCIDR(t *testing.T) {
 			t.Errorf("the nodes' own range: %v", err)
 		}
 		service := func(name, ip string) *corev1.Service {
-			return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: corev1.ServiceSpec{ClusterIP: ip, Ports: []corev1.ServicePort{{Port: 80}}}}
+			return &corev1.Service{Namespace: "default", Name: name, Spec: corev1.ServiceSpec{ClusterIP: ip, Ports: []corev1.ServicePort{{Port: 80}}}}
 		}
 		if err := add("further", "203.0.113.0/24"); err != nil {
 			t.Fatal(err)
@@ -63,7 +63,7 @@ func TestAdditionalServiceCIDR(t *testing.T) {
 		if _, err := s.Create(admin, objects.Target{Kind: to(first).Kind}, first, false); err != nil {
 			t.Fatal(err)
 		}
-		further := to(&networkingv1.ServiceCIDR{ObjectMeta: metav1.ObjectMeta{Name: "further"}})
+		further := to(&networkingv1.ServiceCIDR{Name: "further"})
 		synctest.Wait() // The hook runs once, so the controller's first writes must not trigger it.
 		// The ServiceCIDR is deleted after a Service's address has been allocated, and before that is committed.
 		replica.BeforeApply = func() {

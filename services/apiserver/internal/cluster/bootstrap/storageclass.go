@@ -29,7 +29,7 @@ func (c *Controller) ensureStorageClass(ctx context.Context) error {
 	if c.stored || c.config.Level == nil || c.config.Level() < level.LocalVolumes {
 		return nil
 	}
-	system, err := c.target(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system"}})
+	system, err := c.target(&corev1.Namespace{Name: "kube-system"})
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (c *Controller) localClass(ctx context.Context, t objects.Target) (*storage
 		return nil, err
 	}
 	class := &storagev1.StorageClass{
-		ObjectMeta:           metav1.ObjectMeta{Name: volumebinding.LocalClass},
+		Name:                 volumebinding.LocalClass,
 		Provisioner:          volumebinding.LocalProvisioner,
 		ReclaimPolicy:        ptr.To(corev1.PersistentVolumeReclaimDelete),
 		VolumeBindingMode:    ptr.To(storagev1.VolumeBindingWaitForFirstConsumer),

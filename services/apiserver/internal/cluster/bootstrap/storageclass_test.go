@@ -44,7 +44,7 @@ func TestStorageClass(t *testing.T) {
 			}
 			if level == 1 {
 				other := &storagev1.StorageClass{Provisioner: "example.com/disks",
-					ObjectMeta: metav1.ObjectMeta{Name: "mine", Annotations: map[string]string{"storageclass.beta.kubernetes.io/is-default-class": "true"}}}
+					Name: "mine", Annotations: map[string]string{"storageclass.beta.kubernetes.io/is-default-class": "true"}}
 				if _, err := s.Create(admin, objects.Target{Kind: kind}, other, false); err != nil {
 					t.Fatal(err)
 				}

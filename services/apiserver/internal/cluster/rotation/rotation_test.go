@@ -14,7 +14,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -57,7 +56,7 @@ func (m member) IsLeader() bool { return m.leads() }
 
 func newRig(t *testing.T, replica *objectstest.Replica) *rig {
 	r := &rig{T: t, replica: replica, leader: "s1", services: map[string]*rotation.Service{}, held: map[string]rotation.Keys{}, full: map[string]bool{}}
-	n := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	n := corev1.Node{Name: "n1"}
 	n.Status.NodeInfo.KubeletVersion = version.Kubernetes(version.Version)
 	must(replica.Apply(t.Context(), &storev1.Transaction{Operations: []*storev1.Operation{{
 		Key: &storev1.Key{Resource: "nodes", Name: "n1"}, Action: storev1.Action_ACTION_PUT, Value: must(n.Marshal()),

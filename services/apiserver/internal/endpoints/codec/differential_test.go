@@ -119,7 +119,7 @@ func compare(t *testing.T, data []byte, k *registry.Kind, as format) {
 // The body of a deletion that Kubernetes' library takes says the same here. More is
 // taken: clients name the type in groups that the library does not know.
 func FuzzDeleteOptions(f *testing.F) {
-	obj := &metav1.DeleteOptions{TypeMeta: metav1.TypeMeta{Kind: "DeleteOptions", APIVersion: "meta.k8s.io/v1"}, Preconditions: metav1.NewUIDPreconditions("x"), DryRun: []string{"All"}}
+	obj := &metav1.DeleteOptions{Kind: "DeleteOptions", APIVersion: "meta.k8s.io/v1", Preconditions: metav1.NewUIDPreconditions("x"), DryRun: []string{"All"}}
 	serializers := []runtime.Serializer{
 		json.NewSerializerWithOptions(json.DefaultMetaFactory, metascheme.Scheme, metascheme.Scheme, json.SerializerOptions{}),
 		protobuf.NewSerializer(metascheme.Scheme, metascheme.Scheme),

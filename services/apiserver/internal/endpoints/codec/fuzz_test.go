@@ -62,7 +62,7 @@ func again(t *testing.T, pod *corev1.Pod) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unknown := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: "v1", Kind: "Pod"}, Raw: raw}
+	unknown := runtime.Unknown{APIVersion: "v1", Kind: "Pod", Raw: raw}
 	body, err := unknown.Marshal()
 	if err != nil {
 		t.Fatal(err)

@@ -27,7 +27,7 @@ func (m *models) objects(k *registry.Kind) (object, list *spec.Schema) {
 func (m *models) defined(k *registry.Kind) (object, list *spec.Schema) {
 	name, def := k.Schema(m.isV2)
 	if def == nil {
-		def = &spec.Schema{SchemaProps: spec.SchemaProps{Type: spec.StringOrArray{"object"}}}
+		def = &spec.Schema{Type: spec.StringOrArray{"object"}}
 		def.AddExtension(gvkExtension, []any{gvkValue(k.GVK)})
 	} else {
 		m.addType(def, k.GVK)
@@ -38,9 +38,8 @@ func (m *models) defined(k *registry.Kind) (object, list *spec.Schema) {
 	}
 	m.definitions[name] = *def
 
-	lists := &spec.Schema{SchemaProps: spec.SchemaProps{
-		Description: k.ListGVK().Kind + " is a list of " + k.GVK.Kind, Type: spec.StringOrArray{"object"}, Required: []string{"items"},
-	}}
+	lists := &spec.Schema{
+		Description: k.ListGVK().Kind + " is a list of " + k.GVK.Kind, Type: spec.StringOrArray{"object"}, Required: []string{"items"}}
 	m.addType(lists, k.ListGVK())
 	items := spec.ArrayProperty(spec.RefSchema(definitionPrefix + name))
 	items.Description = "List of " + k.Resource + ". More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md"

@@ -30,12 +30,11 @@ func document(kinds []*registry.Kind, m *models, versions []schema.GroupVersion,
 			of.addSubresource(paths, sub)
 		}
 	}
-	return &spec.Swagger{SwaggerProps: spec.SwaggerProps{
+	return &spec.Swagger{
 		Swagger:     "2.0",
-		Info:        &spec.Info{InfoProps: spec.InfoProps{Title: "Kubernetes", Version: version}},
+		Info:        &spec.Info{Title: "Kubernetes", Version: version},
 		Paths:       &spec.Paths{Paths: paths},
-		Definitions: m.definitions,
-	}}
+		Definitions: m.definitions}
 }
 
 // membersOf returns the kinds of a group version.
@@ -76,7 +75,7 @@ func (m *models) shared(versions []schema.GroupVersion) *shared {
 func (m *models) kind(t reflect.Type, gvk schema.GroupVersionKind) *spec.Schema {
 	ref, ok := m.reference(t)
 	if !ok {
-		return &spec.Schema{SchemaProps: spec.SchemaProps{Type: spec.StringOrArray{"object"}}}
+		return &spec.Schema{Type: spec.StringOrArray{"object"}}
 	}
 	name, _ := modelName(t)
 	def := m.definitions[name]
@@ -118,7 +117,7 @@ func (m *models) addForms(schemas map[string]*spec.Schema) {
 		}
 		def.Type, def.OneOf = nil, nil
 		for _, form := range t.OpenAPIV3OneOfTypes() {
-			def.OneOf = append(def.OneOf, spec.Schema{SchemaProps: spec.SchemaProps{Type: spec.StringOrArray{form}}})
+			def.OneOf = append(def.OneOf, spec.Schema{Type: spec.StringOrArray{form}})
 		}
 	}
 }

@@ -64,14 +64,14 @@ func modelName(t reflect.Type) (string, bool) {
 func (m *models) define(t reflect.Type) spec.Schema {
 	docs, marked := m.docs(t)
 	if p, ok := reflect.Zero(t).Interface().(primitive); ok {
-		return spec.Schema{SchemaProps: spec.SchemaProps{Type: p.OpenAPISchemaType(), Format: p.OpenAPISchemaFormat(), Description: docs[""]}}
+		return spec.Schema{Type: p.OpenAPISchemaType(), Format: p.OpenAPISchemaFormat(), Description: docs[""]}
 	}
 	if t.Kind() != reflect.Struct {
 		out := m.schema(t)
 		out.Description = docs[""]
 		return *out
 	}
-	out := spec.Schema{SchemaProps: spec.SchemaProps{Type: spec.StringOrArray{"object"}, Description: docs[""]}}
+	out := spec.Schema{Type: spec.StringOrArray{"object"}, Description: docs[""]}
 	m.addFields(&out, t, docs, marked)
 	mark(&out, marked.words)
 	if slices.Contains(marked.words, "union") {
@@ -90,8 +90,7 @@ func (m *models) docs(t reflect.Type) (map[string]string, *typeMarkers) {
 }
 
 func (m *models) addFields(out *spec.Schema, t reflect.Type, docs map[string]string, marked *typeMarkers) {
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if name == "-" || !f.IsExported() {
 			continue
@@ -178,13 +177,13 @@ func zeroOf(t reflect.Type, omitted bool) any {
 func union(t reflect.Type, marked *typeMarkers) map[string]any {
 	fields := map[string]any{}
 	out := map[string]any{"fields-to-discriminateBy": fields}
-	for i := range t.NumField() {
-		name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
+	for field := range t.Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if slices.Contains(marked.fields[name], "unionDiscriminator") {
 			out["discriminator"] = name
 			continue
 		}
-		fields[name] = t.Field(i).Name
+		fields[name] = field.Name
 	}
 	return out
 }

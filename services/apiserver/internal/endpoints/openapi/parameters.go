@@ -13,7 +13,7 @@ import (
 const prettyText = "If 'true', then the output is pretty printed. Defaults to 'false' unless the user-agent indicates a browser or command-line HTTP tool (curl and wget)."
 
 func query(name, kind, text string) spec.Parameter {
-	p := spec.Parameter{ParamProps: spec.ParamProps{Name: name, In: "query", Description: text}}
+	p := spec.Parameter{Name: name, In: "query", Description: text}
 	p.Type, p.UniqueItems = kind, true
 	return p
 }
@@ -25,7 +25,7 @@ func inPath(name, text string) spec.Parameter {
 }
 
 func body(object *spec.Schema, required bool) spec.Parameter {
-	return spec.Parameter{ParamProps: spec.ParamProps{Name: "body", In: "body", Required: required, Schema: object}}
+	return spec.Parameter{Name: "body", In: "body", Required: required, Schema: object}
 }
 
 // optionsOf returns the query parameters of an options type: the fields that can appear in a URL, except

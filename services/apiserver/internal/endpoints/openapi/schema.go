@@ -13,7 +13,7 @@ func (m *models) schema(t reflect.Type) *spec.Schema {
 		return ref
 	}
 	if p, ok := reflect.Zero(t).Interface().(primitive); ok {
-		return &spec.Schema{SchemaProps: spec.SchemaProps{Type: p.OpenAPISchemaType(), Format: p.OpenAPISchemaFormat()}}
+		return &spec.Schema{Type: p.OpenAPISchemaType(), Format: p.OpenAPISchemaFormat()}
 	}
 	switch t.Kind() {
 	case reflect.String:
@@ -31,7 +31,7 @@ func (m *models) schema(t reflect.Type) *spec.Schema {
 	if number := numbers[t.Kind()]; number != nil {
 		return number()
 	}
-	return &spec.Schema{SchemaProps: spec.SchemaProps{Type: spec.StringOrArray{"object"}}}
+	return &spec.Schema{Type: spec.StringOrArray{"object"}}
 }
 
 // numbers describes the scalar types other than strings.

@@ -19,7 +19,7 @@ func (o operation) addSubresource(paths map[string]spec.PathItem, sub *registry.
 	}
 	has := func(verb string) bool { return slices.Contains(sub.Verbs, verb) }
 	id, of := o.id()+upper(sub.Name), sub.Name+" of the specified "+o.kind.GVK.Kind
-	item := spec.PathItem{PathItemProps: spec.PathItemProps{Parameters: o.pathParameters(true)}}
+	item := spec.PathItem{Parameters: o.pathParameters(true)}
 	if has("get") {
 		item.Get = o.reading("get", "read"+id, "read "+of, o.object, objectTypes)
 	}
@@ -39,9 +39,8 @@ func (o operation) addSubresource(paths map[string]spec.PathItem, sub *registry.
 
 // connecting describes a streaming subresource, whose methods all have the same form.
 func (o operation) connecting(sub *registry.Subresource, options []spec.Parameter) spec.PathItem {
-	item := spec.PathItem{PathItemProps: spec.PathItemProps{
-		Parameters: sorted(append(o.pathParameters(true), options...)),
-	}}
+	item := spec.PathItem{
+		Parameters: sorted(append(o.pathParameters(true), options...))}
 	if sub.Name == "log" {
 		item.Get = o.reading("get", "read"+o.id()+"Log", "read log of the specified "+o.kind.GVK.Kind, spec.StringProperty(),
 			append([]string{"text/plain"}, objectTypes...))

@@ -20,7 +20,6 @@ import (
 
 	"github.com/gorilla/websocket"
 	apidiscoveryv2 "k8s.io/api/apidiscovery/v2"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 
 	"github.com/musterhq/muster/internal/security/pki"
@@ -136,7 +135,7 @@ func openWithExtension(t *testing.T, spec func(*apiregistrationv1.APIServiceSpec
 	})
 	d.addBackends(t, extension(t, ca))
 	port := int32(80)
-	api := &apiregistrationv1.APIService{ObjectMeta: metav1.ObjectMeta{Name: "v1.a.example"}, Spec: apiregistrationv1.APIServiceSpec{
+	api := &apiregistrationv1.APIService{Name: "v1.a.example", Spec: apiregistrationv1.APIServiceSpec{
 		Group: "a.example", Version: "v1", GroupPriorityMinimum: 17790, VersionPriority: 10, CABundle: ca.CertificatePEM(),
 		Service: &apiregistrationv1.ServiceReference{Namespace: "default", Name: "svc", Port: &port},
 	}}
@@ -332,7 +331,7 @@ func TestAggregatedMetricsAPI(t *testing.T) {
 	answers("no metrics source is configured")
 	port := int32(443)
 	d.put(t, "/apis/apiregistration.k8s.io/v1/apiservices", &apiregistrationv1.APIService{
-		ObjectMeta: metav1.ObjectMeta{Name: "v1beta1.metrics.k8s.io"}, Spec: apiregistrationv1.APIServiceSpec{
+		Name: "v1beta1.metrics.k8s.io", Spec: apiregistrationv1.APIServiceSpec{
 			Group: "metrics.k8s.io", Version: "v1beta1", GroupPriorityMinimum: 100, VersionPriority: 100, InsecureSkipTLSVerify: true,
 			Service: &apiregistrationv1.ServiceReference{Namespace: "kube-system", Name: "metrics-server", Port: &port},
 		}}, false)

@@ -77,8 +77,8 @@ func (a auditor) begin(w *responseWriter, r *http.Request, user access.User) {
 	if a.log == nil {
 		return
 	}
-	call := audit.Call{ID: w.Header().Get(auditIDHeader), URI: r.URL.RequestURI(), UserAgent: r.UserAgent(), SourceIPs: audit.SourceIPs(r.Header.Get("X-Forwarded-For"), r.RemoteAddr)}
-	call.Request = pathRequest(r)
+	call := audit.Call{ID: w.Header().Get(auditIDHeader), URI: r.URL.RequestURI(), UserAgent: r.UserAgent(), SourceIPs: audit.SourceIPs(r.Header.Get("X-Forwarded-For"), r.RemoteAddr),
+		Request: pathRequest(r)}
 	if route, ok := parseRoute(r.URL.Path); ok && route.resource != "" {
 		call.Request, call.Version = requestOf(r, route), route.gv.Version
 	}

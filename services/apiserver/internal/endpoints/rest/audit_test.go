@@ -35,7 +35,7 @@ func (l *auditLines) events(t *testing.T) []auditv1.Event {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var out []auditv1.Event
-	for _, line := range strings.Split(strings.TrimSpace(l.text.String()), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(l.text.String()), "\n") {
 		if line == "" {
 			continue
 		}

@@ -88,9 +88,9 @@ func (d *door) addScrapedPod(t *testing.T, namespace, name, node string, keys ..
 	t.Helper()
 	app := name[:strings.LastIndex(name, "-")]
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{ingressconfig.ProxyLabel: app}, OwnerReferences: []metav1.OwnerReference{
+		Name: name, Labels: map[string]string{ingressconfig.ProxyLabel: app}, OwnerReferences: []metav1.OwnerReference{
 			{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: app, UID: types.UID(app), Controller: new(true)},
-		}},
+		},
 		Spec: corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "main", Image: "busybox", Ports: []corev1.ContainerPort{{Name: "metrics", ContainerPort: 80}}}}},
 	}
 	for _, key := range keys {
@@ -116,9 +116,9 @@ func (d *door) expectMetric(t *testing.T, path string, code int, want string, he
 
 func TestCustomMetrics(t *testing.T) {
 	d := openWithMetrics(t)
-	d.put(t, "/api/v1/namespaces", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ingressconfig.Namespace}}, false)
+	d.put(t, "/api/v1/namespaces", &corev1.Namespace{Name: ingressconfig.Namespace}, false)
 	for name, selected := range map[string]string{"routed": "web", "queue": "queue"} {
-		d.put(t, "/api/v1/namespaces/default/services", &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.ServiceSpec{
+		d.put(t, "/api/v1/namespaces/default/services", &corev1.Service{Name: name, Spec: corev1.ServiceSpec{
 			ClusterIP: "None", Selector: map[string]string{ingressconfig.ProxyLabel: selected},
 		}}, false)
 	}
@@ -143,7 +143,7 @@ func TestCustomMetrics(t *testing.T) {
 		d.expectMetric(t, path, 403, "forbidden", "X-User: eve")
 	}
 
-	d.put(t, "/api/v1/namespaces/default/pods", &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "new"}, Spec: corev1.PodSpec{
+	d.put(t, "/api/v1/namespaces/default/pods", &corev1.Pod{Name: "new", Spec: corev1.PodSpec{
 		Containers: []corev1.Container{{Name: "main", Image: "busybox", Ports: []corev1.ContainerPort{{Name: "metrics", ContainerPort: 80}}}},
 	}}, false)
 	d.expectMetric(t, externalMetrics+"backlog", 404, "pending pods, such as new")
@@ -192,7 +192,7 @@ func TestCustomMetricsDiscovery(t *testing.T) {
 func TestAdapterReplacesCustomMetrics(t *testing.T) {
 	d := openWithMetrics(t)
 	d.put(t, "/apis/apiregistration.k8s.io/v1/apiservices", &apiregistrationv1.APIService{
-		ObjectMeta: metav1.ObjectMeta{Name: "v1beta1.custom.metrics.k8s.io"}, Spec: apiregistrationv1.APIServiceSpec{
+		Name: "v1beta1.custom.metrics.k8s.io", Spec: apiregistrationv1.APIServiceSpec{
 			Group: custommetric.CustomGroup, Version: "v1beta1", GroupPriorityMinimum: 100, VersionPriority: 100, InsecureSkipTLSVerify: true,
 			Service: &apiregistrationv1.ServiceReference{Namespace: "default", Name: "adapter", Port: new(int32(443))},
 		}}, false)
@@ -207,7 +207,7 @@ func TestAdapterReplacesCustomMetrics(t *testing.T) {
 func TestSleepingPodsLeaveAMetricComplete(t *testing.T) {
 	d := openWithMetrics(t)
 	d.addScrapedPod(t, "default", "queue-1", "down")
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "queue-1"}, Status: corev1.PodStatus{
+	pod := &corev1.Pod{Name: "queue-1", Status: corev1.PodStatus{
 		Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: podsleep.Condition, Status: corev1.ConditionTrue}},
 	}}
 	d.put(t, "/api/v1/namespaces/default/pods/queue-1/status", pod, true)

@@ -60,14 +60,14 @@ func (d *discovery) serveDocuments(w http.ResponseWriter, r *http.Request) (bool
 			return true, d.aggregated(w, r, true)
 		}
 		return true, writeDocument(w, r, &metav1.APIVersions{
-			TypeMeta: metav1.TypeMeta{Kind: "APIVersions", APIVersion: "v1"}, Versions: []string{"v1"},
+			Kind: "APIVersions", APIVersion: "v1", Versions: []string{"v1"},
 			ServerAddressByClientCIDRs: []metav1.ServerAddressByClientCIDR{{ClientCIDR: "0.0.0.0/0", ServerAddress: r.Host}},
 		})
 	case path == "/apis":
 		if wantsAggregated(r) {
 			return true, d.aggregated(w, r, false)
 		}
-		list := &metav1.APIGroupList{TypeMeta: metav1.TypeMeta{Kind: "APIGroupList", APIVersion: "v1"}}
+		list := &metav1.APIGroupList{Kind: "APIGroupList", APIVersion: "v1"}
 		for _, g := range d.groups() {
 			list.Groups = append(list.Groups, *g)
 		}
@@ -128,7 +128,7 @@ func (d *discovery) group(w http.ResponseWriter, r *http.Request, name string) e
 }
 
 func (d *discovery) resourceList(w http.ResponseWriter, r *http.Request, gv schema.GroupVersion) error {
-	list := &metav1.APIResourceList{TypeMeta: metav1.TypeMeta{Kind: "APIResourceList", APIVersion: "v1"}, GroupVersion: gv.String()}
+	list := &metav1.APIResourceList{Kind: "APIResourceList", APIVersion: "v1", GroupVersion: gv.String()}
 	builtIn := false
 	for _, k := range d.kinds().Kinds() {
 		if k.GVK.GroupVersion() == gv {

@@ -34,9 +34,8 @@ func wantsAggregated(r *http.Request) bool {
 }
 
 func (d *discovery) aggregated(w http.ResponseWriter, r *http.Request, core bool) error {
-	list := apidiscoveryv2.APIGroupDiscoveryList{TypeMeta: metav1.TypeMeta{
-		Kind: "APIGroupDiscoveryList", APIVersion: apidiscoveryv2.SchemeGroupVersion.String(),
-	}}
+	list := apidiscoveryv2.APIGroupDiscoveryList{
+		Kind: "APIGroupDiscoveryList", APIVersion: apidiscoveryv2.SchemeGroupVersion.String()}
 	for _, gv := range d.groupVersions() {
 		if (gv.Group == "") != core {
 			continue
@@ -47,7 +46,7 @@ func (d *discovery) aggregated(w http.ResponseWriter, r *http.Request, core bool
 			continue
 		}
 		list.Items = append(list.Items, apidiscoveryv2.APIGroupDiscovery{
-			ObjectMeta: metav1.ObjectMeta{Name: gv.Group}, Versions: []apidiscoveryv2.APIVersionDiscovery{version},
+			Name: gv.Group, Versions: []apidiscoveryv2.APIVersionDiscovery{version},
 		})
 	}
 	return writeAggregated(w, r, &list)

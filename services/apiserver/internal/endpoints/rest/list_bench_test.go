@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rest"
@@ -29,11 +28,9 @@ func (d *discard) Write(p []byte) (int, error) { d.bytes += len(p); return len(p
 func newPod(i int) *corev1.Pod {
 	requests := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("64Mi")}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: fmt.Sprintf("web-5d9c8b7f6-%05d", i), Namespace: "default",
-			Labels:      map[string]string{"app": "web", "pod-template-hash": "5d9c8b7f6", "tier": "front"},
-			Annotations: map[string]string{"example.org/checksum": fmt.Sprintf("%064d", i)},
-		},
+		Name: fmt.Sprintf("web-5d9c8b7f6-%05d", i), Namespace: "default",
+		Labels:      map[string]string{"app": "web", "pod-template-hash": "5d9c8b7f6", "tier": "front"},
+		Annotations: map[string]string{"example.org/checksum": fmt.Sprintf("%064d", i)},
 		Spec: corev1.PodSpec{Containers: []corev1.Container{
 			{Name: "main", Image: "registry.example.org/web:1.2.3", Ports: []corev1.ContainerPort{{ContainerPort: 8080}},
 				Env: []corev1.EnvVar{{Name: "MODE", Value: "production"}}, Resources: corev1.ResourceRequirements{Requests: requests}},

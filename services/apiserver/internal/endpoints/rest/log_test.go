@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func (d *door) put(t testing.TB, path string, obj any, put bool) {
@@ -28,7 +27,7 @@ func (d *door) put(t testing.TB, path string, obj any, put bool) {
 // addPod makes a pod on node n1 whose container main is in the state.
 func (d *door) addPod(t testing.TB, name string, state corev1.ContainerState, containers ...string) {
 	t.Helper()
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{NodeName: "n1"}}
+	pod := &corev1.Pod{Name: name, Spec: corev1.PodSpec{NodeName: "n1"}}
 	for _, c := range containers {
 		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{Name: c, Image: "busybox"})
 	}
@@ -40,7 +39,7 @@ func (d *door) addPod(t testing.TB, name string, state corev1.ContainerState, co
 // addNode makes node n1.
 func (d *door) addNode(t testing.TB) {
 	t.Helper()
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	node := &corev1.Node{Name: "n1"}
 	d.put(t, "/api/v1/nodes", node, false)
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.7"}}
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = 10250
@@ -89,13 +88,13 @@ func TestLogOfNamespace(t *testing.T) {
 	d.addNode(t)
 	d.addPod(t, "up", corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}, "main")
 	d.put(t, "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles", &rbacv1.Role{
-		ObjectMeta: metav1.ObjectMeta{Name: "logs"},
-		Rules:      []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"pods", "pods/log"}, Verbs: []string{"get"}}},
+		Name:  "logs",
+		Rules: []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"pods", "pods/log"}, Verbs: []string{"get"}}},
 	}, false)
 	d.put(t, "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings", &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "logs"},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: "logs"},
-		Subjects:   []rbacv1.Subject{{Kind: "User", Name: "ada"}},
+		Name:     "logs",
+		RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: "logs"},
+		Subjects: []rbacv1.Subject{{Kind: "User", Name: "ada"}},
 	}, false)
 	if response, body := d.call(t, "GET", "/api/v1/namespaces/default/pods/up/log", "", "X-User: ada"); response.StatusCode != 200 || body != "a line\n" {
 		t.Errorf("got %d %s", response.StatusCode, body)

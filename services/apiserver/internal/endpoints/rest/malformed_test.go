@@ -17,7 +17,7 @@ import (
 // inProtobuf is an object in Kubernetes' envelope.
 func inProtobuf(t *testing.T, apiVersion, kind string, raw []byte) string {
 	t.Helper()
-	unknown := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: apiVersion, Kind: kind}, Raw: raw}
+	unknown := runtime.Unknown{APIVersion: apiVersion, Kind: kind, Raw: raw}
 	body, err := unknown.Marshal()
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +69,7 @@ func TestMalformedRequests(t *testing.T) {
 		asYAML     = "Content-Type: application/yaml"
 		mergePatch = "Content-Type: application/merge-patch+json"
 	)
-	good := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "new"}, Data: map[string]string{"key": "value"}}
+	good := &corev1.ConfigMap{Name: "new", Data: map[string]string{"key": "value"}}
 	raw := marshalled(t, good)
 	badUTF8 := good.DeepCopy()
 	badUTF8.Labels = map[string]string{"key": "\xff\xfe"}

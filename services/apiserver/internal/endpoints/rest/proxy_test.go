@@ -13,8 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 )
 
 // behind is what a pod serves.
@@ -58,23 +56,23 @@ func (d *door) addBackends(t *testing.T, port string) {
 	if _, err := fmt.Sscan(port, &number); err != nil {
 		t.Fatal(err)
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{
+	pod := &corev1.Pod{Name: "web", Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{
 		{Name: "main", Image: "web", Ports: []corev1.ContainerPort{{ContainerPort: number}}},
 	}}}
 	d.put(t, "/api/v1/namespaces/default/pods", pod, false)
 	pod.Status.PodIP = "10.9.8.7"
 	d.put(t, "/api/v1/namespaces/default/pods/web/status", pod, true)
-	d.put(t, "/api/v1/namespaces/default/services", &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "svc"}, Spec: corev1.ServiceSpec{
+	d.put(t, "/api/v1/namespaces/default/services", &corev1.Service{Name: "svc", Spec: corev1.ServiceSpec{
 		Ports: []corev1.ServicePort{{Name: "http", Port: 80}},
 	}}, false)
-	d.put(t, "/api/v1/namespaces/default/services", &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "empty"}, Spec: corev1.ServiceSpec{
+	d.put(t, "/api/v1/namespaces/default/services", &corev1.Service{Name: "empty", Spec: corev1.ServiceSpec{
 		Ports: []corev1.ServicePort{{Port: 80}},
 	}}, false)
 	d.put(t, "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Name: "svc-1", Labels: map[string]string{discoveryv1.LabelServiceName: "svc"}},
-		AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Name: ptr.To("http"), Port: &number}},
+		Name: "svc-1", Labels: map[string]string{discoveryv1.LabelServiceName: "svc"},
+		AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Name: new("http"), Port: &number}},
 		Endpoints: []discoveryv1.Endpoint{{
-			Addresses: []string{"10.9.8.7"}, NodeName: ptr.To("n1"), TargetRef: &corev1.ObjectReference{Kind: "Pod", Name: "web", Namespace: "default"},
+			Addresses: []string{"10.9.8.7"}, NodeName: new("n1"), TargetRef: &corev1.ObjectReference{Kind: "Pod", Name: "web", Namespace: "default"},
 		}},
 	}, false)
 }
@@ -170,13 +168,13 @@ func TestNodeProxy(t *testing.T) {
 func TestNodeProxyForReaders(t *testing.T) {
 	d := openWithPods(t)
 	d.put(t, "/apis/rbac.authorization.k8s.io/v1/clusterroles", &rbacv1.ClusterRole{
-		ObjectMeta: metav1.ObjectMeta{Name: "metrics"},
-		Rules:      []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"nodes/proxy"}, Verbs: []string{"get"}}},
+		Name:  "metrics",
+		Rules: []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"nodes/proxy"}, Verbs: []string{"get"}}},
 	}, false)
 	d.put(t, "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "metrics"},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "metrics"},
-		Subjects:   []rbacv1.Subject{{Kind: "User", Name: "ada"}},
+		Name:     "metrics",
+		RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "metrics"},
+		Subjects: []rbacv1.Subject{{Kind: "User", Name: "ada"}},
 	}, false)
 	const node = "/api/v1/nodes/n1/proxy/"
 	if response, body := d.call(t, "GET", node+"metrics", "", "X-User: ada"); response.StatusCode != 200 {

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -94,7 +93,7 @@ func newImpatient(t *testing.T, http2 bool, large int) *impatient {
 
 func (d *impatient) create(t *testing.T, name string, size int) {
 	t.Helper()
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string]string{"x": strings.Repeat("0123456789", size/10)}}
+	cm := &corev1.ConfigMap{Name: name, Data: map[string]string{"x": strings.Repeat("0123456789", size/10)}}
 	if _, err := d.objects.Create(objectstest.As(pki.AdminIdentity()), d.kind, cm, false); err != nil {
 		t.Fatal(err)
 	}

@@ -58,7 +58,7 @@ func TestApply(t *testing.T) {
 // TestManagers has writes belong to who is named, or to what the client calls itself.
 func TestManagers(t *testing.T) {
 	client := dial(t)
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "b", Namespace: "default"}, Data: map[string]string{"x": "1"}}
+	cm := &corev1.ConfigMap{Name: "b", Namespace: "default", Data: map[string]string{"x": "1"}}
 	created, err := client.Create(t.Context(), &apiv1.CreateRequest{Object: pack(t, cmType, cm)})
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/anypb"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
 
 	"github.com/musterhq/muster/internal/security/pki"
@@ -34,7 +33,7 @@ func TestAudit(t *testing.T) {
 	service.SetAuditLog(audit.New(policy, &lockedWriter{to: &log}, objects.Authorizer(), logger))
 	admin, eve := objectstest.As(pki.AdminIdentity()), objectstest.As(pki.Identity{User: "eve"})
 
-	value, err := (&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "c"}, Data: map[string]string{"a": "1"}}).Marshal()
+	value, err := (&corev1.ConfigMap{Namespace: "default", Name: "c", Data: map[string]string{"a": "1"}}).Marshal()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +50,7 @@ func TestAudit(t *testing.T) {
 	}, func(...*apiv1.Answer) {})
 
 	var got []string
-	for _, line := range strings.Split(strings.TrimSpace(log.String()), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(log.String()), "\n") {
 		var e auditv1.Event
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatal(err)

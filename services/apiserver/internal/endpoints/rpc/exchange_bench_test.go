@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/anypb"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
@@ -66,7 +65,7 @@ func createEach(ctx context.Context, b *testing.B, s *rpc.Service, value func(i 
 	all := make([]*anypb.Any, callsTogether)
 	for i := range all {
 		raw, err := (&corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("object-%d", i)},
+			Namespace: "default", Name: fmt.Sprintf("object-%d", i),
 			BinaryData: map[string][]byte{"value": value(i)},
 		}).Marshal()
 		if err != nil {

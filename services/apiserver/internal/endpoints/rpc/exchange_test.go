@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -83,7 +82,7 @@ func configMap(name string) *anypb.Any { return configMapWith(name, "") }
 
 func configMapWith(name, value string) *anypb.Any {
 	raw, _ := (&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Data: map[string]string{"key": value},
+		Namespace: "default", Name: name, Data: map[string]string{"key": value},
 	}).Marshal() // never fails
 	return &anypb.Any{TypeUrl: prefix + cmType, Value: raw}
 }
@@ -201,7 +200,7 @@ func TestExchangedCallsThatLostARaceAreMadeAgain(t *testing.T) {
 	if a := e.ask(doing(creating(configMap("a"), false)))[0]; a.GetFailure() != nil {
 		t.Fatal(a)
 	}
-	namespace := pack(t, "k8s.io.api.core.v1.Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default", Labels: map[string]string{"rival": ""}}})
+	namespace := pack(t, "k8s.io.api.core.v1.Namespace", &corev1.Namespace{Name: "default", Labels: map[string]string{"rival": ""}})
 	replica.BeforeApply = func() {
 		for _, rival := range []*anypb.Any{namespace, configMapWith("a", "rival")} {
 			if _, err := c.Update(context.Background(), &apiv1.UpdateRequest{Object: rival}); err != nil {
@@ -209,7 +208,7 @@ func TestExchangedCallsThatLostARaceAreMadeAgain(t *testing.T) {
 			}
 		}
 	}
-	bare := pack(t, cmType, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Data: map[string]string{"key": "mine"}})
+	bare := pack(t, cmType, &corev1.ConfigMap{Name: "a", Data: map[string]string{"key": "mine"}})
 	update := updating(bare)
 	update.GetUpdate().Key = getting("a", "").GetGet().GetKey()
 	for i, a := range e.ask(doing(creating(configMapWith("b", "mine"), false)), doing(update)) {

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/grpc/codes"
 	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -29,12 +28,12 @@ func TestCallsOfOneMessageArePrioritized(t *testing.T) {
 	gate.Follow(replica.Store())
 	var changes []objects.Change
 	for _, obj := range []registry.Object{
-		&flowcontrolv1.PriorityLevelConfiguration{ObjectMeta: metav1.ObjectMeta{Name: "never"}, Spec: flowcontrolv1.PriorityLevelConfigurationSpec{
+		&flowcontrolv1.PriorityLevelConfiguration{Name: "never", Spec: flowcontrolv1.PriorityLevelConfigurationSpec{
 			Type: flowcontrolv1.PriorityLevelEnablementLimited, Limited: &flowcontrolv1.LimitedPriorityLevelConfiguration{
 				NominalConcurrencyShares: ptr.To[int32](0), BorrowingLimitPercent: ptr.To[int32](0), LimitResponse: flowcontrolv1.LimitResponse{Type: flowcontrolv1.LimitResponseTypeReject},
 			},
 		}},
-		&flowcontrolv1.FlowSchema{ObjectMeta: metav1.ObjectMeta{Name: "no-maps"}, Spec: flowcontrolv1.FlowSchemaSpec{
+		&flowcontrolv1.FlowSchema{Name: "no-maps", Spec: flowcontrolv1.FlowSchemaSpec{
 			PriorityLevelConfiguration: flowcontrolv1.PriorityLevelConfigurationReference{Name: "never"},
 			Rules: []flowcontrolv1.PolicyRulesWithSubjects{{
 				Subjects: []flowcontrolv1.Subject{{Kind: flowcontrolv1.SubjectKindUser, User: &flowcontrolv1.UserSubject{Name: "eve"}}},

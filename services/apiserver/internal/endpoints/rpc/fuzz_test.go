@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 
@@ -23,7 +22,7 @@ import (
 // Whatever message a client sends, each call in it is answered once, and no answer
 // says that the server broke.
 func FuzzExchange(f *testing.F) {
-	raw, err := (&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", Namespace: "default"}}).Marshal()
+	raw, err := (&corev1.ConfigMap{Name: "a", Namespace: "default"}).Marshal()
 	if err != nil {
 		f.Fatal(err)
 	}

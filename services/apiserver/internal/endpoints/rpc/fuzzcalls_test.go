@@ -66,7 +66,7 @@ func (watched) Send(*apiv1.WatchResponse) error { return nil }
 // seeds are a request for each of the calls.
 func seeds(f *testing.F) []proto.Message {
 	f.Helper()
-	raw, err := (&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", Namespace: "default", Labels: map[string]string{"app": "web"}}}).Marshal()
+	raw, err := (&corev1.ConfigMap{Name: "a", Namespace: "default", Labels: map[string]string{"app": "web"}}).Marshal()
 	if err != nil {
 		f.Fatal(err)
 	}

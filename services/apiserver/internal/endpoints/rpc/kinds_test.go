@@ -29,7 +29,7 @@ func TestKinds(t *testing.T) {
 func TestMetadataOnly(t *testing.T) {
 	client, ctx := dial(t), context.Background()
 	created, err := client.Create(ctx, &apiv1.CreateRequest{Object: pack(t, cmType, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", Labels: map[string]string{"x": "y"}}, Data: map[string]string{"key": "value"},
+		Namespace: "default", Name: "a", Labels: map[string]string{"x": "y"}, Data: map[string]string{"key": "value"},
 	})})
 	if err != nil {
 		t.Fatal(err)

@@ -25,7 +25,7 @@ func TestMalformedCalls(t *testing.T) {
 		argument            = codes.InvalidArgument
 	)
 	cm := func(change func(*corev1.ConfigMap)) *anypb.Any {
-		obj := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "b", Namespace: "default"}}
+		obj := &corev1.ConfigMap{Name: "b", Namespace: "default"}
 		if change != nil {
 			change(obj)
 		}

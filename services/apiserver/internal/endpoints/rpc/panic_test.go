@@ -5,7 +5,6 @@ import (
 
 	"google.golang.org/grpc/codes"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
@@ -17,7 +16,7 @@ func TestPanicBehindExchangedCalls(t *testing.T) {
 	replica := objectstest.NewReplica()
 	e := exchange(t, dialOver(t, replica))
 	create := func(name string) *apiv1.Call {
-		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
+		cm := &corev1.ConfigMap{Namespace: "default", Name: name}
 		return doing(creating(pack(t, cmType, cm), false))
 	}
 	get := func(name string) *apiv1.Call {

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 )
@@ -23,7 +22,7 @@ func TestWatchOfPeers(t *testing.T) {
 		}
 	}
 	node := func(name, label, cidr string) *corev1.Node {
-		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"l": label}}, Spec: corev1.NodeSpec{PodCIDR: cidr}}
+		return &corev1.Node{Name: name, Labels: map[string]string{"l": label}, Spec: corev1.NodeSpec{PodCIDR: cidr}}
 	}
 	for _, name := range []string{"own", "peer"} {
 		check(client.Create(t.Context(), &apiv1.CreateRequest{Object: pack(t, kind, node(name, "1", ""))}))

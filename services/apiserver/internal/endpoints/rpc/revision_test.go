@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -40,7 +39,7 @@ func TestWatchRevisions(t *testing.T) {
 				replica.Forget()
 				client := dialOver(t, replica)
 				for i := 3; i <= 7; i++ {
-					obj := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("cm-", i), Namespace: "default"}}
+					obj := &corev1.ConfigMap{Name: fmt.Sprint("cm-", i), Namespace: "default"}
 					if _, err := client.Create(t.Context(), &apiv1.CreateRequest{Object: pack(t, cmType, obj)}); err != nil {
 						t.Fatal(err)
 					}

@@ -92,7 +92,7 @@ func pack(t *testing.T, name string, obj message) *anypb.Any {
 }
 
 func newPod(name string) *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"},
+	return &corev1.Pod{Name: name, Namespace: "default",
 		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "busybox"}}}}
 }
 
@@ -109,7 +109,7 @@ func unpack(t *testing.T, a *anypb.Any) *corev1.Pod {
 }
 
 func binding(t *testing.T, name, node string) *apiv1.CreateRequest {
-	b := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"}, Target: corev1.ObjectReference{Kind: "Node", Name: node}}
+	b := &corev1.Binding{Name: name, Namespace: "default", Target: corev1.ObjectReference{Kind: "Node", Name: node}}
 	return &apiv1.CreateRequest{Object: pack(t, "k8s.io.api.core.v1.Binding", b), Subresource: "binding",
 		Key: &apiv1.ObjectKey{Type: podType, Namespace: "default", Name: name}}
 }

@@ -33,7 +33,7 @@ func large(t *testing.T) (*sdk.Client, apiv1.ObjectServiceClient) {
 	text := strings.Repeat("x", 1_040_000)
 	for i := range manyLarge {
 		_, err := sdk.Create(t.Context(), client, &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint("large-", i)}, Data: map[string]string{"text": text},
+			Namespace: "default", Name: fmt.Sprint("large-", i), Data: map[string]string{"text": text},
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -44,7 +43,7 @@ func TestManyWatches(t *testing.T) {
 	if each > 50<<10 {
 		t.Errorf("a watch takes %d bytes", each)
 	}
-	news := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "news", Namespace: "default"}}
+	news := &corev1.ConfigMap{Name: "news", Namespace: "default"}
 	if _, err := client.Create(t.Context(), &apiv1.CreateRequest{Object: pack(t, cmType, news)}); err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +55,7 @@ func TestOmittedFields(t *testing.T) {
 	names := []string{"a", "b"}
 	request := &apiv1.TransactRequest{OmitObjects: true}
 	for _, name := range names {
-		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"}, Data: map[string]string{"key": name}}
+		object := &corev1.ConfigMap{Name: name, Namespace: "default", Data: map[string]string{"key": name}}
 		create := &apiv1.CreateRequest{Object: pack(t, cmType, object), FieldManager: "test"}
 		request.Operations = append(request.Operations, &apiv1.Operation{Request: &apiv1.Operation_Create{Create: create}})
 	}

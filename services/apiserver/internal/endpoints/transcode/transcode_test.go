@@ -128,7 +128,7 @@ func FuzzKinds(f *testing.F) {
 
 func BenchmarkPod(b *testing.B) {
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "web-5d9c8b7f6-00001", Namespace: "default", UID: "0b1f", Labels: map[string]string{"app": "web", "tier": "front"}, CreationTimestamp: metav1.Now()},
+		Name: "web-5d9c8b7f6-00001", Namespace: "default", UID: "0b1f", Labels: map[string]string{"app": "web", "tier": "front"}, CreationTimestamp: metav1.Now(),
 		Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{
 			{Name: "main", Image: "registry.example.org/web:1.2.3", Ports: []corev1.ContainerPort{{ContainerPort: 8080}}, Resources: corev1.ResourceRequirements{
 				Requests: corev1.ResourceList{"cpu": resource.MustParse("100m"), "memory": resource.MustParse("64Mi")}}},

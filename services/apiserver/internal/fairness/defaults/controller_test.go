@@ -12,7 +12,6 @@ import (
 	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
@@ -74,7 +73,7 @@ func (k *kept) do(t *testing.T, c objects.Change, of registry.Object) {
 
 func (k *kept) schema(t *testing.T, name string) *flowcontrolv1.FlowSchema {
 	t.Helper()
-	s := &flowcontrolv1.FlowSchema{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	s := &flowcontrolv1.FlowSchema{Name: name}
 	kind, _ := k.objects.Kinds().Of(s)
 	stored, err := k.objects.Get(objectstest.As(pki.AdminIdentity()), objects.Target{Kind: kind, Name: name}, "")
 	if err != nil {
@@ -138,9 +137,9 @@ func TestDefaultsAreKept(t *testing.T) {
 func TestExemptKeepsItsShares(t *testing.T) {
 	k := newKept(t)
 	l := &flowcontrolv1.PriorityLevelConfiguration{
-		ObjectMeta: metav1.ObjectMeta{Name: "exempt", Annotations: map[string]string{flowcontrolv1.AutoUpdateAnnotationKey: "true"}},
+		Name: "exempt", Annotations: map[string]string{flowcontrolv1.AutoUpdateAnnotationKey: "true"},
 		Spec: flowcontrolv1.PriorityLevelConfigurationSpec{Type: flowcontrolv1.PriorityLevelEnablementExempt, Exempt: &flowcontrolv1.ExemptPriorityLevelConfiguration{
-			NominalConcurrencyShares: ptr.To(int32(7)), LendablePercent: ptr.To(int32(50)),
+			NominalConcurrencyShares: new(int32(7)), LendablePercent: new(int32(50)),
 		}},
 	}
 	k.do(t, objects.Change{Update: l}, l)
@@ -160,7 +159,7 @@ func TestDangling(t *testing.T) {
 	if got := dangling(k.schema(t, "mine")); got != "Dangling True NotFound" {
 		t.Error(got)
 	}
-	l := &flowcontrolv1.PriorityLevelConfiguration{ObjectMeta: metav1.ObjectMeta{Name: "missing"}, Spec: flowcontrolv1.PriorityLevelConfigurationSpec{
+	l := &flowcontrolv1.PriorityLevelConfiguration{Name: "missing", Spec: flowcontrolv1.PriorityLevelConfigurationSpec{
 		Type: flowcontrolv1.PriorityLevelEnablementLimited, Limited: &flowcontrolv1.LimitedPriorityLevelConfiguration{
 			LimitResponse: flowcontrolv1.LimitResponse{Type: flowcontrolv1.LimitResponseTypeReject},
 		},

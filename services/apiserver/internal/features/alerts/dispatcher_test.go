@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
@@ -180,9 +179,9 @@ func TestNewReceiversNeedFeatureLevel5(t *testing.T) {
 		}
 		for key, value := range map[string]string{"type": "googlechat", "include-log": "false"} {
 			secret := &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Name: "alert-receiver-a"},
-				Type:       "muster.io/alert-receiver",
-				Data:       map[string][]byte{"url": []byte("http://localhost/a/b"), key: []byte(value)},
+				Name: "alert-receiver-a",
+				Type: "muster.io/alert-receiver",
+				Data: map[string][]byte{"url": []byte("http://localhost/a/b"), key: []byte(value)},
 			}
 			request := &admission.Request{}
 			request.Kind, _ = c.objects.Kinds().ByStoreResource("secrets")

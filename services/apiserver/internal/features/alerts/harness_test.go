@@ -104,8 +104,7 @@ func (c *cluster) after(d time.Duration, change func()) {
 	c.mu.Lock()
 	change()
 	c.mu.Unlock()
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func (c *cluster) wait(d time.Duration) { c.after(d, func() {}) }

@@ -103,7 +103,7 @@ func describe(p diagnosis.Found, id string) alert.Description {
 		d.Onset = p.GetSince().AsTime()
 	}
 	d.Subject = alert.Subject{
-		Workload: alert.Workload{Kind: subject.GetKind(), Namespace: subject.GetNamespace(), Name: subject.GetName()},
+		Kind: subject.GetKind(), Namespace: subject.GetNamespace(), Name: subject.GetName(),
 		Resource: subject.GetResource(),
 	}
 	d.Labels = map[string]string{

@@ -144,9 +144,9 @@ func readReceiver(secret *corev1.Secret) (c configured) {
 
 func secretOf(spec receiver.Spec) *corev1.Secret {
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: secretNamespace, Name: secretPrefix + spec.Name},
-		Type:       secretType,
-		Data:       map[string][]byte{},
+		Namespace: secretNamespace, Name: secretPrefix + spec.Name,
+		Type: secretType,
+		Data: map[string][]byte{},
 	}
 	values := map[string]string{
 		"url":        spec.URL,

@@ -221,12 +221,11 @@ func (e *engine) reportQuorum(ctx context.Context, in passInput, quorum bool) {
 
 func quorumLost(server string) alert.Finding {
 	const name = "QuorumLost"
-	return alert.Finding{ID: alert.ID(name, server), Description: alert.Description{
+	return alert.Finding{ID: alert.ID(name, server),
 		Name: name, Severity: alert.Critical, Labels: map[string]string{"alertname": name, "severity": alert.Critical, "server": server},
 		Title: fmt.Sprintf("Server %s cannot reach a quorum", server),
 		Cause: "Either most servers are down, or this server is cut off from them. " +
 			"Without a quorum, reads and writes fail and no other alerts are sent. Pods keep running.",
 		Next:    "Start the servers, or repair their network. Only if they are gone permanently, use `muster server recover`.",
-		Command: "muster member list", Path: "/cluster",
-	}}
+		Command: "muster member list", Path: "/cluster"}
 }

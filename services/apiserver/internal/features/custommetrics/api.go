@@ -149,7 +149,7 @@ func customList(version schema.GroupVersion, items []customv1beta2.MetricValue) 
 // externalList has one item for each pod that exposes the metric.
 func externalList(q query, found result) *externalv1beta1.ExternalMetricValueList {
 	out := &externalv1beta1.ExternalMetricValueList{
-		TypeMeta: metav1.TypeMeta{APIVersion: externalv1beta1.SchemeGroupVersion.String(), Kind: "ExternalMetricValueList"},
+		APIVersion: externalv1beta1.SchemeGroupVersion.String(), Kind: "ExternalMetricValueList",
 	}
 	for i, r := range found.readings {
 		item := externalv1beta1.ExternalMetricValue{MetricName: q.metric, MetricLabels: map[string]string{"pod": r.pod.Name}, Timestamp: metav1.NewTime(time.Now())}

@@ -41,7 +41,7 @@ func (r ref) action(k advice.Kind, verb string) command {
 func forAdmin(text string) command { return command{{Action: advice.Bare(text)}} }
 
 // onCluster returns an administrator's action without a target.
-func onCluster(k advice.Kind) command { return command{{Action: advice.Action{Kind: k}}} }
+func onCluster(k advice.Kind) command { return command{{Kind: k}} }
 
 // permitted adds the permissions to the actions of a cause, or of another feature.
 func permitted(actions ...advice.Action) (c command) {

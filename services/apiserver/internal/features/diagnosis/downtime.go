@@ -84,7 +84,7 @@ func (s *uptimeRules) frequentRestarts(r ref) {
 	w := s.workloadOf(pod)
 	p := s.blamed[r]
 	if p == nil {
-		p = s.crash(&podGroup{symptom: symptom{container: status}, pod: pod, workload: w})
+		p = s.crash(&podGroup{container: status, pod: pod, workload: w})
 		p.id = w.id(crashing)
 		p.subject = w
 		p.since = restarts.First

@@ -13,9 +13,9 @@ import (
 func (c *cluster) Drift(string) iter.Seq[diagnosis.Drift] { return slices.Values(c.drift) }
 
 func difference(kind, resource, name string, missing bool) diagnosis.Difference {
-	d := diagnosis.Difference{Resource: resource}
-	d.Object = application.Object{Kind: kind, Namespace: "shop", Name: name}
-	d.Missing = missing
+	d := diagnosis.Difference{Resource: resource,
+		Object:  application.Object{Kind: kind, Namespace: "shop", Name: name},
+		Missing: missing}
 	if kind == "Deployment" {
 		d.Fingerprint = "f"
 	}

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/opencontainers/go-digest"
 
@@ -36,7 +37,7 @@ const (
 func listed(view state.View) iter.Seq2[string, digest.Digest] {
 	return func(yield func(string, digest.Digest) bool) {
 		for entry := range view.List(manifestsTable, "") {
-			name, d, _ := cutLast(entry.Key.Name, "@")
+			name, d, _ := strings.CutLast(entry.Key.Name, "@")
 			if !yield(name, digest.Digest(d)) {
 				return
 			}
@@ -53,7 +54,7 @@ func listed(view state.View) iter.Seq2[string, digest.Digest] {
 func onlyTagged(view state.View) iter.Seq2[string, digest.Digest] {
 	return func(yield func(string, digest.Digest) bool) {
 		for entry := range view.List(tagsTable, "") {
-			name, _, _ := cutLast(entry.Key.Name, ":")
+			name, _, _ := strings.CutLast(entry.Key.Name, ":")
 			d := digest.Digest(entry.Value())
 			if !isListed(view, name, d) && !yield(name, d) {
 				return

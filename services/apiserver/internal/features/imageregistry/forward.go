@@ -4,8 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // uploadHeaders are the request and response headers that describe an upload.
@@ -17,7 +16,8 @@ var uploadHeaders = []string{
 // several servers, which proxy them to the server that started it.
 func serveUpload(here handler) handler {
 	return func(r *Registry, w http.ResponseWriter, req *http.Request, to target) error {
-		if uuid.Validate(to.reference) != nil || r.uploads.has(to.reference) || !peersAllowed(req.Context()) {
+		_, err := uuid.Parse(to.reference)
+		if err != nil || r.uploads.has(to.reference) || !peersAllowed(req.Context()) {
 			return here(r, w, req, to)
 		}
 		address := r.blobs.peers.uploading(req.Context(), to)

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
@@ -96,7 +95,7 @@ func (r *Registry) serveReferrers(w http.ResponseWriter, req *http.Request, to t
 		w.Header().Set("OCI-Filters-Applied", "artifactType")
 	}
 	index := ocispec.Index{
-		Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageIndex, Manifests: []ocispec.Descriptor{},
+		SchemaVersion: 2, MediaType: ocispec.MediaTypeImageIndex, Manifests: []ocispec.Descriptor{},
 	}
 	size := 0
 	for _, d := range all {

@@ -142,13 +142,13 @@ func (n names) removeManifest(ctx context.Context, name string, d digest.Digest)
 func holders(view state.View, d digest.Digest) iter.Seq2[string, state.Key] {
 	return func(yield func(string, state.Key) bool) {
 		for entry := range view.List(tagsTable, "") {
-			name, _, _ := cutLast(entry.Key.Name, ":")
+			name, _, _ := strings.CutLast(entry.Key.Name, ":")
 			if string(entry.Value()) == d.String() && !yield(name, state.Key{Resource: tagsTable, Name: entry.Key.Name}) {
 				return
 			}
 		}
 		for entry := range view.List(manifestsTable, "") {
-			name, held, _ := cutLast(entry.Key.Name, "@")
+			name, held, _ := strings.CutLast(entry.Key.Name, "@")
 			if held == d.String() && !yield(name, state.Key{Resource: manifestsTable, Name: entry.Key.Name}) {
 				return
 			}
@@ -193,7 +193,7 @@ func (n names) repositories(ctx context.Context) ([]string, error) {
 	found := map[string]bool{}
 	for table, separator := range map[string]string{tagsTable: ":", manifestsTable: "@"} {
 		for entry := range view.List(table, "") {
-			name, _, _ := cutLast(entry.Key.Name, separator)
+			name, _, _ := strings.CutLast(entry.Key.Name, separator)
 			found[name] = true
 		}
 	}
@@ -225,12 +225,4 @@ func withPrefix(view state.View, table, prefix string) iter.Seq2[string, string]
 			}
 		}
 	}
-}
-
-func cutLast(s, separator string) (before, after string, found bool) {
-	i := strings.LastIndex(s, separator)
-	if i < 0 {
-		return s, "", false
-	}
-	return s[:i], s[i+len(separator):], true
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -122,13 +123,13 @@ func imagesIn(view state.View) []unused.Image {
 		return image
 	}
 	for entry := range view.List(manifestsTable, "") {
-		name, d, _ := cutLast(entry.Key.Name, "@")
+		name, d, _ := strings.CutLast(entry.Key.Name, "@")
 		image := describe(name, digest.Digest(d), entry.ModRevision)
 		image.Subject = digest.Digest(entry.Value())
 		images[entry.Key.Name] = image
 	}
 	for entry := range view.List(tagsTable, "") {
-		name, tag, _ := cutLast(entry.Key.Name, ":")
+		name, tag, _ := strings.CutLast(entry.Key.Name, ":")
 		d := digest.Digest(entry.Value())
 		image, ok := images[imageKey(name, d)]
 		if !ok { // The first release has recorded only tags.

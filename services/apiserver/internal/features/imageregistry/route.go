@@ -71,7 +71,7 @@ func route(req *http.Request) (handler, target, error) {
 		}
 	}
 	for _, r := range routes {
-		name, reference, ok := cutLast(path, r.part)
+		name, reference, ok := strings.CutLast(path, r.part)
 		if !ok || reference == "" || strings.Contains(reference, "/") {
 			continue
 		}

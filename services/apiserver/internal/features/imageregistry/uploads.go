@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/opencontainers/go-digest"
 )
 
@@ -44,7 +44,7 @@ func (u *uploads) begin(name string) (*upload, error) {
 	if err != nil {
 		return nil, err
 	}
-	up := &upload{id: uuid.NewString(), name: name, draft: d, used: time.Now()}
+	up := &upload{id: uuid.New().String(), name: name, draft: d, used: time.Now()}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if len(u.open) >= maxUploads {

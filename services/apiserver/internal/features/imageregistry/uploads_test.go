@@ -212,8 +212,7 @@ func TestUnfinishedUploadsAreRemoved(t *testing.T) {
 		if n := a.drafts(); n != 1 {
 			t.Errorf("%d drafts while an upload goes on", n)
 		}
-		time.Sleep(time.Minute + time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Minute + time.Second)
 		if n := a.drafts(); n != 0 {
 			t.Errorf("%d drafts an hour later", n)
 		}

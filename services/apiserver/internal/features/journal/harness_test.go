@@ -161,7 +161,7 @@ func (c *cluster) grant(namespace string, resources ...string) {
 }
 
 func configMap(namespace, name, value string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: map[string]string{"key": value}}
+	return &corev1.ConfigMap{Namespace: namespace, Name: name, Data: map[string]string{"key": value}}
 }
 
 type request = historyv1.ListChangesRequest

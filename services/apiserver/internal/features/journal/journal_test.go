@@ -18,7 +18,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
 
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
@@ -167,10 +166,10 @@ func TestPermissions(t *testing.T) {
 		s := c.add(func(config *journal.Config) {
 			config.Audit = audit.New(policy, &log, config.Authorizer, slog.New(slog.DiscardHandler))
 		})
-		shop := func() *corev1.Namespace { return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}} }
+		shop := func() *corev1.Namespace { return &corev1.Namespace{Name: "shop"} }
 		c.create(admin, shop())
 		c.create(admin, configMap("shop", "old", ""))
-		c.create(admin, &corev1.Event{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "e"}, InvolvedObject: corev1.ObjectReference{Namespace: "shop"}})
+		c.create(admin, &corev1.Event{Namespace: "shop", Name: "e", InvolvedObject: corev1.ObjectReference{Namespace: "shop"}})
 		c.delete(admin, c.target(shop()))
 		finalize := c.target(shop())
 		finalize.Subresource = "finalize"
@@ -224,7 +223,7 @@ func TestYieldsDiskSpace(t *testing.T) {
 		// Any write prompts the check, even one that is not recorded.
 		time.Sleep(2 * time.Second)
 		free.Store(200 << 20)
-		c.create(admin, &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "leader"}})
+		c.create(admin, &coordinationv1.Lease{Namespace: "default", Name: "leader"})
 		time.Sleep(time.Second)
 		expectGaps(t, s.expect(admin, t, configMaps, "CREATE ConfigMap c"), historyv1.GapReason_GAP_REASON_EVICTED)
 	})
@@ -235,7 +234,7 @@ func TestIdleClusterWritesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		s := c.add()
-		lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "leader"}}
+		lease := &coordinationv1.Lease{Namespace: "default", Name: "leader"}
 		c.create(admin, lease)
 		time.Sleep(time.Minute)
 		file := must(filepath.Glob(filepath.Join(s.config.Dir, "*")))(t)[0]

@@ -89,11 +89,11 @@ func TestSecretValuesAreNotRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		secret := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db", Annotations: map[string]string{
+			Namespace: "default", Name: "db", Annotations: map[string]string{
 				corev1.LastAppliedConfigAnnotation: "hunter2", "kapp.k14s.io/original": `{"stringData":{"password":"hunter2"}}`, "team": "shop",
 				"plain": "postgres://db:hunter2@db", "base64": "aHVudGVyMg==", "yaml": "stringData:\n  former: hunter1", "next": "new",
 				"compressed": strings.Repeat("hunter", 100),
-			}},
+			},
 			Data: map[string][]byte{"password": []byte("hunter2"), "user": []byte("hunter2"), "old": []byte("hunter2")},
 		}
 		c.create(admin, secret)
@@ -150,7 +150,7 @@ func TestPodsAndEvents(t *testing.T) {
 			c.patch(admin, c.target(pod), "status", `{"status":{"containerStatuses":[{"name":"app","`+state+`":{"terminated":{"exitCode":137,"reason":"OOMKilled"}}}]}}`)
 		}
 		event := &corev1.Event{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "e"}, Type: "Warning", Reason: "BackOff", Count: 1,
+			Namespace: "default", Name: "e", Type: "Warning", Reason: "BackOff", Count: 1,
 			InvolvedObject: corev1.ObjectReference{Kind: "Pod", Namespace: "default", Name: pod.Name, UID: uid},
 		}
 		c.create(admin, event)

@@ -99,15 +99,14 @@ func (c *cluster) apply(op *storev1.Operation) {
 }
 
 func (c *cluster) namespace(name string, created time.Time) {
-	c.put("namespaces", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(created)}})
+	c.put("namespaces", &corev1.Namespace{Name: name, CreationTimestamp: metav1.NewTime(created)})
 }
 
 // pod creates the pod WORKLOAD-NODE of a StatefulSet, and returns the labels of its series.
 func (c *cluster) pod(namespace, workload, node string) []string {
 	controller := true
-	c.put("pods", &corev1.Pod{Spec: corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{Phase: corev1.PodPending}, ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: workload + "-" + node, OwnerReferences: []metav1.OwnerReference{{Kind: "StatefulSet", Name: workload, Controller: &controller}},
-	}}, "spec.nodeName="+node)
+	c.put("pods", &corev1.Pod{Spec: corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{Phase: corev1.PodPending},
+		Namespace: namespace, Name: workload + "-" + node, OwnerReferences: []metav1.OwnerReference{{Kind: "StatefulSet", Name: workload, Controller: &controller}}}, "spec.nodeName="+node)
 	return []string{"namespace", namespace, "pod", workload + "-" + node, "workload", workload, "workload_kind", "StatefulSet", "node", node}
 }
 
@@ -173,7 +172,7 @@ func (c *cluster) node(name string) *member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nodes[name] = m
-	c.put("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+	c.put("nodes", &corev1.Node{Name: name})
 	return m
 }
 

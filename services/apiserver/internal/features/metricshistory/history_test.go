@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/features/metricshistory"
 )
@@ -24,7 +23,7 @@ const (
 )
 
 func deployment(namespace, name string, replicas int32) *appsv1.Deployment {
-	return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: appsv1.DeploymentSpec{Replicas: &replicas}}
+	return &appsv1.Deployment{Namespace: namespace, Name: name, Spec: appsv1.DeploymentSpec{Replicas: &replicas}}
 }
 
 func ago(d time.Duration) string { return time.Now().Add(-d).Format(time.RFC3339) }
@@ -143,7 +142,7 @@ func TestFailedNodes(t *testing.T) {
 		c.node("old")
 		c.node("silent").silent = true
 		c.node("dead").silent = true
-		c.put("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "dead"}, Status: corev1.NodeStatus{
+		c.put("nodes", &corev1.Node{Name: "dead", Status: corev1.NodeStatus{
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}},
 		}})
 		s := c.server("s1")

@@ -86,7 +86,7 @@ func (s *Service) Run(ctx context.Context) error {
 
 // serve records neither the request nor the text of its error, because both can have passwords.
 func (s *Service) serve(ctx context.Context, c call) error {
-	done := s.config.Audit(ctx, audit.Call{Request: auth.Request{Verb: "post", Path: c.method}, URI: c.method})
+	done := s.config.Audit(ctx, audit.Call{Verb: "post", Path: c.method, URI: c.method})
 	err := rpc.Refused(s.admitAndRun(ctx, c))
 	done(status.Error(status.Code(err), "the request failed"))
 	return err

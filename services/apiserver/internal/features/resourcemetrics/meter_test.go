@@ -13,7 +13,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metricsv1beta1 "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 
 	"github.com/musterhq/muster/internal/security/pki"
@@ -85,12 +84,12 @@ func start(t *testing.T) (*resourcemetrics.Meter, *objects.Service, *machines) {
 	}
 	for node, ready := range map[string]corev1.ConditionStatus{"a": corev1.ConditionTrue, "b": corev1.ConditionUnknown} {
 		create(&corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: node, Labels: map[string]string{"disk": node}},
-			Status:     corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}},
+			Name: node, Labels: map[string]string{"disk": node},
+			Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}},
 		})
 		pod := create(&corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "on-" + node, Labels: map[string]string{"app": node}},
-			Spec:       corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "main", Image: "a"}}},
+			Namespace: "default", Name: "on-" + node, Labels: map[string]string{"app": node},
+			Spec: corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "main", Image: "a"}}},
 		})
 		m.pods[node] = append(m.pods[node], pod.(*corev1.Pod))
 	}

@@ -147,7 +147,7 @@ func (a *application) add(snap *snapshot, it *item) {
 func (s *snapshot) serviceOf(it *item) project.Service {
 	c := s.conditionOf(it)
 	resource := it.entry.Key.Resource
-	service := project.Service{Condition: project.Condition{Health: c.health, Status: c.status}, Job: resource == jobs}
+	service := project.Service{Health: c.health, Status: c.status, Job: resource == jobs}
 	own := s.ownConditionOf(it)
 	switch {
 	case runsPods(resource):

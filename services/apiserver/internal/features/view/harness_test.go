@@ -135,8 +135,7 @@ func open[R, T any](ctx context.Context, method func(*R, grpc.ServerStreamingSer
 
 // received lets a second pass, and returns the responses since the last call.
 func (s *stream[T]) received() (responses []*T) {
-	time.Sleep(time.Second)
-	synctest.Wait()
+	synctest.Sleep(time.Second)
 	for len(s.responses) > 0 {
 		responses = append(responses, <-s.responses)
 	}
@@ -145,8 +144,7 @@ func (s *stream[T]) received() (responses []*T) {
 
 // code returns the code with which the stream has ended, or OK while it is open.
 func (s *stream[T]) code() codes.Code {
-	time.Sleep(time.Second)
-	synctest.Wait()
+	synctest.Sleep(time.Second)
 	if len(s.result) == 0 {
 		return codes.OK
 	}

@@ -65,9 +65,8 @@ func effectiveTemplate(spec *appsv1.StatefulSetSpec) *corev1.PodTemplateSpec {
 		}
 	}
 	for _, c := range spec.VolumeClaimTemplates {
-		out.Spec.Volumes = append(out.Spec.Volumes, corev1.Volume{Name: c.Name, VolumeSource: corev1.VolumeSource{
-			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: c.Name},
-		}})
+		out.Spec.Volumes = append(out.Spec.Volumes, corev1.Volume{Name: c.Name,
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: c.Name}})
 	}
 	return &out
 }

@@ -365,8 +365,8 @@ func holds(t, other reflect.Type) bool {
 	case reflect.Pointer, reflect.Slice:
 		return holds(t.Elem(), other)
 	case reflect.Struct:
-		for i := range t.NumField() {
-			if strings.HasPrefix(t.PkgPath(), "k8s.io/api/") && holds(t.Field(i).Type, other) {
+		for field := range t.Fields() {
+			if strings.HasPrefix(t.PkgPath(), "k8s.io/api/") && holds(field.Type, other) {
 				return true
 			}
 		}

@@ -52,7 +52,7 @@ func componentStatuses(read registry.Read, now time.Time) []registry.Object {
 			condition = corev1.ComponentCondition{Type: corev1.ComponentHealthy, Status: corev1.ConditionFalse, Message: why}
 		}
 		list = append(list, &corev1.ComponentStatus{
-			ObjectMeta: metav1.ObjectMeta{Name: c.name}, Conditions: []corev1.ComponentCondition{condition},
+			Name: c.name, Conditions: []corev1.ComponentCondition{condition},
 		})
 	}
 	return list

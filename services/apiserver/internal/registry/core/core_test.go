@@ -158,7 +158,7 @@ func TestMetaUpdateIsCheckedWhenIdentityChanges(t *testing.T) {
 	k := kindtest.Kind(t, "configmaps")
 	second := int64(1)
 	now := metav1.NewTime(kindtest.Time)
-	old := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", UID: "u", ResourceVersion: "7", Generation: 2, CreationTimestamp: now}}
+	old := &corev1.ConfigMap{Namespace: "default", Name: "a", UID: "u", ResourceVersion: "7", Generation: 2, CreationTimestamp: now}
 	for field, change := range map[string]func(*corev1.ConfigMap){
 		"metadata.name":                       func(c *corev1.ConfigMap) { c.Name = "b" },
 		"metadata.namespace":                  func(c *corev1.ConfigMap) { c.Namespace = "b" },
@@ -190,7 +190,7 @@ func TestMetaUpdateIsCheckedWhereItChanges(t *testing.T) {
 		OwnerReferences: []metav1.OwnerReference{{Kind: "K", Name: "n", UID: "u"}},
 		GenerateName:    "-", ManagedFields: []metav1.ManagedFieldsEntry{{Operation: "-"}},
 	}
-	stored := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", UID: "u", ResourceVersion: "7"}}
+	stored := &corev1.ConfigMap{Namespace: "default", Name: "a", UID: "u", ResourceVersion: "7"}
 	for field, change := range map[string]func(*corev1.ConfigMap){
 		"metadata.labels":                        func(c *corev1.ConfigMap) { c.Labels = bad.Labels },
 		"metadata.annotations":                   func(c *corev1.ConfigMap) { c.Annotations = bad.Annotations },

@@ -2,7 +2,6 @@ package core
 
 import (
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
@@ -18,16 +17,14 @@ func defaultObjects(namespace string, o registry.Options) []registry.Companion {
 	if o.EmptyNamespaces {
 		return nil
 	}
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "default"}}
+	account := &corev1.ServiceAccount{Namespace: namespace, Name: "default"}
 	companions := []registry.Companion{{Object: account, Controller: "service-account-controller"}}
 	if o.RootCA == nil {
 		return companions
 	}
 	return append(companions, registry.Companion{Controller: "root-ca-cert-publisher", Object: &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: "kube-root-ca.crt",
-			Annotations: map[string]string{"kubernetes.io/description": rootCADescription},
-		},
-		Data: map[string]string{"ca.crt": string(o.RootCA())},
+		Namespace: namespace, Name: "kube-root-ca.crt",
+		Annotations: map[string]string{"kubernetes.io/description": rootCADescription},
+		Data:        map[string]string{"ca.crt": string(o.RootCA())},
 	}})
 }

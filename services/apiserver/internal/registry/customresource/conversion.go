@@ -86,7 +86,7 @@ func removedVersion(stored *registry.Kind, name string) *registry.Kind {
 	k := *stored
 	k.GVK.Version = name
 	v := &version{gvk: k.GVK, preserves: true, schema: func() *structural.Structural {
-		return &structural.Structural{Extensions: structural.Extensions{XPreserveUnknownFields: true}}
+		return &structural.Structural{XPreserveUnknownFields: true}
 	}}
 	v.defaults = func() *structural.Structural { return nil }
 	k.New = v.newObject

@@ -44,7 +44,7 @@ func onlyDefaults(s *structural.Structural) *structural.Structural {
 	if s == nil {
 		return nil
 	}
-	out := &structural.Structural{Generic: structural.Generic{Default: s.Default, Nullable: s.Nullable}, Items: onlyDefaults(s.Items)}
+	out := &structural.Structural{Default: s.Default, Nullable: s.Nullable, Items: onlyDefaults(s.Items)}
 	for name, property := range s.Properties {
 		kept := onlyDefaults(&property)
 		if kept == nil {

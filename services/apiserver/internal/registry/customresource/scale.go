@@ -8,7 +8,6 @@ import (
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
@@ -68,10 +67,8 @@ func scaleSubresource(paths *apiextensionsv1.CustomResourceSubresourceScale) reg
 		there, _, _ := unstructured.NestedInt64(o.Fields, names(paths.StatusReplicasPath)...)
 		selector, _, _ := unstructured.NestedString(o.Fields, names(ptr.Deref(paths.LabelSelectorPath, ""))...)
 		return &autoscalingv1.Scale{
-			TypeMeta: metav1.TypeMeta{APIVersion: "autoscaling/v1", Kind: "Scale"},
-			ObjectMeta: metav1.ObjectMeta{
-				Name: o.Name, Namespace: o.Namespace, UID: o.UID, ResourceVersion: o.ResourceVersion, CreationTimestamp: o.CreationTimestamp,
-			},
+			APIVersion: "autoscaling/v1", Kind: "Scale",
+			Name: o.Name, Namespace: o.Namespace, UID: o.UID, ResourceVersion: o.ResourceVersion, CreationTimestamp: o.CreationTimestamp,
 			Spec:   autoscalingv1.ScaleSpec{Replicas: int32(wanted)},
 			Status: autoscalingv1.ScaleStatus{Replicas: int32(there), Selector: selector},
 		}, nil

@@ -90,7 +90,7 @@ func newVersion(def *apiextensionsv1.CustomResourceDefinition, v *apiextensionsv
 }
 
 func (v *version) newObject() registry.Object {
-	return &Object{TypeMeta: metav1.TypeMeta{APIVersion: v.gvk.GroupVersion().String(), Kind: v.gvk.Kind}, Fields: map[string]any{}, version: v}
+	return &Object{APIVersion: v.gvk.GroupVersion().String(), Kind: v.gvk.Kind, Fields: map[string]any{}, version: v}
 }
 
 // read extracts the metadata from a client's object, and prunes unknown fields. If strict is true, it returns

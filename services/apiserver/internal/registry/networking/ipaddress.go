@@ -8,7 +8,6 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -64,9 +63,9 @@ func ipAddressFor(address string, holder registry.Holder) registry.Object {
 		family = corev1.IPv6Protocol
 	}
 	return &networkingv1.IPAddress{
-		ObjectMeta: metav1.ObjectMeta{Name: address, Labels: map[string]string{
+		Name: address, Labels: map[string]string{
 			networkingv1.LabelIPAddressFamily: string(family), networkingv1.LabelManagedBy: allocatorName,
-		}},
+		},
 		Spec: networkingv1.IPAddressSpec{ParentRef: &networkingv1.ParentReference{
 			Group: holder.Resource.Group, Resource: holder.Resource.Resource, Namespace: holder.Namespace, Name: holder.Name,
 		}},

@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry/kindtest"
 )
@@ -23,7 +22,7 @@ func TestAppArmorAnnotations(t *testing.T) {
 		return obj
 	}
 	path := "metadata.annotations[" + appArmor
-	local := &corev1.AppArmorProfile{Type: corev1.AppArmorProfileTypeLocalhost, LocalhostProfile: ptr.To("mine")}
+	local := &corev1.AppArmorProfile{Type: corev1.AppArmorProfileTypeLocalhost, LocalhostProfile: new("mine")}
 	for _, test := range []struct {
 		pod  *corev1.Pod
 		want []string
@@ -38,7 +37,7 @@ func TestAppArmorAnnotations(t *testing.T) {
 		kindtest.WantErrors(t, kindtest.ValidateNew(k, test.pod), test.want...)
 	}
 	made := pod("gone", "mine", nil)
-	made.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "web", UID: "1", Controller: ptr.To(true)}}
+	made.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "web", UID: "1", Controller: new(true)}}
 	kindtest.WantErrors(t, kindtest.ValidateNew(k, made))
 }
 

@@ -3,6 +3,7 @@ package pod
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -166,8 +167,7 @@ func terminatedReason(t *corev1.ContainerStateTerminated) string {
 // status.
 func summarizeContainers(obj *corev1.Pod, s *summary, restarts *restartCount) {
 	running := false
-	for i := len(obj.Status.ContainerStatuses) - 1; i >= 0; i-- {
-		c := obj.Status.ContainerStatuses[i]
+	for _, c := range slices.Backward(obj.Status.ContainerStatuses) {
 		restarts.add(c)
 		switch {
 		case c.State.Waiting != nil && c.State.Waiting.Reason != "":

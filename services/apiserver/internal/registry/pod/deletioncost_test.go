@@ -5,7 +5,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry/kindtest"
 )
@@ -29,6 +28,6 @@ func TestDeletionCost(t *testing.T) {
 	kindtest.WantErrors(t, kindtest.ValidateChange(k, costing("low"), costing("1")), refused("low"))
 	kindtest.WantErrors(t, kindtest.ValidateChange(k, costing("low"), costing("high")))
 	made := costing("low")
-	made.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "web", UID: "1", Controller: ptr.To(true)}}
+	made.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "web", UID: "1", Controller: new(true)}}
 	kindtest.WantErrors(t, kindtest.ValidateNew(k, made))
 }

@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/kindtest"
@@ -52,7 +51,7 @@ func TestBinding(t *testing.T) {
 	}
 	pod := kindtest.Prepare(k, kindtest.Decode(t, k, kindtest.PlainPod)).(*corev1.Pod)
 	to := func(node string) *corev1.Binding {
-		return &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Target: corev1.ObjectReference{Kind: "Node", Name: node}}
+		return &corev1.Binding{Name: "web", Target: corev1.ObjectReference{Kind: "Node", Name: node}}
 	}
 	annotated := to("n1")
 	annotated.Annotations = map[string]string{"-": ""}

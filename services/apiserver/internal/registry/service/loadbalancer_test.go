@@ -49,7 +49,7 @@ func TestLoadBalancerStatus(t *testing.T) {
 	there := balanced.DeepCopy()
 	there.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1", IPMode: vip}}
 	other := there.DeepCopy()
-	other.Spec.LoadBalancerClass = ptr.To("a.example/c")
+	other.Spec.LoadBalancerClass = new("a.example/c")
 	kindtest.WantErrors(t, k.ValidateUpdate(other, there), `spec.loadBalancerClass: Invalid value: "a.example/c": may not change once set`)
 	local := there.DeepCopy()
 	local.Spec.Type = corev1.ServiceTypeClusterIP

@@ -35,8 +35,8 @@ func validateTrustBundle(s *corev1.ClusterTrustBundleProjection, path *field.Pat
 			errs = append(errs, field.Required(path.Child("name"), "must be a valid object name"))
 		}
 		signer := "" // A signer's bundles are named after it.
-		if end := strings.LastIndex(*s.Name, ":"); end >= 0 {
-			signer = strings.ReplaceAll((*s.Name)[:end], ":", "/")
+		if prefix, _, ok := strings.CutLast(*s.Name, ":"); ok {
+			signer = strings.ReplaceAll(prefix, ":", "/")
 		}
 		for _, wrong := range signername.ValidateBundleName(*s.Name, signer) {
 			errs = append(errs, field.Invalid(path.Child("name"), *s.Name, "not a valid clustertrustbundlename: "+wrong))

@@ -71,7 +71,7 @@ func TestDefault(t *testing.T) {
 		t.Error("a volume of nothing is no empty directory")
 	}
 	for reference, want := range map[string]corev1.PullPolicy{"files": corev1.PullAlways, "files:1": corev1.PullIfNotPresent} {
-		v := corev1.Volume{VolumeSource: corev1.VolumeSource{Image: &corev1.ImageVolumeSource{Reference: reference}}}
+		v := corev1.Volume{Image: &corev1.ImageVolumeSource{Reference: reference}}
 		if volume.Default(&v); v.Image.PullPolicy != want {
 			t.Errorf("%s: %s, want %s", reference, v.Image.PullPolicy, want)
 		}
@@ -81,8 +81,8 @@ func TestDefault(t *testing.T) {
 // TestValidateInPod has what a template may leave open.
 func TestValidateInPod(t *testing.T) {
 	pod := &corev1.Pod{Spec: corev1.PodSpec{Volumes: []corev1.Volume{
-		{Name: "files", VolumeSource: corev1.VolumeSource{Image: &corev1.ImageVolumeSource{}}},
-		{Name: "data", VolumeSource: corev1.VolumeSource{Ephemeral: &corev1.EphemeralVolumeSource{}}},
+		{Name: "files", Image: &corev1.ImageVolumeSource{}},
+		{Name: "data", Ephemeral: &corev1.EphemeralVolumeSource{}},
 	}}}
 	pod.Name = strings.Repeat("a", 250)
 	errs := volume.ValidateInPod(pod, field.NewPath("v"))

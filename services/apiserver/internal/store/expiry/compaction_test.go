@@ -27,8 +27,7 @@ func TestHistoryIsCompactedByAge(t *testing.T) {
 		if s.forgotten != 0 {
 			t.Errorf("change %d is forgotten early", s.forgotten)
 		}
-		time.Sleep(10*time.Minute + time.Second)
-		synctest.Wait()
+		synctest.Sleep(10*time.Minute + time.Second)
 		age := time.Duration(s.Revision()-s.forgotten) * time.Second
 		if age < expiry.HistoryRetention || age > expiry.HistoryRetention+time.Minute {
 			t.Errorf("changes are forgotten after %v", age)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
 
@@ -81,7 +80,7 @@ func target(t *testing.T, s *objects.Service, gvk schema.GroupVersionKind, name 
 }
 
 func newEvent(name string) *corev1.Event {
-	return &corev1.Event{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+	return &corev1.Event{Namespace: "default", Name: name,
 		InvolvedObject: corev1.ObjectReference{Namespace: "default"}}
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -85,8 +86,8 @@ func openStorage(config Config, fail func(error)) (opened *storage, err error) {
 
 func (s *storage) close() error {
 	var errs []error
-	for i := len(s.closers) - 1; i >= 0; i-- {
-		errs = append(errs, s.closers[i].Close())
+	for _, closer := range slices.Backward(s.closers) {
+		errs = append(errs, closer.Close())
 	}
 	s.closers = nil
 	return errors.Join(errs...)

@@ -16,7 +16,7 @@ import (
 
 func TestABurstOfOrdersDoesNotPassTheBound(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
-		o := &orderer{observer: &observer{Config: Config{Client: sdktest.New(t).Client(t)}}, counting: make(chan struct{}, 1)}
+		o := &orderer{observer: &observer{Client: sdktest.New(t).Client(t)}, counting: make(chan struct{}, 1)}
 		var orders sync.WaitGroup
 		var begun atomic.Int32
 		for i := range 16 {

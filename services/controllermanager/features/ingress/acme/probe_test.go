@@ -30,9 +30,9 @@ func (a answering) RoundTrip(*http.Request) (*http.Response, error) {
 
 func readySlice(namespace, service, port, pod string) *discoveryv1.EndpointSlice {
 	return &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: pod, Labels: map[string]string{discoveryv1.LabelServiceName: service}},
-		Ports:      []discoveryv1.EndpointPort{{Name: &port, Port: new(int32(8080))}},
-		Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{"192.0.2.1"}, TargetRef: &corev1.ObjectReference{Name: pod}}},
+		Namespace: namespace, Name: pod, Labels: map[string]string{discoveryv1.LabelServiceName: service},
+		Ports:     []discoveryv1.EndpointPort{{Name: &port, Port: new(int32(8080))}},
+		Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"192.0.2.1"}, TargetRef: &corev1.ObjectReference{Name: pod}}},
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
@@ -17,7 +16,7 @@ import (
 
 func querying(secret gatewayv1.ObjectName) []*gatewayv1.Gateway {
 	return []*gatewayv1.Gateway{{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "door", Annotations: map[string]string{request.Key: "ca"}},
+		Namespace: "shop", Name: "door", Annotations: map[string]string{request.Key: "ca"},
 		Spec: gatewayv1.GatewaySpec{Listeners: []gatewayv1.Listener{{
 			Hostname: new(gatewayv1.Hostname("a.test")), TLS: &gatewayv1.ListenerTLSConfig{CertificateRefs: []gatewayv1.SecretObjectReference{{Name: secret}}},
 		}}},

@@ -47,8 +47,8 @@ func stateSecrets() controller.Selection {
 
 func newStateSecret(name, subject, key string, value []byte) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: issuer.Namespace, Name: name, Annotations: map[string]string{subjectAnnotation: subject}},
-		Type:       ingressconfig.ACMESecretType, Data: map[string][]byte{key: value},
+		Namespace: issuer.Namespace, Name: name, Annotations: map[string]string{subjectAnnotation: subject},
+		Type: ingressconfig.ACMESecretType, Data: map[string][]byte{key: value},
 	}
 }
 
@@ -120,7 +120,7 @@ func current(s *corev1.Secret) (schedule.Current, error) {
 
 // fillOp writes a certificate to the Secret have, or to a new Secret if have is nil. Other keys are kept.
 func fillOp(key controller.Request, have *corev1.Secret, issuerName string, chain, private []byte) sdk.Operation {
-	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}, Type: corev1.SecretTypeTLS, Data: map[string][]byte{}}
+	s := &corev1.Secret{Namespace: key.Namespace, Name: key.Name, Type: corev1.SecretTypeTLS, Data: map[string][]byte{}}
 	if have != nil {
 		s = have.DeepCopy()
 	}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
@@ -19,7 +18,7 @@ func balanced(namespace, name, ip string, port int32, given ...corev1.PortStatus
 
 func TestSolver(t *testing.T) {
 	const here, ns = "10.0.0.1", ingressconfig.Namespace
-	given, denied := corev1.PortStatus{Port: 80}, corev1.PortStatus{Port: 80, Error: ptr.To("PortInUse")}
+	given, denied := corev1.PortStatus{Port: 80}, corev1.PortStatus{Port: 80, Error: new("PortInUse")}
 	for name, c := range map[string]struct {
 		services []*corev1.Service
 		want     string

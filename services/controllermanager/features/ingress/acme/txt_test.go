@@ -18,7 +18,7 @@ import (
 func TestRemovalIsRetriedForADay(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
 		var log bytes.Buffer
-		o := &orderer{observer: &observer{Config: Config{Client: sdktest.New(t).Client(t), Logger: slog.New(slog.NewTextHandler(&log, nil))}}}
+		o := &orderer{observer: &observer{Client: sdktest.New(t).Client(t), Logger: slog.New(slog.NewTextHandler(&log, nil))}}
 		began := time.Now().Add(-23*time.Hour - 40*time.Minute)
 		c := &certificate{key: controller.Request{Namespace: "shop", Name: "tls"}}
 		c.record = c.record.Publishing([]schedule.TXT{{Issuer: "deleted", Name: "_acme-challenge.a.test", Created: began}}).For(schedule.Want{Issuer: "another"})

@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 )
@@ -23,7 +22,7 @@ func (nothing) Secret(string) *corev1.Secret       { return nil }
 func (nothing) ConfigMap(string) *corev1.ConfigMap { return nil }
 
 func parse(name, value string) *annotations.Settings {
-	return annotations.Parse(&networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{annotations.Prefix + name: value}}}, nothing{}, false)
+	return annotations.Parse(&networkingv1.Ingress{Annotations: map[string]string{annotations.Prefix + name: value}}, nothing{}, false)
 }
 
 // The table is the end of its page.
@@ -116,7 +115,7 @@ func TestOurOwnAnnotationsAreCheckedToo(t *testing.T) {
 		"ingress.muster.io/certificate": "is unknown", "muster.io/health-check-path": "on the backend's Service",
 		"muster.io/auth-url": "true [{UnknownAnnotation muster.io/auth-url is unknown: use nginx.",
 	} {
-		s := annotations.Parse(&networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{key: "a"}}}, nothing{}, false)
+		s := annotations.Parse(&networkingv1.Ingress{Annotations: map[string]string{key: "a"}}, nothing{}, false)
 		if got := fmt.Sprint(s.Closed, s.Findings); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", key, got, want)
 		}
@@ -125,7 +124,7 @@ func TestOurOwnAnnotationsAreCheckedToo(t *testing.T) {
 
 func TestCompression(t *testing.T) {
 	for value, want := range map[string]*bool{"true": new(true), " false": new(false), "gzip": nil} {
-		ing := &networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{"muster.io/compression": value}}}
+		ing := &networkingv1.Ingress{Annotations: map[string]string{"muster.io/compression": value}}
 		s := annotations.Parse(ing, nothing{}, false)
 		if !cmp.Equal(s.Route.Compression, want) || s.Closed || (len(s.Findings) == 1) != (want == nil) {
 			t.Errorf("%q: compression is %v, closed is %v; %v", value, s.Route.Compression, s.Closed, s.Findings)
@@ -161,7 +160,7 @@ func TestResponseAnnotationsAreAppliedOrExplained(t *testing.T) {
 	}
 	for from, want := range map[string]int{"default": 1, "off": 0, "~a": 1, "/a": 0} {
 		given := map[string]string{annotations.Prefix + "proxy-redirect-from": from, annotations.Prefix + "proxy-redirect-to": "/b"}
-		if s := annotations.Parse(&networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Annotations: given}}, nothing{}, false); len(s.Findings) != want {
+		if s := annotations.Parse(&networkingv1.Ingress{Annotations: given}, nothing{}, false); len(s.Findings) != want {
 			t.Errorf("a redirect from %s: %v", from, s.Findings)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
@@ -56,7 +55,7 @@ func FuzzParse(f *testing.F) {
 			}
 			given[name] = value
 		}
-		ing := &networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Annotations: given}}
+		ing := &networkingv1.Ingress{Namespace: "shop", Annotations: given}
 		s := annotations.Parse(ing, anyObject(object), true)
 		for _, finding := range s.Findings {
 			if len(finding.Message) > 1024 || !utf8.ValidString(finding.Message) {

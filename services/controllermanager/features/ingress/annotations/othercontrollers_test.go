@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 )
@@ -42,7 +41,7 @@ func TestGuardsOfOtherControllersFailClosed(t *testing.T) {
 				given[key] = value
 			}
 			got := "nothing"
-			if s := annotations.Parse(&networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Annotations: given}}, nothing{}, false); s.HostClosed {
+			if s := annotations.Parse(&networkingv1.Ingress{Annotations: given}, nothing{}, false); s.HostClosed {
 				got = "host"
 			} else if s.Closed {
 				got = "ingress"
@@ -65,7 +64,7 @@ func TestGuardsOnServices(t *testing.T) {
 		"konghq.com/client-cert":                           false,
 	} {
 		key, value, _ := strings.Cut(pair, "=")
-		if got := annotations.ServiceGuard(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{key: value}}}); (got == key) != want {
+		if got := annotations.ServiceGuard(&corev1.Service{Annotations: map[string]string{key: value}}); (got == key) != want {
 			t.Errorf("%s: the guard is %q", pair, got)
 		}
 	}

@@ -21,7 +21,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/sdk"
@@ -194,9 +193,8 @@ func (s *Store) makeNamespace(ctx context.Context) error {
 	if _, ok := s.namespaces.Get("", ingressconfig.Namespace); ok {
 		return nil
 	}
-	_, err := sdk.Create(ctx, s.client, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
-		Name: ingressconfig.Namespace, Labels: map[string]string{ManagedBy: Manager, "pod-security.kubernetes.io/enforce": "restricted"},
-	}})
+	_, err := sdk.Create(ctx, s.client, &corev1.Namespace{
+		Name: ingressconfig.Namespace, Labels: map[string]string{ManagedBy: Manager, "pod-security.kubernetes.io/enforce": "restricted"}})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("create the namespace of the ingress proxies: %w", err)
 	}

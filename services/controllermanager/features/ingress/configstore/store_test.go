@@ -129,7 +129,7 @@ func TestFrontends(t *testing.T) {
 				<-asked
 			}
 		}
-		s := must(sdk.Create(t.Context(), client, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: ingressconfig.Namespace, Name: "f"}}))
+		s := must(sdk.Create(t.Context(), client, &corev1.Service{Namespace: ingressconfig.Namespace, Name: "f"}))
 		after(configstore.ReasonPending, 0, false)
 		s.Status.LoadBalancer.Ingress, s.Status.Conditions = []corev1.LoadBalancerIngress{{IP: "10.0.0.1"}}, []metav1.Condition{{Type: lbpool.Served, Reason: lbpool.NoEndpoints}}
 		s = must(sdk.UpdateStatus(t.Context(), client, s))
@@ -138,10 +138,10 @@ func TestFrontends(t *testing.T) {
 		must(sdk.UpdateStatus(t.Context(), client, s))
 		after("PortInUse", 1, false)
 		must(sdk.Create(t.Context(), client, &discoveryv1.EndpointSlice{
-			ObjectMeta: metav1.ObjectMeta{Namespace: ingressconfig.Namespace, Name: "f-1", Labels: map[string]string{discoveryv1.LabelServiceName: "f"}}, Endpoints: []discoveryv1.Endpoint{{}},
+			Namespace: ingressconfig.Namespace, Name: "f-1", Labels: map[string]string{discoveryv1.LabelServiceName: "f"}, Endpoints: []discoveryv1.Endpoint{{}},
 		}))
 		after("PortInUse", 1, true)
-		must(sdk.Create(t.Context(), client, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ingressconfig.Namespace, Name: configstore.FrontendsConfigMap}, Data: map[string]string{configstore.RejectedPrefix + "f": "no"}}))
+		must(sdk.Create(t.Context(), client, &corev1.ConfigMap{Namespace: ingressconfig.Namespace, Name: configstore.FrontendsConfigMap, Data: map[string]string{configstore.RejectedPrefix + "f": "no"}}))
 		after(configstore.ReasonRefused, 1, true)
 	})
 }
@@ -152,7 +152,7 @@ func TestSecretsCostNothingUntilAskedFor(t *testing.T) {
 		client := cluster.Client(t)
 		secrets := configstore.NewSecrets(client, nil)
 		run(t, secrets.Run)
-		s := must(sdk.Create(t.Context(), client, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "s"}, Data: map[string][]byte{"k": []byte("1")}}))
+		s := must(sdk.Create(t.Context(), client, &corev1.Secret{Namespace: "n", Name: "s", Data: map[string][]byte{"k": []byte("1")}}))
 		if n := cluster.Calls("Watch"); n != 0 {
 			t.Errorf("%d watches", n)
 		}

@@ -16,7 +16,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -266,8 +265,8 @@ func (c *Controller) ensureClass(ctx context.Context, d *crdCaches) (bool, error
 		return false, nil
 	}
 	_, err := sdk.Create(ctx, c.cfg.Client, &gatewayv1.GatewayClass{
-		ObjectMeta: metav1.ObjectMeta{Name: className},
-		Spec:       gatewayv1.GatewayClassSpec{ControllerName: translate.ControllerName, Description: new("Muster's built-in proxy")},
+		Name: className,
+		Spec: gatewayv1.GatewayClassSpec{ControllerName: translate.ControllerName, Description: new("Muster's built-in proxy")},
 	})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return false, fmt.Errorf("create GatewayClass %s: %w", className, err)

@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/internal/testing/randtest"
@@ -29,7 +28,7 @@ func vhost(t *testing.T, name string, port uint16, protocol ingressconfig.Protoc
 }
 
 func observed(demands ...*provisioner.Demand) provisioner.Observed {
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/managed-by": "muster"}}}
+	ns := &corev1.Namespace{Labels: map[string]string{"app.kubernetes.io/managed-by": "muster"}}
 	return provisioner.Observed{Namespace: ns, Demands: demands}
 }
 
@@ -111,7 +110,7 @@ func TestPortIsNotAssignedWhileAServiceTargetsIt(t *testing.T) {
 func TestFrontendOfALaterVersionIsLeftAlone(t *testing.T) {
 	o := observed(vhost(t, "a", 80, ingressconfig.HTTP))
 	before := provisioner.Decide(o)
-	later := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{ingressconfig.FrontendLabel: "a"}}, Data: map[string][]byte{"piece.json": []byte(`{"new": 1}`)}}
+	later := &corev1.Secret{Labels: map[string]string{ingressconfig.FrontendLabel: "a"}, Data: map[string][]byte{"piece.json": []byte(`{"new": 1}`)}}
 	o.Demands, o.Services, o.PortMap = []*provisioner.Demand{provisioner.DemandOf(later)}, before.Services, before.PortMap
 	if plan := provisioner.Decide(o); len(plan.Close)+len(plan.Services) > 0 || plan.Proxies == nil || plan.PortMap.Ports["a"]["tcp-80"] != 20000 {
 		t.Errorf("%+v", plan)

@@ -26,7 +26,7 @@ type Demand struct {
 func DemandOf(s *corev1.Secret) *Demand {
 	shard, err := ingressconfig.Read(s)
 	if err != nil {
-		return &Demand{Frontend: ingressconfig.Frontend{Name: s.Labels[ingressconfig.FrontendLabel]}, Unreadable: true}
+		return &Demand{Name: s.Labels[ingressconfig.FrontendLabel], Unreadable: true}
 	}
 	d := &Demand{Frontend: shard.Frontend, Challenges: len(shard.Challenges) > 0}
 	for i := range shard.VirtualHosts {
@@ -42,7 +42,7 @@ func gather(demands []*Demand) map[string]*Demand {
 	frontends := map[string]*Demand{}
 	for _, d := range demands {
 		if frontends[d.Name] == nil {
-			frontends[d.Name] = &Demand{Frontend: ingressconfig.Frontend{Name: d.Name}}
+			frontends[d.Name] = &Demand{Name: d.Name}
 		}
 		frontends[d.Name].add(d)
 	}

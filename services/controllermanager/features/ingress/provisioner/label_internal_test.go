@@ -18,7 +18,7 @@ func TestALabelWithoutEffectIsFound(t *testing.T) {
 		var got []string
 		nodes := []*corev1.Node{{}}
 		for _, value := range test.values {
-			nodes = append(nodes, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: value, Labels: map[string]string{ingressconfig.NodeLabel: value}}})
+			nodes = append(nodes, &corev1.Node{Name: value, Labels: map[string]string{ingressconfig.NodeLabel: value}})
 		}
 		for _, f := range mislabelled(nodes) {
 			got = append(got, f.Object.GetName())
@@ -32,8 +32,8 @@ func TestALabelWithoutEffectIsFound(t *testing.T) {
 func TestFrontendIsNamedAfterItsOwner(t *testing.T) {
 	forged := map[string]string{ingressconfig.FrontendOwnerAnnotation: "somebody else"}
 	frontends := gather([]*Demand{
-		{Frontend: ingressconfig.Frontend{Name: "g", Of: "Gateway a/door"}, Ports: []Port{"tcp-80"}}, {Frontend: ingressconfig.Frontend{Name: "g", Annotations: forged}},
-		{Frontend: ingressconfig.Frontend{Name: ingressconfig.IngressFrontend}, Ports: []Port{"tcp-80"}},
+		{Name: "g", Of: "Gateway a/door", Ports: []Port{"tcp-80"}}, {Name: "g", Annotations: forged},
+		{Name: ingressconfig.IngressFrontend, Ports: []Port{"tcp-80"}},
 	})
 	for want, s := range map[string]*corev1.Service{
 		"Gateway a/door": service(frontends["g"].Frontend, nil, false), "the Ingresses": service(frontends[ingressconfig.IngressFrontend].Frontend, nil, false),

@@ -40,7 +40,7 @@ func meta(namespace, name string) metav1.ObjectMeta {
 
 // proxies returns the DaemonSet for these nodes. now is the existing DaemonSet, or nil.
 func proxies(nodes []*corev1.Node, now *appsv1.DaemonSet) *appsv1.DaemonSet {
-	template := corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: selector()}, Spec: pod()}
+	template := corev1.PodTemplateSpec{Labels: selector(), Spec: pod()}
 	others := func(n *corev1.Node) bool { return n.Labels[ingressconfig.NodeLabel] != "true" }
 	if chosen := slices.DeleteFunc(slices.Clone(nodes), others); len(chosen) > 0 {
 		nodes, template.Spec.NodeSelector = chosen, map[string]string{ingressconfig.NodeLabel: "true"}
@@ -53,7 +53,7 @@ func proxies(nodes []*corev1.Node, now *appsv1.DaemonSet) *appsv1.DaemonSet {
 	}
 	template.Annotations = map[string]string{ingressconfig.VersionsAnnotation: versions}
 	return &appsv1.DaemonSet{
-		TypeMeta: metav1.TypeMeta{APIVersion: "apps/v1", Kind: "DaemonSet"}, ObjectMeta: meta(ingressconfig.Namespace, proxyName),
+		APIVersion: "apps/v1", Kind: "DaemonSet", ObjectMeta: meta(ingressconfig.Namespace, proxyName),
 		Spec: appsv1.DaemonSetSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: selector()}, Template: template,
 			// A node's old proxy terminates only when its new proxy is ready.
@@ -82,7 +82,7 @@ func versionsOf(nodes []*corev1.Node) string {
 func pod() corev1.PodSpec {
 	probe := func(path string, period int32) *corev1.Probe {
 		return &corev1.Probe{
-			ProbeHandler:  corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromInt32(ingressconfig.StatusPort)}},
+			HTTPGet:       &corev1.HTTPGetAction{Path: path, Port: intstr.FromInt32(ingressconfig.StatusPort)},
 			PeriodSeconds: period, TimeoutSeconds: 5, FailureThreshold: 5,
 		}
 	}
@@ -94,7 +94,7 @@ func pod() corev1.PodSpec {
 			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		},
 		// The proxy buffers request bodies here, and limits their total size itself.
-		Volumes: []corev1.Volume{{Name: "tmp", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+		Volumes: []corev1.Volume{{Name: "tmp", EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		Containers: []corev1.Container{{
 			Name: proxyName, Image: version.Image, ImagePullPolicy: corev1.PullIfNotPresent, Args: []string{"ingress", "serve"},
 			VolumeMounts: []corev1.VolumeMount{{Name: "tmp", MountPath: "/tmp"}},
@@ -123,7 +123,7 @@ func rbacObjects() (*corev1.ServiceAccount, *rbacv1.RoleBinding, *rbacv1.Cluster
 	kind := func(name string) metav1.TypeMeta {
 		return metav1.TypeMeta{APIVersion: rbacv1.SchemeGroupVersion.String(), Kind: name}
 	}
-	return &corev1.ServiceAccount{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ServiceAccount"}, ObjectMeta: meta(ingressconfig.Namespace, proxyName)},
+	return &corev1.ServiceAccount{APIVersion: "v1", Kind: "ServiceAccount", ObjectMeta: meta(ingressconfig.Namespace, proxyName)},
 		&rbacv1.RoleBinding{TypeMeta: kind("RoleBinding"), ObjectMeta: meta(ingressconfig.Namespace, ingressconfig.ShardsRole), Subjects: subjects, RoleRef: role(ingressconfig.ShardsRole)},
 		&rbacv1.ClusterRoleBinding{TypeMeta: kind("ClusterRoleBinding"), ObjectMeta: meta("", ingressconfig.EndpointsRole), Subjects: subjects, RoleRef: role(ingressconfig.EndpointsRole)}
 }

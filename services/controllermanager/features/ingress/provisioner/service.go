@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
@@ -18,8 +17,8 @@ import (
 // service returns the Service that forwards a frontend's public ports to the proxies' ports.
 func service(frontend ingressconfig.Frontend, local map[Port]int32, nodePorts bool) *corev1.Service {
 	s := &corev1.Service{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: ingressconfig.Namespace, Name: frontend.Name, Labels: map[string]string{}, Annotations: map[string]string{}},
+		APIVersion: "v1", Kind: "Service",
+		Namespace: ingressconfig.Namespace, Name: frontend.Name, Labels: map[string]string{}, Annotations: map[string]string{},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, Selector: selector(),
 			// This preserves client addresses.

@@ -63,7 +63,7 @@ func (h *host) grantAnnotations(m *member) bool {
 	}
 	for i := range m.Route.Filters.Mirrors {
 		b := &m.Route.Filters.Mirrors[i].Backend
-		v := h.evaluate(destination{Use: backendgrant.Use{Namespace: m.Namespace}, host: b.Host()}, nil)
+		v := h.evaluate(destination{Namespace: m.Namespace, host: b.Host()}, nil)
 		b.Reach = v.reach
 		isGranted = h.accept(m, "mirror-target", v) && isGranted
 	}

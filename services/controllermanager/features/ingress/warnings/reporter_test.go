@@ -12,7 +12,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/message/cause"
@@ -26,8 +25,8 @@ import (
 )
 
 var (
-	there = &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "s", UID: "there"}}
-	gone  = &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "s", UID: "gone"}}
+	there = &corev1.Service{Namespace: "a", Name: "s", UID: "there"}
+	gone  = &corev1.Service{Namespace: "a", Name: "s", UID: "gone"}
 )
 
 // leader is a reporter in its term, with what it has said.
@@ -62,8 +61,7 @@ func (l *leader) EventAbout(obj sdk.AnyObject, kind, reason, format string, args
 
 // within returns what is said in so much time, sorted.
 func (l *leader) within(d time.Duration) []string {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	said := l.said
@@ -166,7 +164,7 @@ func TestEventOfAnotherNamespaceIsNotInherited(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
 		client := sdktest.New(t).Client(t)
 		if _, err := sdk.Create(t.Context(), client, &corev1.Event{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "b", Name: "e"}, Type: corev1.EventTypeWarning, Reason: "Bad", Message: "of b", ReportingController: warnings.Component,
+			Namespace: "b", Name: "e", Type: corev1.EventTypeWarning, Reason: "Bad", Message: "of b", ReportingController: warnings.Component,
 			InvolvedObject: corev1.ObjectReference{Kind: "Service", Namespace: there.Namespace, Name: there.Name, UID: there.UID},
 		}); err != nil {
 			t.Fatal(err)

@@ -16,7 +16,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
 	"github.com/musterhq/muster/internal/model/manifeststatus"
@@ -132,7 +131,7 @@ func settings(name, data string) string {
 type texts = map[string]string
 
 func TestWarningsAreReportedOnceAndUnchanged(t *testing.T) {
-	w := &watcher{Config: Config{Logger: slog.New(slog.DiscardHandler)}}
+	w := &watcher{Logger: slog.New(slog.DiscardHandler)}
 	got := w.summarize("a.yaml", []apply.Outcome{
 		{Warnings: []string{"deprecated", "the webhook says Warning: slow"}},
 		{Warnings: []string{"deprecated"}},
@@ -205,7 +204,7 @@ func testDependencies(f *fixture) {
 	must(sdk.Update(f.Context(), f.client, edited))
 	f.write("z.yaml", crd)
 	f.settle(texts{"a.yaml": `namespaces "play" not found`})
-	must(sdk.Create(f.Context(), f.client, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "play"}}))
+	must(sdk.Create(f.Context(), f.client, &corev1.Namespace{Name: "play"}))
 	f.settle(nil)
 	f.expect("sibling", texts{"a": "edited"}) // Only the failed object was retried.
 }

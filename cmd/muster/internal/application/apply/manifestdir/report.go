@@ -15,7 +15,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/apply"
 	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
@@ -171,8 +170,8 @@ func (w *watcher) store(ctx context.Context, client *sdk.Client, old *corev1.Con
 		return old, err
 	}
 	return sdk.Apply[*corev1.ConfigMap](ctx, client, FieldManager, &corev1.ConfigMap{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: manifeststatus.Namespace, Name: manifeststatus.Name(w.Server)}, Data: data,
+		APIVersion: "v1", Kind: "ConfigMap",
+		Namespace: manifeststatus.Namespace, Name: manifeststatus.Name(w.Server), Data: data,
 	}, sdk.Force())
 }
 

@@ -7,7 +7,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
@@ -48,7 +47,7 @@ func samplePod(m manifest.Manifest) *corev1.Pod {
 	if template == nil {
 		return nil
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: m.Name, Labels: template.Labels, Annotations: template.Annotations}, Spec: template.Spec}
+	pod := &corev1.Pod{Name: m.Name, Labels: template.Labels, Annotations: template.Annotations, Spec: template.Spec}
 	pod.Spec.ServiceAccountName = "default"
 	pod.Spec.PriorityClassName = ""
 	if set, ok := workload.Object.(*appsv1.StatefulSet); ok {

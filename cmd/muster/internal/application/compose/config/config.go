@@ -113,7 +113,7 @@ func (o Options) renderProject(ctx context.Context, p *types.Project) (_ []byte,
 func lockFile(p *types.Project) *types.Project {
 	lock := &types.Project{Services: types.Services{}}
 	for name, s := range p.Services {
-		lock.Services[name] = types.ServiceConfig{ContainerSpec: types.ContainerSpec{Image: s.Image, Volumes: imageMounts(s)}}
+		lock.Services[name] = types.ServiceConfig{Image: s.Image, Volumes: imageMounts(s)}
 	}
 	return lock
 }

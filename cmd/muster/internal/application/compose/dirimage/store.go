@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	"github.com/musterhq/muster/internal/model/filesimage"
@@ -143,11 +142,9 @@ func (s *Store) newReceipt(name, salt string, tree *Tree, packed image.Untagged)
 		blobs = append(blobs, blob.Digest.String())
 	}
 	return receipt{&corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:    s.Namespace,
-			GenerateName: name + "-image-",
-			Labels:       map[string]string{labelProject: s.Project},
-		},
+		Namespace:    s.Namespace,
+		GenerateName: name + "-image-",
+		Labels:       map[string]string{labelProject: s.Project},
 		Data: map[string][]byte{
 			keyName:      []byte(name),
 			keyTree:      []byte(tree.Digest),

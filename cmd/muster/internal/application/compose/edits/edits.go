@@ -93,8 +93,8 @@ func mountsOf(deployed []*unit.Unit, sources []*translate.Source) (mounts []Moun
 				if volume < 0 {
 					continue
 				}
-				m := Mount{Unit: u, Service: serviceOf(u, c.Name), container: &c, volume: spec.Volumes[volume], subPath: mounted.SubPath}
-				m.Source = &translate.Source{Container: c.Name, Target: mounted.MountPath}
+				m := Mount{Unit: u, Service: serviceOf(u, c.Name), container: &c, volume: spec.Volumes[volume], subPath: mounted.SubPath,
+					Source: &translate.Source{Container: c.Name, Target: mounted.MountPath}}
 				isSource := func(s *translate.Source) bool { return s.Container == c.Name && s.Target == mounted.MountPath }
 				if i := slices.IndexFunc(sources, isSource); i >= 0 {
 					m.Source = sources[i]

@@ -29,7 +29,7 @@ func publishedOnSecondNode() Exposure {
 func TestPrintedAddressIsOnThePodsNode(t *testing.T) {
 	service := publishedOnSecondNode().services[0]
 	service.Spec.Ports = []corev1.ServicePort{{Port: 80}}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: service.Spec.Selector}}
+	pod := &corev1.Pod{Labels: service.Spec.Selector}
 	for nodeIP, want := range map[string]string{"192.0.2.2": "192.0.2.2", "192.0.2.3": "192.0.2.1"} {
 		if got := published.Ports([]*corev1.Service{service}, pod, nodeIP)[0].URL; got != want {
 			t.Errorf("on node %s: got %s, want %s", nodeIP, got, want)

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/internal/model/composemeta"
@@ -38,7 +37,7 @@ func Load(ctx context.Context, api *sdk.Client, namespace, project string) (*Sta
 	s := &State{Tags: map[string]*Tag{}, api: api, stored: stored}
 	if apierrors.IsNotFound(err) {
 		labels := map[string]string{translate.LabelManagedBy: translate.Manager, translate.LabelProject: project, Label: "true"}
-		s.stored = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: labels}}
+		s.stored = &corev1.ConfigMap{Namespace: namespace, Name: name, Labels: labels}
 		return s, nil
 	}
 	if err != nil {

@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
@@ -141,11 +140,9 @@ func (p *Provider) inspectOn(ctx context.Context, i *inspection, host string) er
 func (p *Provider) inspectionPod(i *inspection, host string, resources corev1.ResourceRequirements) *corev1.Pod {
 	planned := &workload.Template(i.unit.Workload).Spec
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:    p.Namespace,
-			GenerateName: i.unit.Workload.GetName() + "-pull-",
-			Labels:       p.Labels(),
-		},
+		Namespace:    p.Namespace,
+		GenerateName: i.unit.Workload.GetName() + "-pull-",
+		Labels:       p.Labels(),
 		Spec: corev1.PodSpec{
 			RestartPolicy:                corev1.RestartPolicyNever,
 			EnableServiceLinks:           new(false),

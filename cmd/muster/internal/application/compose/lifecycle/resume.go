@@ -10,7 +10,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/stopped"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
@@ -61,13 +60,11 @@ func (c *Controller) WarnOfNeighbours(u *unit.Unit, live sdk.Object, names []str
 // RerunJob replaces a Job with a copy that lacks what the server and `stop` have added.
 func (c *Controller) RerunJob(ctx context.Context, v *watched.View, u *unit.Unit, job *batchv1.Job) error {
 	next := &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:   job.Namespace,
-			Name:        job.Name,
-			Labels:      job.Labels,
-			Annotations: maps.Clone(job.Annotations),
-		},
-		Spec: *job.Spec.DeepCopy(),
+		Namespace:   job.Namespace,
+		Name:        job.Name,
+		Labels:      job.Labels,
+		Annotations: maps.Clone(job.Annotations),
+		Spec:        *job.Spec.DeepCopy(),
 	}
 	delete(next.Annotations, stopped.Key)
 	next.Spec.Suspend = nil

@@ -15,7 +15,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/lifecycle"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
@@ -34,12 +33,12 @@ const (
 func startSlowly(t *testing.T, served int) error {
 	api := sdktest.New(t).Client(t)
 	c := &lifecycle.Controller{
-		Scope:  scope.Scope{API: api, Project: "shop", Namespace: "shop"},
+		API: api, Project: "shop", Namespace: "shop",
 		Report: report.To(report.Terminal{Out: io.Discard, Err: io.Discard}),
 	}
 	var units []*unit.Unit
 	for i := range services {
-		job, err := sdk.Create(t.Context(), api, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: fmt.Sprint("s", i)}})
+		job, err := sdk.Create(t.Context(), api, &batchv1.Job{Namespace: "shop", Name: fmt.Sprint("s", i)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,7 +54,7 @@ func startSlowly(t *testing.T, served int) error {
 }
 
 func runPod(t *testing.T, api *sdk.Client, job *batchv1.Job) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: job.Name}}
+	pod := &corev1.Pod{Namespace: job.Namespace, Name: job.Name}
 	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(job, batchv1.SchemeGroupVersion.WithKind("Job"))}
 	pod, err := sdk.Create(t.Context(), api, pod)
 	if err == nil {

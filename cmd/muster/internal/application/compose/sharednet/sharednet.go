@@ -161,8 +161,8 @@ func (m *Member) planUpdate(o sdk.Object) {
 // still Private.
 func (m *Member) Share(ctx context.Context, api *sdk.Client) error {
 	marker := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: Marker(m.network)},
-		Data:       map[string]string{markerKey: m.network},
+		Namespace: m.Namespace, Name: Marker(m.network),
+		Data: map[string]string{markerKey: m.network},
 	}
 	_, err := sdk.Create(ctx, api, marker)
 	if err != nil && !apierrors.IsAlreadyExists(err) {

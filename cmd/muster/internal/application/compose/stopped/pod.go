@@ -34,7 +34,7 @@ func Summarize(pods []*corev1.Pod, now metav1.Time) (summaries []Pod) {
 
 // Expand returns the pod as if its containers had been stopped in place.
 func (p Pod) Expand(template *corev1.PodTemplateSpec) *corev1.Pod {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: p.Name, UID: p.UID, CreationTimestamp: p.Created}, Spec: template.Spec}
+	pod := &corev1.Pod{Name: p.Name, UID: p.UID, CreationTimestamp: p.Created, Spec: template.Spec}
 	pod.Spec.NodeName = p.Node
 	if p.Number > 0 {
 		pod.Labels = map[string]string{dockercompat.Replica: strconv.Itoa(p.Number)}

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"cmp"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -134,7 +135,7 @@ func (c *container) setHealthcheck() {
 		command = slices.Concat([]string{"/bin/sh", "-c"}, command)
 	}
 	command = c.escape(command, "healthcheck", "test")
-	c.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: command}}}
+	c.ReadinessProbe = &corev1.Probe{Exec: &corev1.ExecAction{Command: command}}
 }
 
 func (c *container) setLifecycle() {
@@ -201,9 +202,7 @@ func (c *container) checkHookUser(at project.Path, user string) {
 
 func (c *container) setMetadata() {
 	c.copyLabels(c.at.At("labels"), c.spec.Labels, &c.pod.ObjectMeta)
-	for key, value := range c.spec.Annotations {
-		c.pod.Annotations[key] = value
-	}
+	maps.Copy(c.pod.Annotations, c.spec.Annotations)
 	if c.spec.Logging == nil {
 		return
 	}

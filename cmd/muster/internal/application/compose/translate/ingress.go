@@ -189,8 +189,8 @@ func (t *translator) addIngress(r *route) {
 	for _, m := range r.Matches {
 		rule := &networkingv1.HTTPIngressRuleValue{Paths: []networkingv1.HTTPIngressPath{t.ingressPath(r, m)}}
 		ingress.Spec.Rules = append(ingress.Spec.Rules, networkingv1.IngressRule{
-			Host:             m.Host,
-			IngressRuleValue: networkingv1.IngressRuleValue{HTTP: rule},
+			Host: m.Host,
+			HTTP: rule,
 		})
 		if m.Host != "" {
 			hosts = appendNew(hosts, m.Host)

@@ -40,7 +40,7 @@ func (c *container) mountSeeded(m mount, file project.File) {
 	source.Secret = c.newSecret(c.pod, stem, data)
 	source.Secret.Annotations[dockercompat.LiveFiles] = index.Encode()
 	secret := c.addIndexed(source, index)
-	volume := corev1.Volume{Name: "seed-" + hash(stem), VolumeSource: corev1.VolumeSource{Secret: &secret}}
+	volume := corev1.Volume{Name: "seed-" + hash(stem), Secret: &secret}
 	if !slices.ContainsFunc(c.pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == volume.Name }) {
 		c.pod.Spec.Volumes = append(c.pod.Spec.Volumes, volume)
 	}

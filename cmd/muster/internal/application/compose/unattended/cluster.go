@@ -9,7 +9,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
@@ -67,9 +66,9 @@ func (r *reporter) Warn(w report.Warning) {
 // client returns the client for one command.
 func (c Cluster) client(api *sdk.Client, name string) (*compose.Client, *reporter) {
 	progress := cmp.Or(c.Progress, io.Discard)
-	out := &reporter{Terminal: report.Terminal{Out: progress, Err: progress}}
+	out := &reporter{Out: progress, Err: progress}
 	return &compose.Client{
-		Scope:     scope.Scope{API: api, Project: name, Namespace: c.namespaceOf(name)},
+		API: api, Project: name, Namespace: c.namespaceOf(name),
 		Access:    c.Access,
 		OpenFiles: c.OpenFiles,
 		Registry:  c.registry(),

@@ -10,7 +10,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/once"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/report"
@@ -88,7 +87,7 @@ func (up *Update) LivePlace(u *unit.Unit, svc workload.Service, path string) (im
 
 // NamespaceObject returns the Namespace to create.
 func (up *Update) NamespaceObject() *corev1.Namespace {
-	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: up.Namespace}}
+	return &corev1.Namespace{Name: up.Namespace}
 }
 
 // CreateNamespace creates the namespace if it is new.

@@ -24,7 +24,7 @@ func checkAmong(t testing.TB, services int) func() {
 	}
 	for i := range services {
 		name := fmt.Sprint("s", i)
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name)}}
+		d := &appsv1.Deployment{Name: name, UID: types.UID(name)}
 		d.Spec.Replicas = new(int32(1))
 		set := &appsv1.ReplicaSet{ObjectMeta: meta(name+"-set", d)}
 		pod := &corev1.Pod{ObjectMeta: meta(name+"-pod", set)}

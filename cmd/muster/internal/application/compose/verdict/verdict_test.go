@@ -17,7 +17,7 @@ import (
 )
 
 func outcome(state corev1.ContainerState, goal verdict.Goal) string {
-	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "task", UID: "task"}}
+	job := &batchv1.Job{Name: "task", UID: "task"}
 	pod := &corev1.Pod{}
 	pod.OwnerReferences = []metav1.OwnerReference{{UID: job.UID, Controller: new(true)}}
 	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "task", State: state, Ready: state.Running != nil}}
@@ -75,7 +75,7 @@ func TestRecoveryResetsTimerUnlessContainerCrashes(t *testing.T) {
 }
 
 func TestAServerThatHasExitedDoesNotWork(t *testing.T) {
-	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "db", UID: "db"}}
+	job := &batchv1.Job{Name: "db", UID: "db"}
 	pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "db"}}}}
 	pod.Labels = map[string]string{composemeta.ManagedByLabel: composemeta.Manager}
 	pod.OwnerReferences = []metav1.OwnerReference{{Kind: "Job", UID: job.UID, Controller: new(true)}}

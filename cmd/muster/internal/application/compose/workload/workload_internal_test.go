@@ -16,9 +16,9 @@ func TestPodsOfFollowsOwnerReferences(t *testing.T) {
 	ownedBy := func(owner metav1.Object, kind string) []metav1.OwnerReference {
 		return []metav1.OwnerReference{*metav1.NewControllerRef(owner, appsv1.SchemeGroupVersion.WithKind(kind))}
 	}
-	web := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "web"}}
+	web := &appsv1.Deployment{Name: "web", UID: "web"}
 	web.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}
-	other := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "other", UID: "other"}}
+	other := &appsv1.Deployment{Name: "other", UID: "other"}
 	for name, test := range map[string]struct {
 		set, app string
 		// owner is nil if the snapshot lacks the ReplicaSet.
@@ -30,8 +30,8 @@ func TestPodsOfFollowsOwnerReferences(t *testing.T) {
 		"a missing ReplicaSet":             {"web-1", "web", nil, true},
 		"a missing ReplicaSet, unselected": {"web-1", "other", nil, false},
 	} {
-		set := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Name: test.set, UID: "set"}}
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "pod", OwnerReferences: ownedBy(set, "ReplicaSet")}}
+		set := &appsv1.ReplicaSet{Name: test.set, UID: "set"}
+		pod := &corev1.Pod{Name: "pod", OwnerReferences: ownedBy(set, "ReplicaSet")}
 		pod.Labels = map[string]string{"app": test.app, appsv1.DefaultDeploymentUniqueLabelKey: "1"}
 		s := watched.SnapshotOf(pod)
 		if test.owner != nil {
@@ -45,14 +45,14 @@ func TestPodsOfFollowsOwnerReferences(t *testing.T) {
 }
 
 func TestLatestPodsOmitsTheSuccessOfAnEarlierRun(t *testing.T) {
-	task := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "task", UID: "task"}}
+	task := &appsv1.Deployment{Name: "task", UID: "task"}
 	task.Spec.Template.Spec.Hostname = "new"
 	s := watched.Snapshot{}
 	for _, run := range []string{"old", "new"} {
-		set := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Name: run, UID: types.UID(run)}}
+		set := &appsv1.ReplicaSet{Name: run, UID: types.UID(run)}
 		set.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(task, appsv1.SchemeGroupVersion.WithKind("Deployment"))}
 		set.Spec.Template.Spec.Hostname = run
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: run, Annotations: map[string]string{dockercompat.KeepCompleted: "true"}}}
+		pod := &corev1.Pod{Name: run, Annotations: map[string]string{dockercompat.KeepCompleted: "true"}}
 		pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))}
 		pod.Status.Phase = corev1.PodSucceeded
 		s = watched.SnapshotOf(append(s.Objects(), set, pod)...)

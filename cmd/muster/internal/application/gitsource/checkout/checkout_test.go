@@ -36,8 +36,7 @@ func write(t *testing.T, entries ...checkout.Entry) *checkout.Checkout {
 
 func reason(t *testing.T, err error) checkout.Reason {
 	t.Helper()
-	var rejection *checkout.Error
-	if errors.As(err, &rejection) {
+	if rejection, ok := errors.AsType[*checkout.Error](err); ok {
 		return rejection.Reason
 	}
 	must(t, err)

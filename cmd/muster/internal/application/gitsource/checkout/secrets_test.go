@@ -117,7 +117,7 @@ func TestPlainNameReportsItsProblem(t *testing.T) {
 func TestDecryptedFilesOfACommitAreLimited(t *testing.T) {
 	padded := fixture(t, "encrypted/all.json") + strings.Repeat(" ", sops.MaxSize-10_000)
 	var entries []checkout.Entry
-	for _, name := range strings.Split("abcdef", "") {
+	for name := range strings.SplitSeq("abcdef", "") {
 		entries = append(entries, file(name, padded))
 	}
 	c := writeWithKey(t, "key.txt", entries...)

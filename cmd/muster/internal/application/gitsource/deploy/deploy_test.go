@@ -50,8 +50,8 @@ func newFixture(t *testing.T, files gitserver.Files) *fixture {
 	remote := gitserver.New(t, "127.0.0.1").Repository("shop")
 	remote.Commit("use hunter2", files)
 	f := &fixture{
-		Repository: deploy.Repository{Namespace: "shop", Name: "shop", Directory: t.TempDir(), Worker: []string{os.Args[0], "worker"}},
-		cluster:    sdktest.New(t, "a"),
+		Namespace: "shop", Name: "shop", Directory: t.TempDir(), Worker: []string{os.Args[0], "worker"},
+		cluster: sdktest.New(t, "a"),
 		spec: runner.Spec{
 			Settings: settings.Settings{URL: remote.HTTPURL(), Paths: []string{"*"}},
 			Secret:   map[string][]byte{settings.EnvFile: []byte("PASSWORD=hunter2")},

@@ -50,7 +50,7 @@ func TestObjectOfAnotherSourceIsNotPruned(t *testing.T) {
 	for state, stays := range map[gitstatus.State]bool{gitstatus.Deployed: true, gitstatus.Vanished: false} {
 		ctx := t.Context()
 		f := newFixture(t, gitserver.Files{"a/a.yaml": configMap("a")})
-		f.seed(t, "other", gitstatus.Target{State: state, Inventory: "other"}, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "shared"}}, "own")
+		f.seed(t, "other", gitstatus.Target{State: state, Inventory: "other"}, &corev1.ConfigMap{Name: "shared"}, "own")
 		own := inventory.Inventory{Client: f.Client, Namespace: "shop", Name: "own"}
 		other := inventory.Inventory{Client: f.Client, Namespace: "shop", Name: "other"}
 		if err := errors.Join(other.Begin(ctx, shared), own.Begin(ctx, shared), own.Begin(ctx, declared), own.Finish(ctx, declared)); err != nil {

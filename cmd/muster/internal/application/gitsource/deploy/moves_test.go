@@ -6,7 +6,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/scope"
@@ -22,15 +21,15 @@ func (f *fixture) seedProject(t *testing.T, target gitstatus.Target) {
 	t.Helper()
 	const template = `{volumes: [{name: d, persistentVolumeClaim: {claimName: data}}], containers: [{name: db, image: postgres, volumeMounts: [{name: d}]}]}`
 	labels := (&scope.Scope{Project: target.Project}).Labels()
-	db := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: target.Namespace, Name: "db", Labels: labels}}
+	db := &appsv1.Deployment{Namespace: target.Namespace, Name: "db", Labels: labels}
 	if err := yaml.Unmarshal([]byte(template), &db.Spec.Template.Spec); err != nil {
 		t.Fatal(err)
 	}
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: target.Namespace, Name: "data", Labels: labels}}
+	claim := &corev1.PersistentVolumeClaim{Namespace: target.Namespace, Name: "data", Labels: labels}
 	if _, err := f.Client.Transact(t.Context(), sdk.CreateOp(db), sdk.CreateOp(claim)); err != nil {
 		t.Fatal(err)
 	}
-	f.seed(t, "shop", target, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "unused"}}, "unused")
+	f.seed(t, "shop", target, &corev1.ConfigMap{Name: "unused"}, "unused")
 }
 
 func TestAdviceForAMovedProject(t *testing.T) {

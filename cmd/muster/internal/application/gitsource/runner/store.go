@@ -39,12 +39,11 @@ func (r *runner) createStatus(ctx context.Context) (*corev1.ConfigMap, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sdk.Create(ctx, r.Client, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+	return sdk.Create(ctx, r.Client, &corev1.ConfigMap{
 		Namespace:       r.Namespace,
 		Name:            gitstatus.StatusName(r.Name),
 		Labels:          map[string]string{gitstatus.Label: r.Name},
-		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: owner.UID}},
-	}})
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: owner.UID}}})
 }
 
 // store writes the status with a compare-and-swap, which keeps a replaced runner from starting a deployment.

@@ -227,7 +227,7 @@ type snapshot struct {
 func (s *snapshot) Revision() *plan.Revision {
 	revision := &plan.Revision{Commit: gitstatus.Commit{ID: s.id}, Targets: map[string]plan.Rendered{}}
 	for path, content := range s.files {
-		rendered := plan.Rendered{Digest: content + get(s.world, &s.version), Location: plan.Location{Inventory: path}}
+		rendered := plan.Rendered{Digest: content + get(s.world, &s.version), Inventory: path}
 		word, argument, _ := strings.Cut(content, " ")
 		switch word {
 		case "broken":

@@ -8,7 +8,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -37,7 +36,7 @@ func deleted(objects []sdk.Object, obsolete ...sdk.Object) (names []string) {
 }
 
 func TestSecretStaysAsLongAsItsUser(t *testing.T) {
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "login"}}
+	secret := &corev1.Secret{Name: "login"}
 	template := corev1.PodTemplateSpec{}
 	template.Spec.ImagePullSecrets = []corev1.LocalObjectReference{{Name: "login"}}
 	job := batchv1.JobSpec{Template: template}
@@ -50,7 +49,7 @@ func TestSecretStaysAsLongAsItsUser(t *testing.T) {
 		&batchv1.Job{Spec: job},
 		&batchv1.CronJob{Spec: batchv1.CronJobSpec{JobTemplate: batchv1.JobTemplateSpec{Spec: job}}},
 		&appsv1.ControllerRevision{Data: runtime.RawExtension{Raw: []byte(`{"secretName":"login"}`)}},
-		&networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{"auth-secret": "shop/login"}}},
+		&networkingv1.Ingress{Annotations: map[string]string{"auth-secret": "shop/login"}},
 	} {
 		namespace := []sdk.Object{secret, user}
 		got := deleted(namespace, secret)

@@ -59,7 +59,7 @@ func memory(amount string) corev1.ResourceList {
 }
 
 func workingPod(name string) *corev1.Pod {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	pod := &corev1.Pod{Namespace: namespace, Name: name}
 	pod.Spec.NodeName = "n1"
 	pod.Spec.Containers = []corev1.Container{{Name: "main", Image: "db", Resources: corev1.ResourceRequirements{Requests: memory("1Gi")}}}
 	pod.Status.Phase = corev1.PodRunning
@@ -70,7 +70,7 @@ func workingPod(name string) *corev1.Pod {
 func newScenario(t *testing.T) *scenario {
 	s := &scenario{T: t, fake: sdktest.New(t), nodes: map[string]*node{"n1": {}, "n2": {}}, old: workingPod("db-1")}
 	s.api = s.fake.Client(t)
-	s.next = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "db"}}
+	s.next = &appsv1.Deployment{Name: "db"}
 	s.pod = &s.next.Spec.Template.Spec
 	s.pod.Containers = s.old.DeepCopy().Spec.Containers
 	s.plan.Updates = []replacement.Update{{Subject: "db", Next: prune.Of(s.next), Old: []*corev1.Pod{s.old}, StopsFirst: true}}
@@ -91,7 +91,7 @@ func (s *scenario) addSysctl() {
 
 // mountLocalVolume adds a PVC whose PersistentVolume cannot be read, as for a tenant.
 func (s *scenario) mountLocalVolume(class string) {
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "data"}}
+	claim := &corev1.PersistentVolumeClaim{Namespace: namespace, Name: "data"}
 	claim.Annotations = map[string]string{volumebinding.AnnotationProvisioner: volumebinding.LocalProvisioner}
 	claim.Spec = corev1.PersistentVolumeClaimSpec{VolumeName: "hidden", StorageClassName: &class}
 	s.create(claim)
@@ -102,7 +102,7 @@ func (s *scenario) mountLocalVolume(class string) {
 
 // limitMemory adds a quota of which the old pod uses all.
 func (s *scenario) limitMemory() {
-	q := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "team"}}
+	q := &corev1.ResourceQuota{Namespace: namespace, Name: "team"}
 	q.Spec.Hard = memory("1Gi")
 	q, err := sdk.Create(s.Context(), s.api, q)
 	if err == nil {
@@ -125,7 +125,7 @@ func (s *scenario) forbidPods(reason string) {
 
 // reasonToSkip plays the scheduler.
 func (s *scenario) reasonToSkip(pod *corev1.Pod, name string) string {
-	labelled := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}}
+	labelled := &corev1.Node{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}
 	matches, _ := nodeaffinity.GetRequiredNodeAffinity(pod).Match(labelled)
 	c := pod.Spec.Containers[0]
 	switch {

@@ -38,11 +38,9 @@ type placement struct {
 func (c *check) probePod(where placement, resources corev1.ResourceRequirements) *corev1.Pod {
 	spec := &c.pod.Spec
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       c.working.Namespace,
-			GenerateName:    c.Next.GetName() + "-probe-",
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: c.working.Name, UID: c.working.UID}},
-		},
+		Namespace:       c.working.Namespace,
+		GenerateName:    c.Next.GetName() + "-probe-",
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: c.working.Name, UID: c.working.UID}},
 		Spec: corev1.PodSpec{
 			RestartPolicy:                corev1.RestartPolicyNever,
 			ActiveDeadlineSeconds:        new(int64(probeDeadlineSeconds)),

@@ -32,9 +32,9 @@ func (a Access) RESTConfig(ctx context.Context) (*rest.Config, error) {
 
 func (a Access) configForServer(ctx context.Context) (*rest.Config, error) {
 	config := &rest.Config{
-		Host:            a.Server,
-		TLSClientConfig: rest.TLSClientConfig{ServerName: a.ServerName, CAData: a.CA},
-		Proxy:           http.ProxyURL(nil), // The command's gRPC calls reach the server directly too.
+		Host:       a.Server,
+		ServerName: a.ServerName, CAData: a.CA,
+		Proxy: http.ProxyURL(nil), // The command's gRPC calls reach the server directly too.
 		Impersonate: rest.ImpersonationConfig{
 			UserName: a.Impersonate.User, UID: a.Impersonate.UID, Groups: a.Impersonate.Groups, Extra: a.Impersonate.Extra,
 		},

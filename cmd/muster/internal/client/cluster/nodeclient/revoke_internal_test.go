@@ -24,7 +24,7 @@ func TestRevokeRetainsTheVolumeOfADeletedClaim(t *testing.T) {
 	meta := metav1.ObjectMeta{Namespace: "default", Name: "db", Finalizers: []string{volumebinding.ClaimProtection}}
 	user := &corev1.Pod{ObjectMeta: meta, Spec: corev1.PodSpec{NodeName: "n", Volumes: make([]corev1.Volume, 1)}}
 	user.Spec.Volumes[0].PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "db"}
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+	volume := &corev1.PersistentVolume{Name: "pv"}
 	volume.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimDelete
 	check(sdk.Create(ctx, client, user))
 	check(sdk.Create(ctx, client, volume))

@@ -74,9 +74,9 @@ func TestPodsThatMayNeedARestart(t *testing.T) {
 	} {
 		token := &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{}}}}
 		pod := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
-			Spec:       corev1.PodSpec{Volumes: []corev1.Volume{{VolumeSource: corev1.VolumeSource{Projected: token}}}},
-			Status:     corev1.PodStatus{ContainerStatuses: since(-time.Second)},
+			Namespace: "default", Name: "web",
+			Spec:   corev1.PodSpec{Volumes: []corev1.Volume{{Projected: token}}},
+			Status: corev1.PodStatus{ContainerStatuses: since(-time.Second)},
 		}
 		test.change(pod)
 		var out strings.Builder

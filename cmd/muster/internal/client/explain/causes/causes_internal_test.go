@@ -22,7 +22,7 @@ func TestServerWithoutProblemsAddsNothing(t *testing.T) {
 
 func TestSuspicionDoesNotHideAFailure(t *testing.T) {
 	cause := func(code finding.Code, severity finding.Severity) *routecheck.Cause {
-		return &routecheck.Cause{Finding: finding.Finding{Code: code, Severity: severity}}
+		return &routecheck.Cause{Code: code, Severity: severity}
 	}
 	suspected := []*routecheck.Cause{cause(finding.WrongPort, finding.Degraded)}
 	for reported, want := range map[*routecheck.Cause]bool{

@@ -113,13 +113,13 @@ type explainer struct {
 
 func begin(client *sdk.Client, kind, namespace, name string) *explainer {
 	return &explainer{
-		Explanation: Explanation{Kind: kind, Namespace: namespace, Name: name},
-		client:      client,
-		began:       time.Now(),
-		route:       routecheck.Route{Kind: kind, Name: name},
-		settings:    &annotations.Settings{},
-		excess:      map[string]bool{},
-		targets:     map[target]Backend{},
+		Kind: kind, Namespace: namespace, Name: name,
+		client:   client,
+		began:    time.Now(),
+		route:    routecheck.Route{Kind: kind, Name: name},
+		settings: &annotations.Settings{},
+		excess:   map[string]bool{},
+		targets:  map[target]Backend{},
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/explain/service"
 	"github.com/musterhq/muster/internal/model/finding"
@@ -36,7 +35,7 @@ func TestExplainLoadBalancer(t *testing.T) {
 			s.Status.LoadBalancer.Ingress, s.Status.Conditions = two[:1], slices.Clone(waits)
 			lbpool.SetOwner(&s.Status, "first")
 		}, "has 192.0.2.1, but: port 80/TCP"},
-		{"another class", func(s *corev1.Service) { s.Spec.LoadBalancerClass = ptr.To("example.com/a") }, "pending: the load balancer of class example.com/a"},
+		{"another class", func(s *corev1.Service) { s.Spec.LoadBalancerClass = new("example.com/a") }, "pending: the load balancer of class example.com/a"},
 		{"nothing yet", func(*corev1.Service) {}, "the setting disable names load-balancer"},
 		{"another type", func(s *corev1.Service) { s.Spec.Type = corev1.ServiceTypeNodePort }, ""},
 	} {
@@ -79,7 +78,7 @@ func TestVerdictOnLoadBalancer(t *testing.T) {
 	}{
 		{func(f *service.Facts) { f.Service.Status = corev1.ServiceStatus{} }, inside + "load balancer pending: the built-in"},
 		{func(f *service.Facts) {
-			f.Service.Status, f.Service.Spec.LoadBalancerClass = corev1.ServiceStatus{}, ptr.To("muster.io/pol")
+			f.Service.Status, f.Service.Spec.LoadBalancerClass = corev1.ServiceStatus{}, new("muster.io/pol")
 		}, inside + "load balancer pending: there is no load balancer class muster.io/pol"},
 		{func(f *service.Facts) { lbpool.SetUnowned(&f.Service.Status, "NoNodes", "no node") }, inside},
 		{func(f *service.Facts) {

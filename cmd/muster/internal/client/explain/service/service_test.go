@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
@@ -16,7 +15,7 @@ import (
 )
 
 func node(name, address string, ready corev1.ConditionStatus) *corev1.Node {
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{
+	return &corev1.Node{Name: name, Status: corev1.NodeStatus{
 		Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}},
 		Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}},
 	}}
@@ -24,7 +23,7 @@ func node(name, address string, ready corev1.ConditionStatus) *corev1.Node {
 
 func pod(name, at, address string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: map[string]string{"app": "web"}},
+		Namespace: "shop", Name: name, Labels: map[string]string{"app": "web"},
 		Spec: corev1.PodSpec{NodeName: at, Containers: []corev1.Container{{Name: "main", ReadinessProbe: &corev1.Probe{},
 			Ports: []corev1.ContainerPort{{Name: "http", ContainerPort: 8080}}}}},
 		Status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: address,
@@ -34,7 +33,7 @@ func pod(name, at, address string) *corev1.Pod {
 
 func endpoint(p *corev1.Pod, ready, terminating bool) discoveryv1.Endpoint {
 	return discoveryv1.Endpoint{
-		Addresses: []string{p.Status.PodIP}, NodeName: ptr.To(p.Spec.NodeName), TargetRef: &corev1.ObjectReference{Kind: "Pod", Name: p.Name},
+		Addresses: []string{p.Status.PodIP}, NodeName: new(p.Spec.NodeName), TargetRef: &corev1.ObjectReference{Kind: "Pod", Name: p.Name},
 		Conditions: discoveryv1.EndpointConditions{Ready: &ready, Terminating: &terminating},
 	}
 }
@@ -45,13 +44,13 @@ func shop() service.Facts {
 	both := []*agentv1.RouteEndpoint{{Address: "10.244.1.2:8080", Tested: true}, {Address: "10.244.2.2:8080", Tested: true}}
 	return service.Facts{
 		Service: &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"},
+			Namespace: "shop", Name: "web",
 			Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeNodePort, ClusterIP: "10.96.0.7", Selector: map[string]string{"app": "web"},
 				Ports: []corev1.ServicePort{{Name: "http", Port: 80, NodePort: 30080, TargetPort: intstr.FromString("http")}}},
 		},
 		Slices: []*discoveryv1.EndpointSlice{{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web-1", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}}, AddressType: discoveryv1.AddressTypeIPv4,
-			Ports:     []discoveryv1.EndpointPort{{Name: ptr.To("http"), Port: ptr.To(int32(8080))}},
+			Namespace: "shop", Name: "web-1", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}, AddressType: discoveryv1.AddressTypeIPv4,
+			Ports:     []discoveryv1.EndpointPort{{Name: new("http"), Port: new(int32(8080))}},
 			Endpoints: []discoveryv1.Endpoint{endpoint(a, true, false), endpoint(b, true, false)},
 		}},
 		Pods:  []*corev1.Pod{a, b},
@@ -115,17 +114,17 @@ func TestExplain(t *testing.T) {
 	}{
 		{"it works", func(*service.Facts) {}, true, "works", ""},
 		{"a probe fails", func(f *service.Facts) {
-			f.Slices[0].Endpoints[1].Conditions.Ready = ptr.To(false)
+			f.Slices[0].Endpoints[1].Conditions.Ready = new(false)
 			f.Pods[1].Status.ContainerStatuses[0].Ready = false
 			lead(f, []string{a}, []string{a})
 		}, true, "works", "no: container main is running, but its readiness probe fails"},
 		{"a container crashes", func(f *service.Facts) {
-			f.Slices[0].Endpoints[1].Conditions.Ready = ptr.To(false)
+			f.Slices[0].Endpoints[1].Conditions.Ready = new(false)
 			f.Pods[1].Status.ContainerStatuses[0].State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
 			lead(f, []string{a}, []string{a})
 		}, true, "works", "no: container main is not running: CrashLoopBackOff"},
 		{"a node is down", func(f *service.Facts) {
-			f.Slices[0].Endpoints[1].Conditions.Ready = ptr.To(false)
+			f.Slices[0].Endpoints[1].Conditions.Ready = new(false)
 			f.Nodes[1].Status.Conditions[0].Status = corev1.ConditionUnknown
 			lead(f, []string{a}, []string{a})
 		}, true, "works", "no: node n2 is down or not ready"},
@@ -181,7 +180,7 @@ func TestExplain(t *testing.T) {
 		}, false, "Service web targets a port that its pods lack. No pod has a port named www. The pods declare 8080 (http).", ""},
 		{"none is ready", func(f *service.Facts) {
 			for i := range f.Pods {
-				f.Slices[0].Endpoints[i].Conditions.Ready = ptr.To(false)
+				f.Slices[0].Endpoints[i].Conditions.Ready = new(false)
 				f.Pods[i].Status.ContainerStatuses[0].Ready = false
 			}
 			lead(f, nil, nil)
@@ -202,7 +201,7 @@ func TestExplain(t *testing.T) {
 		{"the Service falls back to running pods", func(f *service.Facts) {
 			f.Service.Annotations = map[string]string{dockercompat.NotReadyFallback: "true"}
 			for i := range f.Pods {
-				f.Slices[0].Endpoints[i].Conditions.Serving = ptr.To(false)
+				f.Slices[0].Endpoints[i].Conditions.Serving = new(false)
 				f.Pods[i].Status.ContainerStatuses[0].Ready = false
 			}
 		}, false, "no pod is ready, so connections go to the running pods",

@@ -13,7 +13,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/membership/upgrading"
 	"github.com/musterhq/muster/sdk"
@@ -69,7 +68,7 @@ type Board struct {
 func Read(ctx context.Context, client *sdk.Client) (*Board, error) {
 	stored, err := sdk.Get[*corev1.ConfigMap](ctx, client, upgrading.Namespace, upgrading.Name)
 	if apierrors.IsNotFound(err) {
-		stored, err = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: upgrading.Namespace, Name: upgrading.Name}}, nil
+		stored, err = &corev1.ConfigMap{Namespace: upgrading.Namespace, Name: upgrading.Name}, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read upgrade status: %w", err)

@@ -14,7 +14,7 @@ import (
 func TestAdvance(t *testing.T) {
 	o := order.Order{Serial: 2, Servers: []string{"s1"}, Nodes: []string{"n1"}, Timeout: time.Minute}
 	says := func(serial int64, state upgradestatus.State) *upgradestatus.Report {
-		return &upgradestatus.Report{Attempt: upgradestatus.Attempt{Serial: serial, State: state, Detail: "why"}}
+		return &upgradestatus.Report{Serial: serial, State: state, Detail: "why"}
 	}
 	late := upgradestatus.TurnTimeout(o.Timeout) + time.Second
 	for _, test := range []struct {

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/sdk"
 )
@@ -14,7 +13,7 @@ func TestALongNameDoesNotStandForAnotherNode(t *testing.T) {
 	run(t, func(f *fixture) {
 		ctx, suffix := f.t.Context(), strings.Repeat("-", 62)+"b"
 		for _, name := range []string{"n2", "n1" + suffix, "n2" + suffix} {
-			f.must(sdk.Create(ctx, f.Client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+			f.must(sdk.Create(ctx, f.Client, &corev1.Node{Name: name}))
 		}
 		f.start(func() error { return f.Move(ctx, f.get("a"), "n2"+suffix) })("hostname label of node n2")
 		f.start(func() error { return f.MoveAll(ctx, "n1"+suffix, "") })("", "is not the primary of any volume")

@@ -53,7 +53,7 @@ func TestListShowsCurrentProblems(t *testing.T) {
 		f.must(claim, err)
 		failed := func(name string, ago time.Duration) {
 			f.must(sdk.Create(f.t.Context(), f.Client, &corev1.Event{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Reason: "ReplicationFailed",
+				Namespace: "shop", Name: name, Reason: "ReplicationFailed",
 				InvolvedObject: corev1.ObjectReference{Namespace: "shop", Name: "a", UID: claim.UID},
 				Message:        "The copy on node n2 was not updated: " + name, LastTimestamp: metav1.NewTime(time.Now().Add(-ago)),
 			}))
@@ -76,7 +76,7 @@ func TestListShowsCurrentProblems(t *testing.T) {
 
 func TestMoveStandbys(t *testing.T) {
 	run(t, func(f *fixture) {
-		f.must(sdk.Create(f.t.Context(), f.Client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}}))
+		f.must(sdk.Create(f.t.Context(), f.Client, &corev1.Node{Name: "n2"}))
 		requested := func(want string) {
 			t.Helper()
 			node, err := sdk.Get[*corev1.Node](f.t.Context(), f.Client, "", "n2")

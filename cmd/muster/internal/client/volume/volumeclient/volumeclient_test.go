@@ -41,10 +41,10 @@ func run(t *testing.T, test func(*fixture)) {
 	randtest.Bubble(t, func(t *testing.T) {
 		f := &fixture{t: t, cluster: sdktest.New(t)}
 		f.Operator = volumeclient.Operator{Client: f.cluster.Client(t), Out: &f.out}
-		f.must(sdk.Create(t.Context(), f.Client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}}))
+		f.must(sdk.Create(t.Context(), f.Client, &corev1.Node{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}))
 		f.setReady(corev1.ConditionTrue)
 		for _, name := range []string{"a", "b"} {
-			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name)}}
+			claim := &corev1.PersistentVolumeClaim{Namespace: "shop", Name: name, UID: types.UID(name)}
 			pv := volumebinding.NewLocal(claim, &storagev1.StorageClass{}, "n1")
 			localvolume.SetPlacement(pv, placement{Epoch: 3, Standby: "n2", Group: "pvc-a"})
 			claim.UID, claim.Spec.VolumeName = "", pv.Name

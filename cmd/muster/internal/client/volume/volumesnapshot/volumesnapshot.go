@@ -11,7 +11,6 @@ import (
 
 	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/utils/ptr"
@@ -96,9 +95,8 @@ func Create(ctx context.Context, client *sdk.Client, namespace string, claims []
 	var tx sdk.Transaction
 	var snapshots []*snapshotv1.VolumeSnapshot
 	for _, claim := range claims {
-		s := &snapshotv1.VolumeSnapshot{ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: claim + "-" + set, Labels: map[string]string{volumebinding.LabelSnapshotSet: set},
-		}}
+		s := &snapshotv1.VolumeSnapshot{
+			Namespace: namespace, Name: claim + "-" + set, Labels: map[string]string{volumebinding.LabelSnapshotSet: set}}
 		if s.Spec.Source.PersistentVolumeClaimName = &claim; class != "" {
 			s.Spec.VolumeSnapshotClassName = &class
 		}

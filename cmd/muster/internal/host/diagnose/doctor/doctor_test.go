@@ -178,7 +178,7 @@ func TestExamine(t *testing.T) {
 			m.Peers = reads([]doctor.PeerProbe{{Node: "n2", Err: connectivity.ErrNoPing}})
 		}, "pod network", warning, "not tested", ""},
 		"blocked pods": {func(m *doctor.Machine) {
-			m.Traffic = reads([]connectivity.Fault{{Fault: nodefault.Fault{Reason: nodefault.DNSBlocked, Message: "no DNS"}}})
+			m.Traffic = reads([]connectivity.Fault{{Reason: nodefault.DNSBlocked, Message: "no DNS"}})
 		}, "pod traffic", failed, "No DNS.", ""},
 		"a failing node":      {func(m *doctor.Machine) { m.Failures = reads([]string{"no /dev/net/tun"}) }, "service", failed, "/dev/net/tun", "retries"},
 		"no list":             {func(m *doctor.Machine) { m.Members = reads(doctor.Members{Unlisted: errors.New("x")}) }, "members", failed, "No server returned", "muster member list"},

@@ -18,9 +18,7 @@ import (
 
 	"github.com/miekg/dns"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -84,7 +82,7 @@ func TestEndpoints(t *testing.T) {
 	servers := []*clusterv1.Member{{Id: "s1", RaftAddress: "10.0.0.1:6444", ApiAddress: "10.0.0.1:6442", RestAddress: "10.0.0.1:6443"}, {Id: "new", RaftAddress: "10.0.0.9:6444"}}
 	var nodes []*corev1.Node
 	for _, ip := range []string{"10.0.0.1", "10.0.0.2"} {
-		nodes = append(nodes, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: ip}, Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{
+		nodes = append(nodes, &corev1.Node{Name: ip, Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{
 			{Type: corev1.NodeHostName, Address: "x"}, {Type: corev1.NodeInternalIP, Address: ip},
 		}}})
 	}
@@ -152,7 +150,7 @@ func TestAsksThroughABalancer(t *testing.T) {
 				_ = conn.Close()
 			}
 		})
-		_ = ask(access{Access: kubeconfig.Access{GRPC: []string{lis.Addr().String()}, KeyPair: pair}}, ctx) // there is no server
+		_ = ask(access{GRPC: []string{lis.Addr().String()}, KeyPair: pair}, ctx) // there is no server
 		_ = lis.Close()
 		serving.Wait()
 		cancel()

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/host/diagnose/dump"
@@ -105,7 +104,7 @@ func (c *cluster) create(t *testing.T, objects ...sdk.AnyObject) {
 
 func (c *cluster) register(t *testing.T, name string, port int) {
 	t.Helper()
-	node := must(sdk.Create(t.Context(), c.client, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+	node := must(sdk.Create(t.Context(), c.client, &corev1.Node{Name: name}))
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(port)
 	must(sdk.UpdateStatus(t.Context(), c.client, node))

@@ -121,19 +121,19 @@ func (c *cluster) plant(t *testing.T) {
 	call.Port.IntVal = 80
 	container := corev1.Container{
 		Name: "main", Image: "shop:1", Command: []string{planted}, Args: []string{planted}, Env: []corev1.EnvVar{{Name: "PASSWORD", Value: planted}},
-		LivenessProbe: &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: command}}, ReadinessProbe: &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: call}},
+		LivenessProbe: &corev1.Probe{Exec: command}, ReadinessProbe: &corev1.Probe{HTTPGet: call},
 		Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Exec: command}},
 	}
 	template := corev1.PodTemplateSpec{
-		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "web"}, Annotations: meta.Annotations},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{container}, InitContainers: []corev1.Container{{Name: "init", Image: "shop:1", Args: []string{planted}}}},
+		Labels: map[string]string{"app": "web"}, Annotations: meta.Annotations,
+		Spec: corev1.PodSpec{Containers: []corev1.Container{container}, InitContainers: []corev1.Container{{Name: "init", Image: "shop:1", Args: []string{planted}}}},
 	}
 	job := batchv1.JobSpec{Template: *template.DeepCopy()}
 	job.Template.Spec.RestartPolicy = corev1.RestartPolicyNever
 	selector := &metav1.LabelSelector{MatchLabels: template.Labels}
 	about := corev1.ObjectReference{Kind: "Pod", Namespace: "default", Name: "web"}
 	event := func(reason, message string) *corev1.Event {
-		return &corev1.Event{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: strings.ToLower(reason)}, InvolvedObject: about, Type: "Warning", Reason: reason, Message: message}
+		return &corev1.Event{Namespace: "default", Name: strings.ToLower(reason), InvolvedObject: about, Type: "Warning", Reason: reason, Message: message}
 	}
 	c.create(t,
 		&corev1.Secret{ObjectMeta: meta, StringData: map[string]string{"a": planted}}, &corev1.ConfigMap{ObjectMeta: meta, Data: map[string]string{"a": planted}},
@@ -145,7 +145,7 @@ func (c *cluster) plant(t *testing.T) {
 		&batchv1.CronJob{ObjectMeta: meta, Spec: batchv1.CronJobSpec{Schedule: "@daily", JobTemplate: batchv1.JobTemplateSpec{Spec: job}}},
 		&corev1.Service{ObjectMeta: meta, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}}},
 		event("Unhealthy", "Liveness probe failed: "+planted), event("Failed", "Error: "+planted), event("FailedScheduling", "no node fits"),
-		&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "shop"}},
+		&corev1.ServiceAccount{Namespace: "default", Name: "shop"},
 	)
 	template.Spec.ServiceAccountName = "shop"
 	pod := must(sdk.Create(t.Context(), c.client, &corev1.Pod{ObjectMeta: meta, Spec: template.Spec}))

@@ -16,7 +16,7 @@ func TestStatusesAreCollected(t *testing.T) {
 	b, cause := must(upgradestatus.Read(t.Context(), c.client)), `parse "`+planted+`"`
 	b.Order = must(order.Order{Version: "9.0.1", Servers: []string{"s1"}}.Sign(c.access.KeyPair))
 	b.Progress = b.Progress.Stop(cause, time.Now())
-	b.Servers["s1"] = upgradestatus.Report{Attempt: upgradestatus.Attempt{Target: "9.0.1", State: upgradestatus.Failed, Detail: cause}}
+	b.Servers["s1"] = upgradestatus.Report{Target: "9.0.1", State: upgradestatus.Failed, Detail: cause}
 	check(t, b.Write(t.Context(), c.client, time.Now()))
 	inactive := must(backupv1.NewBackupServiceClient(c.client.Conn()).GetStatus(t.Context(), &backupv1.GetStatusRequest{})).GetInactive()
 

@@ -84,7 +84,7 @@ func newModel(t *testing.T, to string) *model {
 }
 
 func (m *model) upgrader() *upgrader {
-	return &upgrader{Config: Config{Layout: m.layout, Logger: slog.New(slog.DiscardHandler)}, machine: m}
+	return &upgrader{Layout: m.layout, Logger: slog.New(slog.DiscardHandler), machine: m}
 }
 
 // boot starts the upgrader with what is on the disk. The power fails at one of its calls, unless that is 0.

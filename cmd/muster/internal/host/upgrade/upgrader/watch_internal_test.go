@@ -56,7 +56,7 @@ func TestNoStandbyWhileInstalling(t *testing.T) {
 		}
 	}()
 	for _, want := range []bool{true, false} {
-		watch := (&upgrader{Config: Config{Layout: l}}).requestWatch()
+		watch := (&upgrader{Layout: l}).requestWatch()
 		if watch != nil {
 			must(t, watch.Close())
 		}

@@ -72,10 +72,10 @@ func TestController(t *testing.T) {
 			}
 		}
 		secret := func(name, account string) *corev1.Secret {
-			return &corev1.Secret{Type: corev1.SecretTypeServiceAccountToken, ObjectMeta: metav1.ObjectMeta{
-				Name: name, Annotations: map[string]string{corev1.ServiceAccountNameKey: account}}}
+			return &corev1.Secret{Type: corev1.SecretTypeServiceAccountToken,
+				Name: name, Annotations: map[string]string{corev1.ServiceAccountNameKey: account}}
 		}
-		create("serviceaccounts", &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "robot"}})
+		create("serviceaccounts", &corev1.ServiceAccount{Name: "robot"})
 		create("secrets", secret("robots", "robot"))
 		create("secrets", secret("nobodys", "nobody"))
 		// As in a cluster that was restored from a backup, which has another key.

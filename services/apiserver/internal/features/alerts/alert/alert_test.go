@@ -11,7 +11,7 @@ import (
 var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func finding(severity string) []alert.Finding {
-	return []alert.Finding{{ID: "a", Description: alert.Description{Severity: severity, Labels: map[string]string{"severity": severity}}}}
+	return []alert.Finding{{ID: "a", Severity: severity, Labels: map[string]string{"severity": severity}}}
 }
 
 // A script has a character for each 15 seconds: w and c find a warning and a critical problem, ? is an incomplete search,

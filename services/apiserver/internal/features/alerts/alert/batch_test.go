@@ -18,7 +18,7 @@ func TestAnAlertMayResolveAndRecurDuringADelivery(t *testing.T) {
 		set.Attempt(batch, to.ID)
 		return batch
 	}
-	finding := alert.Finding{ID: "a", Description: alert.Description{Severity: alert.Warning}}
+	finding := alert.Finding{ID: "a", Severity: alert.Warning}
 	firing := observe(finding)
 	resolved := observe()
 	set.Delivered(firing, to.ID, now)

@@ -35,8 +35,8 @@ func workload(text string) alert.Workload {
 }
 
 func problem(name string, victims ...string) alert.Finding {
-	f := alert.Finding{ID: name}
-	f.Description = alert.Description{Name: name, Title: name, Severity: alert.Critical, Labels: map[string]string{"id": name}}
+	f := alert.Finding{ID: name,
+		Description: alert.Description{Name: name, Title: name, Severity: alert.Critical, Labels: map[string]string{"id": name}}}
 	for _, victim := range victims {
 		f.Victims = append(f.Victims, workload(victim))
 		f.Namespaces = append(f.Namespaces, workload(victim).Namespace)

@@ -18,7 +18,7 @@ func fire(log history.Log, namespace string, count int, cause string) {
 	set := alert.Set{}
 	for i := range count {
 		id := fmt.Sprint(namespace, i)
-		set[id] = alert.Alert{ID: id, Source: alert.Problems, Fired: start, Description: alert.Description{Namespace: namespace, Cause: cause}}
+		set[id] = alert.Alert{ID: id, Source: alert.Problems, Fired: start, Namespace: namespace, Cause: cause}
 	}
 	log.Update(history.Input{Alerts: set, Now: start})
 	log.Update(history.Input{Now: start.Add(time.Duration(len(log)) * time.Second)})

@@ -27,10 +27,9 @@ func message(alerts int, text string) receiver.Message {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	m := receiver.Message{Dashboard: "https://muster.example", Cluster: "c1", Now: now}
 	for range alerts {
-		m.New = append(m.New, alert.Alert{Since: now, Fired: now, Description: alert.Description{
+		m.New = append(m.New, alert.Alert{Since: now, Fired: now,
 			Severity: alert.Critical, Labels: map[string]string{"alertname": "CrashLoop"}, Path: "/nodes/n",
-			Title: "title " + text, Cause: "cause " + text, Next: "step " + text,
-		}})
+			Title: "title " + text, Cause: "cause " + text, Next: "step " + text})
 	}
 	return m
 }

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -90,9 +89,9 @@ func (b binding) without(name string) (*apiv1.Operation, error) {
 func (r scopedRole) bind(name string) (*apiv1.Operation, error) {
 	bindingName := fmt.Sprintf("%.100s-%s-%s", notInNames.ReplaceAllString(name, "-"), r.role, rand.String(5))
 	encoded, err := sdk.Encode(binding{rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: r.namespace, Name: bindingName},
-		Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: name}},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: clusterRole, Name: r.role},
+		Namespace: r.namespace, Name: bindingName,
+		Subjects: []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: name}},
+		RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: clusterRole, Name: r.role},
 	}}.object())
 	return &apiv1.Operation{Request: &apiv1.Operation_Create{Create: &apiv1.CreateRequest{Object: encoded}}}, err
 }

@@ -272,7 +272,7 @@ func (t *tally) setVolume(namespace, claim, metric string, s sample) {
 }
 
 func (t *tally) result() measurements {
-	out := measurements{Measurements: diagnosis.Measurements{Kills: t.kills}, at: t.now, everFailed: t.everFailed}
+	out := measurements{Kills: t.kills, at: t.now, everFailed: t.everFailed}
 	for key, byEnd := range t.routes {
 		traffic := key.traffic(nil)
 		for _, end := range slices.SortedFunc(maps.Keys(byEnd), time.Time.Compare) {

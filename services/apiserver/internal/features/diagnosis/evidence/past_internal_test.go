@@ -24,8 +24,8 @@ func TestOnlyUnsettledBackendsNeedTheirPast(t *testing.T) {
 		"served after a failure": {diagnosis.RecentSuccesses, true, false},
 	} {
 		var collector Collector
-		m := measurements{at: end}
-		m.Routes = []diagnosis.RouteTraffic{site.traffic([]diagnosis.Interval{{End: end, Requests: c.succeeded}})}
+		m := measurements{at: end,
+			Routes: []diagnosis.RouteTraffic{site.traffic([]diagnosis.Interval{{End: end, Requests: c.succeeded}})}}
 		if c.everFailed {
 			m.everFailed = map[routeKey]bool{site: true}
 		}

@@ -114,7 +114,7 @@ const (
 // customJSON converts a custom resource without its CRD, which may have changed or been deleted.
 func customJSON(r *historyv1.Record, value []byte) ([]byte, error) {
 	version := schema.GroupVersion{Group: schema.ParseGroupResource(r.Resource).Group, Version: string(find(value, customVersionField))}
-	head := metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: version.String(), Kind: r.Kind}}
+	head := metav1.PartialObjectMetadata{APIVersion: version.String(), Kind: r.Kind}
 	if err := head.ObjectMeta.Unmarshal(find(value, wire.Metadata)); err != nil {
 		return nil, err
 	}

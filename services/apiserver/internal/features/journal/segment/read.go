@@ -121,7 +121,7 @@ func (l *Log) Export(after, through uint64) (*historyv1.FetchResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := builder{Summary: Summary{After: after, Through: min(through, f.Through), Since: f.Since, Until: f.Until}}
+	out := builder{After: after, Through: min(through, f.Through), Since: f.Since, Until: f.Until}
 	for b, u := range f.Usage {
 		if u.Evicted > after {
 			out.count(b, Usage{Evicted: u.Evicted, EvictedTime: u.EvictedTime})

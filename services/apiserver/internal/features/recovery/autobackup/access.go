@@ -134,8 +134,8 @@ func (r *recorder) await(ctx context.Context, revision uint64) {
 func (r *recorder) update(ctx context.Context, view state.View) error {
 	to := r.target()
 	next := accessrecord.Record{
-		Position: accessrecord.Position{Cluster: r.config.ClusterID, Epoch: r.config.Replica.Epoch(), Revision: view.Revision()},
-		Forks:    accessrecord.Forks(view), Time: time.Now().UTC(), Access: r.collector.Collect(view),
+		Cluster: r.config.ClusterID, Epoch: r.config.Replica.Epoch(), Revision: view.Revision(),
+		Forks: accessrecord.Forks(view), Time: time.Now().UTC(), Access: r.collector.Collect(view),
 	}
 	hasMoved := r.at != nil && r.at.own.Place != to.own.Place
 	if r.isCurrent && !hasMoved && next.Access.Equal(r.last.Access) {

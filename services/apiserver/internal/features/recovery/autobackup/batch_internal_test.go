@@ -9,7 +9,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/backuphook"
 	"github.com/musterhq/muster/internal/model/inventorymeta"
@@ -99,8 +98,8 @@ func TestHelmReleaseIsCapturedTogether(t *testing.T) {
 		w.addAnnotated("b", "n", key, "blog")
 		w.addVolume("data-db-0", "n")
 		w.put("statefulsets.apps", &appsv1.StatefulSet{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db", Annotations: map[string]string{key: "wiki"}},
-			Spec:       appsv1.StatefulSetSpec{VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}}},
+			Namespace: "shop", Name: "db", Annotations: map[string]string{key: "wiki"},
+			Spec: appsv1.StatefulSetSpec{VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{Name: "data"}}},
 		})
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.now(s)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	volumehelper "k8s.io/component-helpers/storage/volume"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -23,7 +22,7 @@ func TestCoverageHasClaimsWithoutAVolume(t *testing.T) {
 		w.now(s)
 		w.deleteVolume("lost")
 		for name, annotation := range map[string]string{"lost": volumehelper.AnnBindCompleted, "waits": localvolume.AnnotationRestore, "new": "other"} {
-			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, Annotations: map[string]string{annotation: "x"}}}
+			claim := &corev1.PersistentVolumeClaim{Namespace: "shop", Name: name, Annotations: map[string]string{annotation: "x"}}
 			if claim.UID = "u"; name == "lost" {
 				claim.UID, claim.Spec.VolumeName = "lost", "pvc-lost"
 			} else if name == "new" {

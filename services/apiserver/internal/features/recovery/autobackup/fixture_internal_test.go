@@ -83,8 +83,7 @@ func (w *world) Epoch() uint64                            { return w.epoch }
 
 // pass lets time go by, and then expires what is due, as a leader would.
 func (w *world) pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	must(w.Apply(w.t.Context(), &storev1.Transaction{Expire: &storev1.Expire{UntilUnix: time.Now().Unix(), Limit: 10}}))
 }
 

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/poddata"
@@ -25,11 +24,11 @@ const (
 
 // addHostPod creates a pod on node n with the PVC a and some host paths.
 func (w *volumeWorld) addHostPod(paths ...string) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "p"}, Spec: corev1.PodSpec{NodeName: "n", Containers: make([]corev1.Container, 1)}}
-	pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "a"}}}}
+	pod := &corev1.Pod{Namespace: "shop", Name: "p", Spec: corev1.PodSpec{NodeName: "n", Containers: make([]corev1.Container, 1)}}
+	pod.Spec.Volumes = []corev1.Volume{{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "a"}}}
 	pod.Spec.Containers[0].VolumeMounts = make([]corev1.VolumeMount, 1)
 	for _, path := range paths {
-		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: path, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path}}})
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: path, HostPath: &corev1.HostPathVolumeSource{Path: path}})
 		pod.Spec.Containers[0].VolumeMounts = append(pod.Spec.Containers[0].VolumeMounts, corev1.VolumeMount{Name: path})
 	}
 	w.put("pods", pod)

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/restic"
@@ -17,8 +16,8 @@ func TestHostnameLabelDoesNotRedirectABackup(t *testing.T) {
 	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.put("nodes", &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: "relabelled", Labels: map[string]string{corev1.LabelHostname: "n"}},
-			Status:     corev1.NodeStatus{DeclaredFeatures: []string{nodefeatures.VolumeData}},
+			Name: "relabelled", Labels: map[string]string{corev1.LabelHostname: "n"},
+			Status: corev1.NodeStatus{DeclaredFeatures: []string{nodefeatures.VolumeData}},
 		})
 		w.data.Backup = func(ctx context.Context, node *corev1.Node, volumes []remote.Volume, progress func(string, restic.Progress)) []remote.Result {
 			if node.Name != "n" {
@@ -37,7 +36,7 @@ func TestUnboundPVCDoesNotJoinTheGroupOfAVolume(t *testing.T) {
 		w.addVolume("a", "n")
 		w.addVolume("b", "n")
 		w.put("persistentvolumeclaims", &corev1.PersistentVolumeClaim{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "unbound"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pvc-a"},
+			Namespace: "shop", Name: "unbound", Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pvc-a"},
 		})
 		w.addPod("p", "unbound", "b")
 		w.broken["pvc-b"] = errors.New("the pause was too long")

@@ -88,13 +88,13 @@ func (w *volumeWorld) put(resource string, object interface {
 
 func (w *volumeWorld) addNode(name string, features ...string) {
 	w.put("nodes", &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}, Status: corev1.NodeStatus{DeclaredFeatures: features},
+		Name: name, Labels: map[string]string{corev1.LabelHostname: name}, Status: corev1.NodeStatus{DeclaredFeatures: features},
 	})
 }
 
 // addVolume creates the PVC shop/NAME, whose volume has the handle pvc-NAME.
 func (w *volumeWorld) addVolume(name, node string, edits ...func(*corev1.PersistentVolume)) {
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}}
+	claim := &corev1.PersistentVolumeClaim{Namespace: "shop", Name: name}
 	pv := volumebinding.NewLocal(claim, &storagev1.StorageClass{}, node)
 	pv.Name, pv.Spec.CSI.VolumeHandle, claim.Spec.VolumeName = "pvc-"+name, "pvc-"+name, "pvc-"+name
 	for _, edit := range edits {
@@ -112,11 +112,10 @@ func (w *volumeWorld) deleteVolume(name string) {
 }
 
 func (w *volumeWorld) addPod(name string, claims ...string) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}}
+	pod := &corev1.Pod{Namespace: "shop", Name: name}
 	for _, claim := range claims {
-		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{VolumeSource: corev1.VolumeSource{
-			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim},
-		}})
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}})
 	}
 	w.put("pods", pod)
 }
@@ -367,8 +366,8 @@ func TestEphemeralVolumesAreExcluded(t *testing.T) {
 		owner := metav1.NewControllerRef(&corev1.Pod{}, corev1.SchemeGroupVersion.WithKind("Pod"))
 		for claim, volume := range map[string]string{"a": "pvc-a", "b": "pvc-b", "impostor": "pvc-c"} {
 			w.put("persistentvolumeclaims", &corev1.PersistentVolumeClaim{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: claim, OwnerReferences: []metav1.OwnerReference{*owner}},
-				Spec:       corev1.PersistentVolumeClaimSpec{VolumeName: volume},
+				Namespace: "shop", Name: claim, OwnerReferences: []metav1.OwnerReference{*owner},
+				Spec: corev1.PersistentVolumeClaimSpec{VolumeName: volume},
 			})
 		}
 		s, _ := w.start("s1", t.TempDir(), 0, true)

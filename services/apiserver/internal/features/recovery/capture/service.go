@@ -20,7 +20,6 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
-	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/autobackup"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/instant"
@@ -61,9 +60,7 @@ func New(cfg Config) *Service {
 func (s *Service) Capture(ctx context.Context, r *recoveryv1.CaptureRequest) (_ *recoveryv1.CaptureResponse, err error) {
 	query := url.Values{"application": {fmt.Sprintf("%.253s", r.GetApplication())}, "revision": {strconv.Itoa(int(r.GetRevision()))}}
 	done := s.cfg.Audit(ctx, audit.Call{URI: recoveryv1.CaptureService_Capture_FullMethodName + "?" + query.Encode(), Version: "v1",
-		Request: auth.Request{
-			Verb: "create", Resource: corev1.Resource("persistentvolumeclaims"), Subresource: "capture", Namespace: fmt.Sprintf("%.253s", r.GetNamespace()),
-		}})
+		Verb: "create", Resource: corev1.Resource("persistentvolumeclaims"), Subresource: "capture", Namespace: fmt.Sprintf("%.253s", r.GetNamespace())})
 	defer func() { done(err) }()
 	response, err := s.capture(ctx, r)
 	return response, rpc.Refused(err)

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/test/bufconn"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/transport/stream"
@@ -129,7 +128,7 @@ func (c *cluster) capture(ctx context.Context, pods ...*corev1.Pod) (together bo
 	}}
 	for i, a := range c.agents {
 		a.captured = make(chan struct{})
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: string(rune('0' + i))}}
+		node := &corev1.Node{Name: string(rune('0' + i))}
 		node.Status.NodeInfo.KubeletVersion = "v1.0.0+muster"
 		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.1"}}
 		node.Status.DaemonEndpoints.KubeletEndpoint.Port = 10250

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/backuphook"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
@@ -68,9 +67,9 @@ func podWith(name, pre, post string, settings ...string) *corev1.Pod {
 		annotations[backuphook.Pre.Key(settings[i])] = settings[i+1]
 	}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, Annotations: annotations},
-		Spec:       corev1.PodSpec{NodeName: "0", Containers: []corev1.Container{{Name: name}}},
-		Status:     corev1.PodStatus{Phase: corev1.PodRunning},
+		Namespace: "shop", Name: name, Annotations: annotations,
+		Spec:   corev1.PodSpec{NodeName: "0", Containers: []corev1.Container{{Name: name}}},
+		Status: corev1.PodStatus{Phase: corev1.PodRunning},
 	}
 }
 

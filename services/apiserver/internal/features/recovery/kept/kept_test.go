@@ -109,8 +109,7 @@ func (c *cluster) removeSecret(namespace, name string, size int) *corev1.Secret 
 }
 
 func (c *cluster) wait(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	c.apply(&storev1.Transaction{Expire: &storev1.Expire{UntilUnix: time.Now().Unix(), Limit: 1000}})
 }
 
@@ -149,9 +148,8 @@ func TestASecretLastsOnlyWithData(t *testing.T) {
 }
 
 func TestWhichDeletionsKeepASecret(t *testing.T) {
-	mounts := corev1.PodSpec{Volumes: []corev1.Volume{{VolumeSource: corev1.VolumeSource{
-		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-db-0"},
-	}}}}
+	mounts := corev1.PodSpec{Volumes: []corev1.Volume{{
+		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-db-0"}}}}
 	templates := appsv1.StatefulSetSpec{VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: meta("", "data")}}}
 	controlled := meta("shop", "db-0")
 	controlled.OwnerReferences = []metav1.OwnerReference{{Kind: "StatefulSet", Controller: new(true)}}

@@ -32,7 +32,7 @@ func (p *planner) collectDeleted() {
 		}
 	}
 	for _, namespace := range slices.Sorted(maps.Keys(dependentsIn)) {
-		p.collectLater(Query{Key: Key{Namespace: namespace}, Until: p.Change.Time.Add(collectionTime)}, p.deleted.hasOwnerOf)
+		p.collectLater(Query{Namespace: namespace, Until: p.Change.Time.Add(collectionTime)}, p.deleted.hasOwnerOf)
 	}
 }
 

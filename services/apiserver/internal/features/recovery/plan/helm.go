@@ -165,7 +165,7 @@ func (p *planner) isInstalledAgain(release types.NamespacedName) bool {
 	if known {
 		return again
 	}
-	p.later(Query{Key: Key{Kind: secretKind, Namespace: release.Namespace}}, func(c Change, d Delta) bool {
+	p.later(Query{Kind: secretKind, Namespace: release.Namespace}, func(c Change, d Delta) bool {
 		again = d.Before == nil && !c.IsUndo() && helmRecord(d.After) && releaseOf(d.After) == release && p.get(d.Key(), "v1") != nil
 		return !again
 	})

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/plan"
@@ -20,7 +19,7 @@ func TestUndoTakesDataFromTheTrash(t *testing.T) {
 		if was != "d-db-0" {
 			return nil, "it was evicted", nil
 		}
-		return &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: c.Spec.VolumeName}}, "", nil
+		return &corev1.PersistentVolume{Name: c.Spec.VolumeName}, "", nil
 	}}
 	restored := []string{"create namespace/shop", "create persistentvolume/pv-d-db-0", "create persistentvolumeclaim/d-db-0"}
 	const note = "note persistentvolumeclaim/d-db-0: It gets its data from the trash."
@@ -32,7 +31,7 @@ func TestUndoTakesDataFromTheTrash(t *testing.T) {
 
 func TestUndoExplainsTheTrashIfNamesAreInUseAgain(t *testing.T) {
 	r := plan.Request{FromTrash: func(*corev1.PersistentVolumeClaim, types.UID) (*corev1.PersistentVolume, string, error) {
-		return &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "old"}}, "its namespace is new", nil
+		return &corev1.PersistentVolume{Name: "old"}, "its namespace is new", nil
 	}}
 	history := deletedNamespace(object("PersistentVolumeClaim/data", "spec: {volumeName: old}"))
 	for want, live := range map[string]objects{

@@ -5,7 +5,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/metakey"
@@ -50,7 +49,7 @@ func (j *job) resolveCopy(name string) (creation, error) {
 		return creation{}, j.unknownPoint()
 	}
 	c := &claim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: from.Namespace, Name: j.response.GetTarget()},
+		Namespace: from.Namespace, Name: j.response.GetTarget(),
 		Spec: corev1.PersistentVolumeClaimSpec{
 			DataSource:       &corev1.TypedLocalObjectReference{Kind: "PersistentVolumeClaim", Name: name},
 			AccessModes:      from.Spec.AccessModes,

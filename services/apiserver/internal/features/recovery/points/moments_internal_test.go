@@ -84,7 +84,7 @@ func TestTwoDeletionsWithinTheClockToleranceKeepTheirOwnData(t *testing.T) {
 }
 
 func TestAPVCSurvivesADeletionInTheSecondOfItsCreation(t *testing.T) {
-	pvc := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(second(0).AsTime())}}
+	pvc := corev1.PersistentVolumeClaim{CreationTimestamp: metav1.NewTime(second(0).AsTime())}
 	value, err := pvc.Marshal()
 	if err != nil {
 		t.Fatal(err)

@@ -18,7 +18,6 @@ import (
 	"github.com/musterhq/muster/internal/model/message/cause"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
-	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/transfer"
@@ -80,10 +79,9 @@ func (j *job) audit(ctx context.Context, resource, subresource, name string) fun
 	if j.request.GetPoint() != "" {
 		uri += "?" + query.Encode()
 	}
-	return j.Audit(ctx, audit.Call{URI: uri, Version: "v1", Request: auth.Request{
+	return j.Audit(ctx, audit.Call{URI: uri, Version: "v1",
 		Verb: "create", Resource: corev1.Resource(resource), Subresource: subresource,
-		Namespace: fmt.Sprintf("%.253s", j.request.GetNamespace()), Name: fmt.Sprintf("%.253s", name),
-	}})
+		Namespace: fmt.Sprintf("%.253s", j.request.GetNamespace()), Name: fmt.Sprintf("%.253s", name)})
 }
 
 func (j *job) effect(format string, args ...any) {
@@ -170,7 +168,7 @@ func (j *job) targetName() string {
 }
 
 func (j *job) newNamespace() *corev1.Namespace {
-	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: j.request.GetNamespace()}}
+	return &corev1.Namespace{Name: j.request.GetNamespace()}
 }
 
 // start creates the jobs' PVCs, and stores r with the jobs that restore in place. It makes all of its writes even if the

@@ -15,7 +15,6 @@ import (
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	undov1 "github.com/musterhq/muster/proto/muster/undo/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
-	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/restore"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
@@ -74,9 +73,8 @@ func (s *Service) read(ctx context.Context, verb, namespace, name string) (view 
 
 // readAudited is read for a method that only reads.
 func (s *Service) readAudited(ctx context.Context, method, verb, namespace, name string) (state.View, error) {
-	done := s.Audit(ctx, audit.Call{URI: method, Version: "v1", Request: auth.Request{
-		Verb: verb, Resource: corev1.Resource(claims), Namespace: fmt.Sprintf("%.253s", namespace), Name: fmt.Sprintf("%.253s", name),
-	}})
+	done := s.Audit(ctx, audit.Call{URI: method, Version: "v1",
+		Verb: verb, Resource: corev1.Resource(claims), Namespace: fmt.Sprintf("%.253s", namespace), Name: fmt.Sprintf("%.253s", name)})
 	view, err := s.read(ctx, verb, namespace, name)
 	done(rpc.Refused(err))
 	return view, err

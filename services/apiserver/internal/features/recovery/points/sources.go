@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -101,7 +100,7 @@ func (j *job) resolveSnapshot(ctx context.Context, name string) (creation, error
 
 // claimFromSnapshot returns a PVC for a ready snapshot. It resembles the PVC like, unless that is nil.
 func claimFromSnapshot(snapshot *snapshotv1.VolumeSnapshot, name string, like *claim) *claim {
-	c := &claim{ObjectMeta: metav1.ObjectMeta{Namespace: snapshot.Namespace, Name: name}}
+	c := &claim{Namespace: snapshot.Namespace, Name: name}
 	c.Spec.DataSource = &corev1.TypedLocalObjectReference{APIGroup: new(volumebinding.SnapshotGroup), Kind: snapshotKind, Name: snapshot.Name}
 	c.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 	if like != nil {

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -167,7 +166,7 @@ func (s *Service) PrepareClaim(ctx context.Context, file, namespace, name, as st
 	if err := withSnapshot(ctx, destinations, data.request.Data, nil); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "the data cannot be read: %s; choose another backup", oneLine(err))
 	}
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: as}, Spec: was.Spec}
+	claim := &corev1.PersistentVolumeClaim{Namespace: namespace, Name: as, Spec: was.Spec}
 	if as == name {
 		claim.Labels = was.Labels
 		claim.Annotations = volumebinding.UserAnnotations(&was)

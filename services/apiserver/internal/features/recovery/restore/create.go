@@ -14,7 +14,6 @@ import (
 	"github.com/musterhq/muster/internal/model/localvolume"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
-	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/codec"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/plan"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
@@ -25,7 +24,7 @@ import (
 // audit begins the audit record of a write, and returns the function that records its result.
 func (n *namespace) audit(ctx context.Context, verb string, t objects.Target, name string) func(error) {
 	return n.config.Audit(ctx, audit.Call{
-		Request: auth.Request{Verb: verb, Resource: t.Kind.GroupResource(), Namespace: t.Namespace, Name: name},
+		Verb: verb, Resource: t.Kind.GroupResource(), Namespace: t.Namespace, Name: name,
 		Version: t.Kind.GVK.Version,
 		URI:     volumev1.RestoreService_RestoreNamespace_FullMethodName,
 	})

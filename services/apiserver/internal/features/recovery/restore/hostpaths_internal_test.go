@@ -27,7 +27,7 @@ func onHost(node string) corev1.PodSpec {
 	return corev1.PodSpec{
 		NodeName:   node,
 		Containers: []corev1.Container{{Name: "c", Image: "i", VolumeMounts: []corev1.VolumeMount{{Name: "v", MountPath: "/data"}}}},
-		Volumes:    []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/srv/files"}}}},
+		Volumes:    []corev1.Volume{{Name: "v", HostPath: &corev1.HostPathVolumeSource{Path: "/srv/files"}}},
 	}
 }
 
@@ -50,7 +50,7 @@ func TestNamespaceRestoreChecksHostPaths(t *testing.T) {
 				w.addNode("other")
 				w.holder, w.silent = c.holder, c.silent
 				labels := map[string]string{"app": "files"}
-				w.create(&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "files"}, Spec: appsv1.DeploymentSpec{
+				w.create(&appsv1.Deployment{Namespace: "default", Name: "files", Spec: appsv1.DeploymentSpec{
 					Selector: &metav1.LabelSelector{MatchLabels: labels},
 					Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: onHost(c.node)},
 				}})
@@ -81,14 +81,14 @@ func TestRestoredClusterExpectsItsHostPaths(t *testing.T) {
 	for newMachines, nodes := range map[bool][]string{false: {"old"}, true: nil} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
-			w.create(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "before"}, Spec: onHost("old")})
+			w.create(&corev1.Pod{Namespace: "default", Name: "before", Spec: onHost("old")})
 			var lost []string
 			c := Cluster{From: w.from, NewMachines: newMachines, Out: t.Output(), Lost: func(title string) { lost = append(lost, title) }}
 			must(t, c.Preparer(t.Context(), "s", w.config.DataDir)(w.view(), w.replica.Store(), &backup.Summary{}))
 			if slices.Contains(lost, "host path old:/srv/files") != newMachines {
 				t.Errorf("new machines: %t: lost %v", newMachines, lost)
 			}
-			w.create(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "after"}, Spec: onHost("")})
+			w.create(&corev1.Pod{Namespace: "default", Name: "after", Spec: onHost("")})
 			for _, name := range []string{"before", "after"} {
 				got := poddata.ExpectedBy(stored.Get[corev1.Pod](w.view(), "pods", "default", name))
 				if len(got) != 1 || got[0].Path != "/srv/files" || !slices.Equal(got[0].Nodes, nodes) {

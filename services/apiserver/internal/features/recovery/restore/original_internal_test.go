@@ -10,7 +10,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -29,11 +28,11 @@ func writingTo(path string) corev1.PodSpec {
 }
 
 func (w *world) addNamespace(name string) {
-	w.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}})
+	w.create(&corev1.Namespace{Name: name})
 }
 
 func (w *world) addCronJob(namespace, name, path string) {
-	job := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	job := &batchv1.CronJob{Namespace: namespace, Name: name}
 	job.Spec.Schedule = "@daily"
 	job.Spec.JobTemplate.Spec.Template.Spec = writingTo(path)
 	w.create(job)
@@ -59,7 +58,7 @@ func (w *world) expectRejected(namespace string, want ...string) {
 	w.t.Helper()
 	var rejected []string
 	for _, path := range []string{"/srv/db", "/srv/logs", "/srv/new", "/srv/static", "/srv/copy"} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "probe"}, Spec: writingTo(path)}
+		pod := &corev1.Pod{Namespace: namespace, Name: "probe", Spec: writingTo(path)}
 		_, err := w.objects.Create(w.ctx(), objects.Target{Kind: w.target(pod).Kind, Namespace: namespace}, pod, true)
 		if err != nil && strings.Contains(err.Error(), hostpaths.AnnotationOriginal) {
 			rejected = append(rejected, path)
@@ -77,14 +76,14 @@ func newShop(t *testing.T) *world {
 	w := newWorld(t)
 	w.addNamespace("shop")
 	w.addCronJob("shop", "db", "/srv/db")
-	w.create(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "logs"}, Spec: writingTo("/srv/logs")})
+	w.create(&corev1.Pod{Namespace: "shop", Name: "logs", Spec: writingTo("/srv/logs")})
 	return w
 }
 
 func TestCopyIsKeptOffTheOriginalsPaths(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newShop(t)
-		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "static"}}
+		pv := &corev1.PersistentVolume{Name: "static"}
 		pv.Spec.Capacity = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
 		pv.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 		pv.Spec.HostPath = &corev1.HostPathVolumeSource{Path: "/srv/static"}

@@ -36,7 +36,7 @@ func inGuardedWorld(t *testing.T, test func(t *testing.T, w *world)) {
 			Kinds: w.objects.Kinds(), Replica: w.replica, Admission: admission.Options{Hooks: []admission.Hook{Guard{}}},
 		})
 		must(t, err)
-		w.create(&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "local"}, Provisioner: volumebinding.LocalProvisioner})
+		w.create(&storagev1.StorageClass{Name: "local", Provisioner: volumebinding.LocalProvisioner})
 		test(t, w)
 	})
 }
@@ -168,7 +168,7 @@ func TestRecreatedClaim(t *testing.T) {
 				if w.destroy(old); !continues {
 					ctx = w.ctx()
 				}
-				claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "data"}, Spec: old.Spec}
+				claim := &corev1.PersistentVolumeClaim{Namespace: "default", Name: "data", Spec: old.Spec}
 				_, err := w.objects.Create(ctx, objects.Target{Kind: w.target(claim).Kind, Namespace: "default"}, claim, false)
 				must(t, err)
 				w.strip(w.claim("default"))
@@ -299,7 +299,7 @@ func TestDormantClaimWaitsOnlyForDataThatExists(t *testing.T) {
 	inGuardedWorld(t, func(t *testing.T, w *world) {
 		finished := stored.Get[corev1.Pod](w.view(), "pods", "default", "db")
 		r := w.dormant()
-		w.create(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "finished"}, Spec: finished.Spec})
+		w.create(&corev1.Pod{Namespace: "default", Name: "finished", Spec: finished.Spec})
 		if got := w.followed(r); got.GetState() != waiting {
 			t.Errorf("with the snapshot: %v", got)
 		}

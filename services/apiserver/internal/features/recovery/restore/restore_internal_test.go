@@ -78,15 +78,15 @@ func newWorld(t *testing.T) *world {
 	w := &world{t: t, from: storage.Config{Location: t.TempDir()}}
 	w.Service = New(Config{Name: "s", DataDir: t.TempDir(), Replica: replica, Objects: o, Nodes: w, Audit: w.audit, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	w.addNode("old")
-	w.create(&corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{
+	w.create(&corev1.PersistentVolumeClaim{Namespace: "default", Name: "data", Spec: corev1.PersistentVolumeClaimSpec{
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
 	}})
 	w.provision("default", "old", corev1.PersistentVolumeReclaimRetain)
-	w.create(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db"}, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 1}}}})
-	w.create(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db", Finalizers: []string{"example.com/hold"}}, Spec: corev1.PodSpec{
+	w.create(&corev1.Service{Namespace: "default", Name: "db", Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 1}}}})
+	w.create(&corev1.Pod{Namespace: "default", Name: "db", Finalizers: []string{"example.com/hold"}, Spec: corev1.PodSpec{
 		NodeName: "old", Containers: []corev1.Container{{Name: "c", Image: "i"}},
-		Volumes: []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}},
+		Volumes: []corev1.Volume{{Name: "v", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}},
 	}})
 	destination, err := storage.New(w.from)
 	must(t, err)
@@ -120,7 +120,7 @@ func (w *world) create(obj registry.Object) {
 }
 
 func (w *world) addNode(name string) {
-	w.create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{
+	w.create(&corev1.Node{Name: name, Status: corev1.NodeStatus{
 		DeclaredFeatures: []string{nodefeatures.Level5, nodefeatures.VolumeData}, Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 	}})
 }
@@ -135,7 +135,7 @@ func (w *world) volume(namespace string) *corev1.PersistentVolume {
 
 // provision acts as the scheduler.
 func (w *world) provision(namespace, node string, reclaim corev1.PersistentVolumeReclaimPolicy) {
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "local"}, ReclaimPolicy: &reclaim}
+	class := &storagev1.StorageClass{Name: "local", ReclaimPolicy: &reclaim}
 	claim, pv := volumebinding.Bind(w.claim(namespace), volumebinding.NewLocal(w.claim(namespace), class, node))
 	w.create(pv)
 	_, err := w.objects.Update(w.ctx(), w.target(claim), claim, false)
@@ -272,7 +272,7 @@ func TestEachRestoreSkipsTheTermsThatNodesMayHaveUsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		used := int64(0)
 		for range 2 { // The same backup, from before the volume got its standby.
-			pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{localvolume.AnnotationStandby: "true"}}}
+			pv := &corev1.PersistentVolume{Annotations: map[string]string{localvolume.AnnotationStandby: "true"}}
 			cancelPendingChanges(pv)
 			term := localvolume.PlacementOf(pv).Term
 			if term < used+1000 {
@@ -289,10 +289,10 @@ func TestRestoredObjectsReturnToTheirOwners(t *testing.T) {
 		w := newWorld(t)
 		service := stored.Get[corev1.Service](w.view(), "services", "default", "db")
 		owner := metav1.NewControllerRef(service, corev1.SchemeGroupVersion.WithKind("Service"))
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "password", OwnerReferences: []metav1.OwnerReference{*owner}}, Data: map[string][]byte{"p": {1}}}
+		secret := &corev1.Secret{Namespace: "default", Name: "password", OwnerReferences: []metav1.OwnerReference{*owner}, Data: map[string][]byte{"p": {1}}}
 		_, err := w.objects.Create(objects.WithManager(w.ctx(), "operator"), objects.Target{Kind: w.target(secret).Kind, Namespace: "default"}, secret, false)
 		must(t, err)
-		w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "release"}, Type: "helm.sh/release.v1"})
+		w.create(&corev1.Secret{Namespace: "default", Name: "release", Type: "helm.sh/release.v1"})
 		n := w.newNamespace(&volumev1.RestoreNamespaceRequest{Namespace: "default", TargetNamespace: "copy"})
 		n.send = func(*report) error { return nil }
 		err = n.extract(w.view(), "b", &backup.Summary{Server: "s"})

@@ -133,7 +133,7 @@ type job struct {
 // New returns a Service.
 func New(config Config) *Service {
 	return &Service{
-		writer:   writer{objects: config.Objects, replica: config.Replica},
+		objects: config.Objects, replica: config.Replica,
 		config:   config,
 		clock:    retention.New(nil),
 		reading:  make(chan struct{}, 1),

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func TestNamespacesTakeTurns(t *testing.T) {
@@ -27,7 +26,7 @@ func TestNamespacesTakeTurns(t *testing.T) {
 func TestSixTransfersAtATimeAndOneForEachNode(t *testing.T) {
 	s := New(Config{})
 	for i := range 7 {
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: strconv.Itoa(i)}}
+		node := &corev1.Node{Name: strconv.Itoa(i)}
 		if busy := s.busy(node, true); busy != (i == 6) {
 			t.Errorf("with %d transfers, busy is %t", i, busy)
 		}

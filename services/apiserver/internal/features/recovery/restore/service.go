@@ -13,7 +13,6 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
-	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/plan"
 )
 
@@ -84,8 +83,8 @@ func (s *Service) auditCall(ctx context.Context, method string, arguments map[st
 		}
 	}
 	return s.config.Audit(ctx, audit.Call{
-		Request: auth.Request{Verb: "post", Path: method},
-		URI:     method + "?" + query.Encode(),
+		Verb: "post", Path: method,
+		URI: method + "?" + query.Encode(),
 	})
 }
 

@@ -168,7 +168,7 @@ func (s *Service) destinations(location string) ([]storage.Storage, error) {
 func (s *Service) event(ctx context.Context, about step, kind, reason, message string) {
 	now := metav1.Now()
 	event := &corev1.Event{
-		ObjectMeta:     metav1.ObjectMeta{Namespace: metav1.NamespaceDefault},
+		Namespace:      metav1.NamespaceDefault,
 		Type:           kind,
 		Reason:         reason,
 		Message:        message,

@@ -124,9 +124,9 @@ func (i *importer) findOrCreate(ctx context.Context) (*claim, error) {
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, "size must be a quantity, such as 10Gi")
 	}
-	c = &claim{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: map[string]string{
+	c = &claim{Namespace: namespace, Name: name, Annotations: map[string]string{
 		localvolume.AnnotationProvisionOn: i.host(),
-	}}}
+	}}
 	c.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 	c.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: size}
 	if class := i.start.GetStorageClass(); class != "" {

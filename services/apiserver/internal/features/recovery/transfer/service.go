@@ -17,7 +17,6 @@ import (
 
 	transferv1 "github.com/musterhq/muster/proto/muster/transfer/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
-	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
@@ -40,10 +39,9 @@ type Service struct {
 
 // serve audits and authorizes a transfer, and then performs it. The audit log shows it as a subresource of the PVC.
 func (s *Service) serve(ctx context.Context, uri, subresource, namespace, claim string, transfer func() error) (err error) {
-	done := s.Audit(ctx, audit.Call{URI: uri, Version: "v1", Request: auth.Request{
+	done := s.Audit(ctx, audit.Call{URI: uri, Version: "v1",
 		Verb: "create", Resource: corev1.Resource("persistentvolumeclaims"), Subresource: subresource,
-		Namespace: fmt.Sprintf("%.253s", namespace), Name: fmt.Sprintf("%.253s", claim),
-	}})
+		Namespace: fmt.Sprintf("%.253s", namespace), Name: fmt.Sprintf("%.253s", claim)})
 	defer func() { done(err) }()
 	if namespace == "" || claim == "" {
 		return status.Error(codes.InvalidArgument, "namespace and claim are required")

@@ -14,7 +14,6 @@ import (
 	"github.com/musterhq/muster/internal/process/fair"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
-	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 )
 
@@ -37,9 +36,7 @@ func NewTrash(s *Service) *Trash { return &Trash{service: s, lists: fair.NewSlot
 // Purge implements TrashService.
 func (t *Trash) Purge(ctx context.Context, r *trashv1.PurgeRequest) (_ *trashv1.PurgeResponse, err error) {
 	done := t.service.Audit(ctx, audit.Call{URI: entryURI(trashv1.TrashService_Purge_FullMethodName, r.GetNode(), r.GetId()), Version: "v1",
-		Request: auth.Request{
-			Verb: "delete", Resource: corev1.Resource("persistentvolumeclaims"), Subresource: "trash", Namespace: fmt.Sprintf("%.253s", r.GetNamespace()),
-		}})
+		Verb: "delete", Resource: corev1.Resource("persistentvolumeclaims"), Subresource: "trash", Namespace: fmt.Sprintf("%.253s", r.GetNamespace())})
 	defer func() { done(err) }()
 	everything, err := t.authorize(ctx, "delete", r.GetNamespace())
 	if err != nil {

@@ -30,7 +30,7 @@ const releaseTimeout = 35 * time.Second
 func VolumeFromTrash(e *trashv1.Entry, name string, c *corev1.PersistentVolumeClaim) *corev1.PersistentVolume {
 	was := e.GetVolume()
 	pv := volumebinding.NewLocal(c, &storagev1.StorageClass{
-		ObjectMeta:    metav1.ObjectMeta{Name: volumebinding.ClaimClass(c)},
+		Name:          volumebinding.ClaimClass(c),
 		ReclaimPolicy: new(corev1.PersistentVolumeReclaimPolicy(was.GetReclaimPolicy())),
 		MountOptions:  was.GetMountOptions(),
 	}, access.HostLabel(e.GetNode()))
@@ -226,7 +226,7 @@ func (r *restorer) create(ctx context.Context, existing *claim) error {
 func (r *restorer) newClaim(existing *claim) *claim {
 	was, volume := r.entry.GetClaim(), r.entry.GetVolume()
 	size := max(volume.GetSize(), r.request.GetSize())
-	c := &claim{ObjectMeta: metav1.ObjectMeta{Namespace: r.request.GetNamespace(), Name: r.request.GetClaim()}}
+	c := &claim{Namespace: r.request.GetNamespace(), Name: r.request.GetClaim()}
 	switch {
 	case existing != nil:
 		c.Labels, c.Annotations = existing.Labels, volumebinding.UserAnnotations(existing)

@@ -13,7 +13,7 @@ func TestFailedRequestsChangeTheStatusButNotTheCount(t *testing.T) {
 	failures := project.Condition{Health: viewv1.Health_HEALTH_PROGRESSING, Status: "<1% errors"}
 	var tally project.Tally
 	tally.Add(project.Service{Condition: failures, Ready: true})
-	tally.Add(project.Service{Condition: project.Condition{Health: viewv1.Health_HEALTH_HEALTHY}, Ready: true})
+	tally.Add(project.Service{Health: viewv1.Health_HEALTH_HEALTHY, Ready: true})
 	got := tally.Condition(project.ReleaseCondition("deployed"))
 	if got != failures || tally.Services().Text() != "2/2" {
 		t.Errorf("got %v with %s ready, want %v with 2/2", got, tally.Services(), failures)

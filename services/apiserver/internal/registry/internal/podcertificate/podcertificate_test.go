@@ -76,7 +76,7 @@ func issue(t *testing.T, key ed25519.PrivateKey, life time.Duration, hosts ...st
 	return certificatesv1.PodCertificateRequestStatus{
 		Conditions:       []metav1.Condition{{Type: "Issued", Status: "True", Reason: "Issued", LastTransitionTime: metav1.NewTime(now)}},
 		CertificateChain: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
-		NotBefore:        ptr.To(metav1.NewTime(now)), NotAfter: ptr.To(metav1.NewTime(now.Add(life))), BeginRefreshAt: ptr.To(metav1.NewTime(now.Add(life / 2))),
+		NotBefore:        new(metav1.NewTime(now)), NotAfter: new(metav1.NewTime(now.Add(life))), BeginRefreshAt: new(metav1.NewTime(now.Add(life / 2))),
 	}
 }
 

@@ -73,7 +73,7 @@ func TestPreVoteOfAMemberThatKnowsNoOtherVoter(t *testing.T) {
 		}{{nil, false}, {candidate, true}} {
 			both.running.Store(step.running)
 			var response raft.RequestPreVoteResponse
-			request := raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("m3")}, Term: 2}
+			request := raft.RequestPreVoteRequest{ID: []byte("m3"), Term: 2}
 			if err := both.RequestPreVote("m2", "wire:1", &request, &response); err != nil || response.Granted != step.granted {
 				t.Errorf("granted %v, %v; want %v", response.Granted, err, step.granted)
 			}

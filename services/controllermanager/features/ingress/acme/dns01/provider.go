@@ -57,7 +57,7 @@ var providers = map[string]provider{
 		return &rfc2136{server: c.server, keyName: c.tsigName, algorithm: c.tsigAlgorithm, secret: c.secret}
 	}},
 	"cloudflare": {required: []string{"api-token"}, open: func(c *Config) client {
-		p := &cloudflareClient{Provider: cloudflare.Provider{APIToken: c.secret}}
+		p := &cloudflareClient{APIToken: c.secret}
 		p.HTTPClient = p
 		return p
 	}},

@@ -99,7 +99,7 @@ func TestGateway(t *testing.T) {
 
 func requester(age time.Duration, frontend string, entries ...request.Entry) *request.Requester {
 	made := metav1.NewTime(time.Unix(1e9, 0).Add(-age))
-	return &request.Requester{Object: &networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: made}}, Frontend: frontend, Entries: entries}
+	return &request.Requester{Object: &networkingv1.Ingress{CreationTimestamp: made}, Frontend: frontend, Entries: entries}
 }
 
 func TestObjectsShareASecret(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"pgregory.net/rapid"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -225,11 +224,11 @@ func TestRuleWithoutWeightFailsItsRequests(t *testing.T) {
 func TestEndpointsInAnotherNamespaceNeedAGrant(t *testing.T) {
 	for grant, want := range map[string]string{"": "ResolvedRefs=False/RefNotPermitted", "a": "ResolvedRefs=True/ResolvedRefs"} {
 		index := backendgrant.Index{}
-		index.Add(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "b", Annotations: map[string]string{ingressconfig.ShareBackendsKey: grant}}})
-		index.Add(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "b"}, Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: "10.244.0.5"}}}})
+		index.Add(&corev1.Namespace{Name: "b", Annotations: map[string]string{ingressconfig.ShareBackendsKey: grant}})
+		index.Add(&corev1.Pod{Namespace: "b", Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: "10.244.0.5"}}}})
 		index.Add(&discoveryv1.EndpointSlice{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "a", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
-			Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{"10.244.0.5"}}},
+			Namespace: "a", Labels: map[string]string{discoveryv1.LabelServiceName: "web"},
+			Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.244.0.5"}}},
 		})
 		w := newWorld(t)
 		w.grants = &backendgrant.Rule{Objects: index}

@@ -38,7 +38,7 @@ type world struct {
 
 func newWorld(t testing.TB) *world {
 	w := &world{t: t, objects: map[string]translate.Object{}, frontend: translate.Frontend{Addresses: []string{"10.0.0.1"}}, releases: map[string]string{}}
-	for _, kind := range strings.Fields("GatewayClass Gateway ListenerSet HTTPRoute GRPCRoute TLSRoute TCPRoute UDPRoute BackendTLSPolicy ReferenceGrant") {
+	for kind := range strings.FieldsSeq("GatewayClass Gateway ListenerSet HTTPRoute GRPCRoute TLSRoute TCPRoute UDPRoute BackendTLSPolicy ReferenceGrant") {
 		w.releases[kind] = "v1.6.0"
 	}
 	w.add("GatewayClass /muster", "spec: {controllerName: muster.io/gateway}")

@@ -54,7 +54,7 @@ func store(ctx context.Context, sc *scope.Scope, name string, list threeway.List
 	secret, err := sdk.Get[*corev1.Secret](ctx, sc.API, sc.Namespace, secretName(name))
 	isNew := apierrors.IsNotFound(err)
 	if isNew {
-		secret = &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: sc.Namespace, Name: secretName(name), Labels: sc.Labels()}}
+		secret = &corev1.Secret{Namespace: sc.Namespace, Name: secretName(name), Labels: sc.Labels()}
 	} else if err != nil {
 		return err
 	}
