@@ -78,7 +78,8 @@ func (a collector) Collect(out chan<- prometheus.Metric) {
 				containers["exited"]++
 			}
 		}
-		if containers["running"] += running; running > 0 {
+		containers["running"] += running
+		if running > 0 {
 			pods++
 		}
 		if volumes == nil {

@@ -66,7 +66,7 @@ func (a *Agent) volumeSizes() (sizes map[string]int64, known bool) {
 
 func (a *Agent) podFreezer(ctx context.Context, podUID string) (cgroup.Freezer, error) {
 	pod, err := a.cfg.Runtime.Pod(ctx, podUID)
-	if errors.Is(err, runtime.ErrNotFound) || err == nil && pod.Sandbox.CgroupPath == "" {
+	if errors.Is(err, runtime.ErrNotFound) || (err == nil && pod.Sandbox.CgroupPath == "") {
 		return cgroup.Freezer{}, fs.ErrNotExist
 	}
 	if err != nil {

@@ -45,7 +45,8 @@ func applyOp(typ, manager, subresource string, manifest any, opts []WriteOption)
 	k := &apiv1.ObjectKey{Type: typ, Namespace: meta.Namespace, Name: meta.Name}
 	op := patchOp("apply", k, subresource, apiv1.PatchType_PATCH_TYPE_APPLY, raw, opts)
 	op.op.GetPatch().FieldManager = manager
-	if op.err = err; err == nil && manager == "" {
+	op.err = err
+	if err == nil && manager == "" {
 		op.err = errors.New("field manager name is required")
 	}
 	return op

@@ -87,7 +87,7 @@ func (s *search) better(ctx context.Context, k *link, than health) string {
 	candidates := s.links.alternatives(k.address)
 	// The address may be a load balancer, or only this connection may be broken.
 	redial := than == silent && s.redials.allows(redialInterval)
-	if redial || than != silent && len(candidates) == 0 {
+	if redial || (than != silent && len(candidates) == 0) {
 		candidates = append(candidates, k.address)
 	}
 	dials := &trialDials{from: k}

@@ -28,7 +28,7 @@ func TestOnlyRedialsToAFullListenQueueAreLimited(t *testing.T) {
 				s.better(t.Context(), k, silent)
 				time.Sleep(time.Second)
 			}
-			if n := dials.Load(); n < searchBurst || limited && n > 2*searchBurst || !limited && n != searches {
+			if n := dials.Load(); n < searchBurst || (limited && n > 2*searchBurst) || (!limited && n != searches) {
 				t.Errorf("%v: %d searches dialed %d times", failure, searches, n)
 			}
 		})

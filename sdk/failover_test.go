@@ -47,7 +47,8 @@ func (s *stallable) dial(ctx context.Context, address string) (net.Conn, error) 
 	s.lock.Lock()
 	defer s.lock.Unlock()
 	c := &stalledConn{Conn: conn, until: new(atomic.Int64), lag: time.Duration(len(s.conns)) * time.Microsecond}
-	if c.life, c.end = context.WithCancel(context.Background()); s.stalls(len(s.conns)) {
+	c.life, c.end = context.WithCancel(context.Background())
+	if s.stalls(len(s.conns)) {
 		c.until = &s.until
 	}
 	s.conns = append(s.conns, c)
@@ -109,7 +110,8 @@ func TestClientLeavesOnlyForABetterServer(t *testing.T) {
 				conn, _ := s.first()
 				s.until.Store(time.Now().Add(stall).UnixNano())
 				if test.leavesAfter > 0 {
-					if time.Sleep(test.leavesAfter); conn.life.Err() == nil {
+					time.Sleep(test.leavesAfter)
+					if conn.life.Err() == nil {
 						t.Error("the client has kept its connection")
 					}
 					return
@@ -119,7 +121,8 @@ func TestClientLeavesOnlyForABetterServer(t *testing.T) {
 				if _, dials := s.first(); dials > 15+(len(test.servers)-1)*int(stall/(4*time.Second)) || conn.writes.Load() > 10 {
 					t.Errorf("the client has opened %d connections, and written %d times to the stalled one", dials, conn.writes.Load())
 				}
-				if time.Sleep(time.Minute); conn.life.Err() != nil {
+				time.Sleep(time.Minute)
+				if conn.life.Err() != nil {
 					t.Error("the client has closed its connection")
 				}
 			})
@@ -151,7 +154,8 @@ func TestClientBacksOffOnlyFromAnOverloadedServer(t *testing.T) {
 				}
 				defer c.Close()
 				listMembers(t, c)
-				if time.Sleep(115 * time.Second); dials.Load() < test.least || dials.Load() > test.most {
+				time.Sleep(115 * time.Second)
+				if dials.Load() < test.least || dials.Load() > test.most {
 					t.Errorf("%d connections, want %d to %d", dials.Load(), test.least, test.most)
 				}
 			})
@@ -175,7 +179,8 @@ func TestClientSettlesIfCallsTimeOutOnAllServers(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 			_, _ = clusterv1.NewClusterServiceClient(c.Conn()).TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{})
 			cancel()
-			if time.Sleep(100 * time.Millisecond); c.Server() != server && c.Server() != "" {
+			time.Sleep(100 * time.Millisecond)
+			if c.Server() != server && c.Server() != "" {
 				moves, server = moves+1, c.Server()
 			}
 		}

@@ -126,7 +126,8 @@ func All[T AnyObject](ctx context.Context, c *Client, opts ListOptions) iter.Seq
 					return
 				}
 			}
-			if opts.Continue = page.Continue; opts.Continue == "" {
+			opts.Continue = page.Continue
+			if opts.Continue == "" {
 				return
 			}
 			opts.ResourceVersion, opts.ResourceVersionMatch = "", "" // encoded in the token

@@ -106,7 +106,7 @@ func (p *probe) during(ctx context.Context, call func() error) error {
 // ended counts consecutive calls that timed out or failed for lack of a leader, and looks for a better server
 // after two. A partitioned server responds to probes but to nothing else.
 func (p *probe) ended(ctx context.Context, server string, begun time.Time, err error) {
-	stalled := err != nil && (status.Code(err) == codes.DeadlineExceeded && time.Since(begun) > minStall ||
+	stalled := err != nil && ((status.Code(err) == codes.DeadlineExceeded && time.Since(begun) > minStall) ||
 		apierrors.IsServiceUnavailable(fromGRPC(ctx, err)))
 	if server == "" || server != p.links.current() || p.links.count() < 2 {
 		return
@@ -120,7 +120,8 @@ func (p *probe) ended(ctx context.Context, server string, begun time.Time, err e
 	leave := false
 	if stalled {
 		p.stalls++
-		if leave = p.stalls >= maxStalls; leave {
+		leave = p.stalls >= maxStalls
+		if leave {
 			p.stalls, p.leftAt = 0, time.Now()
 		}
 	}
@@ -162,7 +163,8 @@ func (p *probe) run(ctx context.Context) {
 				reads, quiet = n, 0
 				continue
 			}
-			if quiet++; quiet < maxQuiet && !p.pending() {
+			quiet++
+			if quiet < maxQuiet && !p.pending() {
 				continue
 			}
 		}
@@ -239,8 +241,11 @@ func (p *probe) check(ctx context.Context, k *link, lanTimeout time.Duration) he
 				p.leave(k, better, "health check timed out after "+timeout.String())
 				done() // gRPC would repeat an unsent check on the next server, and calls would wait for its response.
 			}
-		} else if p.releaseCalls(); len(p.failing) > 0 { // The server sends, but may not receive.
-			p.leaveFailing(checking, <-p.failing)
+		} else {
+			p.releaseCalls()
+			if len(p.failing) > 0 { // The server sends, but may not receive.
+				p.leaveFailing(checking, <-p.failing)
+			}
 		}
 	}
 }

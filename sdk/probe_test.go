@@ -93,10 +93,12 @@ func TestCallThatHasJustBegunCausesNoProbe(t *testing.T) {
 		if probes.Load() != 0 {
 			t.Error("the client probed a server that responds promptly")
 		}
-		if time.Sleep(4 * time.Second); probes.Load() != 0 {
+		time.Sleep(4 * time.Second)
+		if probes.Load() != 0 {
 			t.Error("an idle client probed its only server within 5 seconds")
 		}
-		if time.Sleep(2 * time.Second); probes.Load() == 0 {
+		time.Sleep(2 * time.Second)
+		if probes.Load() == 0 {
 			t.Error("the client did not probe a silent server")
 		}
 	})

@@ -52,13 +52,13 @@ func retryUntil[R any](ctx context.Context, end time.Time, shouldRetry func(cont
 // shouldRetry reports whether to retry a failed read.
 func shouldRetry(ctx context.Context, err error) bool {
 	stalled := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
-	return err != nil && !isAPIStatus(err) && (stalled || IsRetryable(err)) || isAPIStatus(err) && isRetryLater(err)
+	return (err != nil && !isAPIStatus(err) && (stalled || IsRetryable(err))) || (isAPIStatus(err) && isRetryLater(err))
 }
 
 // shouldRetry reports whether to retry a failed write: it must be idempotent or known not to have been
 // applied.
 func (o Operation) shouldRetry(ctx context.Context, err error) bool {
-	return isRetryLater(err) || o.idempotent() && shouldRetry(ctx, err)
+	return isRetryLater(err) || (o.idempotent() && shouldRetry(ctx, err))
 }
 
 // idempotent reports whether the operation is safe to repeat, even after concurrent writes.
@@ -72,7 +72,7 @@ func (o Operation) idempotent() bool {
 // or is overloaded. Other 429 errors, such as an eviction that a PodDisruptionBudget blocks, have no
 // Retry-After.
 func isRetryLater(err error) bool {
-	return apierrors.IsServiceUnavailable(err) || apierrors.IsTooManyRequests(err) && retryAfter(err) > 0
+	return apierrors.IsServiceUnavailable(err) || (apierrors.IsTooManyRequests(err) && retryAfter(err) > 0)
 }
 
 // retryAfter returns the delay that the server requested, or 0.

@@ -242,7 +242,8 @@ func TestServerThatStopsGivesCallsUp(t *testing.T) {
 		cluster := sdktest.New(t)
 		c, calls := cluster.Client(t), 0
 		cluster.Fail(func(method string, _ any) error {
-			if calls++; calls%2 == 1 {
+			calls++
+			if calls%2 == 1 {
 				return status.Error(codes.Canceled, "stopping")
 			}
 			return nil

@@ -79,7 +79,7 @@ func (l *links) replace(addresses []string, all bool) (changed bool) {
 	if !all && len(stay) > 0 {
 		stay = slices.Clone(l.order)
 	}
-	if len(stay) == 0 || len(added) == 0 && len(stay) == len(l.order) {
+	if len(stay) == 0 || (len(added) == 0 && len(stay) == len(l.order)) {
 		l.mu.Unlock()
 		return false
 	}

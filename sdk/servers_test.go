@@ -188,7 +188,8 @@ func TestLargeClusterSlowsDownDiscovery(t *testing.T) {
 		defer l.start("s1")()
 		c := l.client(t, "s1")
 		defer c.Close()
-		if time.Sleep(10 * time.Minute); l.calls() < 7 || l.calls() > 10 {
+		time.Sleep(10 * time.Minute)
+		if l.calls() < 7 || l.calls() > 10 {
 			t.Errorf("the client listed the members %d times", l.calls())
 		}
 	})

@@ -44,7 +44,7 @@ func (c *Client) transact(ctx context.Context, ops []Operation, req *apiv1.Trans
 	}
 	idempotent := req.GetDryRun() || !slices.ContainsFunc(ops, func(o Operation) bool { return !o.idempotent() })
 	mayRepeat := func(ctx context.Context, err error) bool {
-		return isRetryLater(err) || idempotent && shouldRetry(ctx, err)
+		return isRetryLater(err) || (idempotent && shouldRetry(ctx, err))
 	}
 	resp, err := withRetry(ctx, c, mayRepeat, func(ctx context.Context) (*apiv1.TransactResponse, error) {
 		ctx, cancel := c.withDefaultTimeout(ctx)

@@ -139,7 +139,7 @@ func (c container) resources() *criv1.LinuxContainerResources {
 func (c container) privileged() bool {
 	linux := c.spec.Linux
 	allDevices := slices.ContainsFunc(linux.Resources.Devices, func(d specs.LinuxDeviceCgroup) bool { return d.Allow && d.Type == "" })
-	return allDevices || len(linux.MaskedPaths) == 0 && len(linux.UIDMappings) == 0
+	return allDevices || (len(linux.MaskedPaths) == 0 && len(linux.UIDMappings) == 0)
 }
 
 // config reconstructs the request with which kubelet would have created the container.

@@ -23,7 +23,8 @@ func (s *server) ListImages(ctx context.Context, req *criv1.ListImagesRequest) (
 func (s *server) ImageStatus(ctx context.Context, req *criv1.ImageStatusRequest) (*criv1.ImageStatusResponse, error) {
 	images, err := s.images(ctx)
 	resp := &criv1.ImageStatusResponse{}
-	if images = matching(images, req.GetImage().GetImage()); len(images) == 1 {
+	images = matching(images, req.GetImage().GetImage())
+	if len(images) == 1 {
 		resp.Image = images[0]
 	}
 	return resp, err

@@ -94,7 +94,7 @@ func (s *server) containers(ctx context.Context, f *criv1.ContainerFilter) (out 
 func (s *server) containersOf(ctx context.Context, p pod, f *criv1.ContainerFilter) (out []container, err error) {
 	for _, one := range p.Containers {
 		c := container{Container: one, pod: p}
-		if !strings.HasPrefix(c.ID, f.GetId()) || f.GetState() != nil && f.State.State != c.state() || !selects(f.GetLabelSelector(), c.labels()) {
+		if !strings.HasPrefix(c.ID, f.GetId()) || (f.GetState() != nil && f.State.State != c.state()) || !selects(f.GetLabelSelector(), c.labels()) {
 			continue
 		}
 		if c.spec, err = s.Runtime.Spec(ctx, c.ID); err == nil {

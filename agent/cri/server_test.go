@@ -121,7 +121,8 @@ func TestContainerFilters(t *testing.T) {
 		for _, c := range must(client.ListContainers(t.Context(), &criv1.ListContainersRequest{Filter: filter})).Containers {
 			ids = append(ids, c.Id)
 		}
-		if slices.Sort(ids); strings.Join(ids, " ") != want {
+		slices.Sort(ids)
+		if strings.Join(ids, " ") != want {
 			t.Errorf("%v: got %v, want %s", filter, ids, want)
 		}
 	}

@@ -197,7 +197,7 @@ func readStamps(dir string) (map[string]string, error) {
 	}
 	for _, entry := range entries {
 		file := entry.Name()
-		if strings.HasPrefix(file, ".") || entry.IsDir() || !IsArchive(file) && !unsupportedArchive.MatchString(file) {
+		if strings.HasPrefix(file, ".") || entry.IsDir() || (!IsArchive(file) && !unsupportedArchive.MatchString(file)) {
 			continue
 		}
 		var info unix.Stat_t

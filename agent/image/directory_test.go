@@ -167,10 +167,12 @@ func TestImagesArePinnedWhileTheirArchiveExists(t *testing.T) {
 		if !survives("a") || survives("p") {
 			t.Error("only the loaded image must be kept")
 		}
-		if o.write("a.tar", "broken!"); !survives("a") {
+		o.write("a.tar", "broken!")
+		if !survives("a") {
 			t.Error("a broken replacement unpinned the image")
 		}
-		if os.Remove(filepath.Join(o.dir, "a.tar")); survives("a") {
+		os.Remove(filepath.Join(o.dir, "a.tar"))
+		if survives("a") {
 			t.Error("the image is pinned without its archive")
 		}
 	})

@@ -213,7 +213,7 @@ func (p *Puller) archived(ctx context.Context, r request) (runtime.Image, string
 		return runtime.Image{}, ""
 	}
 	img, err := p.store.Image(ctx, r.name)
-	if err != nil || r.loaded != "" && r.loaded != img.Digest() || !p.allow(r, img) {
+	if err != nil || (r.loaded != "" && r.loaded != img.Digest()) || !p.allow(r, img) {
 		return runtime.Image{}, ""
 	}
 	return img, pinned[img.Digest()]

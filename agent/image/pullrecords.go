@@ -115,7 +115,8 @@ func (r *Records) done(image, id string, with *Credential) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	one := r.ended(image)
-	if one.Unsure = false; one.ID != id {
+	one.Unsure = false
+	if one.ID != id {
 		one.ID, one.Everyone, one.Secrets = id, false, nil
 	}
 	switch {
@@ -151,7 +152,8 @@ func (r *Records) failed(image string, left bool) error {
 func (r *Records) ended(image string) record {
 	file := fileOf(image)
 	one := r.known[file]
-	if r.pulling[file]--; r.pulling[file] <= 0 {
+	r.pulling[file]--
+	if r.pulling[file] <= 0 {
 		delete(r.pulling, file)
 		one.Pulling = false
 	}

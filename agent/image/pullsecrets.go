@@ -40,7 +40,7 @@ type Source struct {
 // matches reports whether two credentials are identical, or come from the same Secret, which may have been
 // rotated.
 func (s Source) matches(o Source) bool {
-	return s.Hash == o.Hash || s.Namespace == o.Namespace && s.Name == o.Name && s.UID == o.UID
+	return s.Hash == o.Hash || (s.Namespace == o.Namespace && s.Name == o.Name && s.UID == o.UID)
 }
 
 type dockerConfig struct {

@@ -48,11 +48,11 @@ func logsRequest(q url.Values) (*agentv1.LogsRequest, error) {
 		if name == "tailLines" && q.Get("tail") != "" { // the legacy name
 			text = q.Get("tail")
 		}
-		if text == "" || name == "tailLines" && text == "all" {
+		if text == "" || (name == "tailLines" && text == "all") {
 			continue
 		}
 		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil || n < 0 || n == 0 && name != "tailLines" {
+		if err != nil || n < 0 || (n == 0 && name != "tailLines") {
 			return nil, fmt.Errorf("%s: invalid value %q", name, text)
 		}
 		numbers[name] = &n

@@ -38,7 +38,7 @@ type regularFS struct{ fs.FS }
 // Open implements fs.FS.
 func (p regularFS) Open(name string) (fs.File, error) {
 	info, err := fs.Stat(p.FS, name)
-	if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
+	if err != nil || (!info.IsDir() && !info.Mode().IsRegular()) {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 	}
 	return p.FS.Open(name)

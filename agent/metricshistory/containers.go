@@ -113,5 +113,5 @@ func (s *Sampler) sampleNetwork(n *networkSeries, pid int) bool {
 // isPodInterface accepts eth0, and net0 to net9 as Multus names additional networks. A pod with NET_ADMIN can
 // create any number of other interfaces.
 func isPodInterface(name string) bool {
-	return name == "eth0" || len(name) == 4 && name[:3] == "net" && name[3] >= '0' && name[3] <= '9'
+	return name == "eth0" || (len(name) == 4 && name[:3] == "net" && name[3] >= '0' && name[3] <= '9')
 }

@@ -106,7 +106,8 @@ func (r *rig) expect(got []string, text string) {
 	for line := range strings.Lines(strings.TrimSpace(text)) {
 		want = append(want, strings.TrimSpace(line))
 	}
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		r.t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }

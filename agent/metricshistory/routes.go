@@ -190,7 +190,7 @@ func (s *Sampler) addCounters(base labels.Labels, b *backend) {
 	}
 	for class, n := range b.requests {
 		// The usual classes start at zero, because rate() misses the first value of a series.
-		if n > 0 || b.total > 0 && (class == 2 || class >= 4) {
+		if n > 0 || (b.total > 0 && (class == 2 || class >= 4)) {
 			s.add(base, routePrefix+"requests_total", n, "code", strconv.Itoa(class)+"xx")
 		}
 	}

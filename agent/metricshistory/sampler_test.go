@@ -130,7 +130,8 @@ func TestOnlyTheNewestEndedPodsAreRecorded(t *testing.T) {
 	r := newRig(t)
 	for i := range 252 {
 		p := running(fmt.Sprint(i))
-		if p.Pod.CreationTimestamp = metav1.Unix(int64(i), 0); i > 0 {
+		p.Pod.CreationTimestamp = metav1.Unix(int64(i), 0)
+		if i > 0 {
 			p.Status.Phase = corev1.PodSucceeded
 		}
 		r.pods = append(r.pods, p)

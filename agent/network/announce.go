@@ -38,7 +38,7 @@ func (m *Manager) announceAddresses(ctx context.Context, wire announce.Wire) err
 		Majority: func(ctx context.Context) bool { return owner.stillOwns(ctx, sample.Load()) },
 	})
 	defer m.cfg.Services.OnChange(func(old, new *corev1.Service) {
-		if old != nil && lbpool.FromPool(&old.Status) || new != nil && lbpool.FromPool(&new.Status) {
+		if (old != nil && lbpool.FromPool(&old.Status)) || (new != nil && lbpool.FromPool(&new.Status)) {
 			announcer.Notify()
 		}
 	})()

@@ -34,7 +34,7 @@ func (m *Manager) prepareDNS(ctx context.Context, group *errgroup.Group) (start 
 		Address: m.cfg.ClusterDNS, Device: podnetwork.DNSDevice, Domain: m.cfg.ClusterDomain, Watcher: m.repairs.kernel,
 		Services: m.cfg.Services, EndpointSlices: m.cfg.EndpointSlices, Namespaces: m.namespacesAt, Pod: m.podAt,
 		Confined:    m.confinement.confines,
-		Known:       func() bool { return m.checkpointed || m.cfg.Services.HasSynced() && m.cfg.EndpointSlices.HasSynced() },
+		Known:       func() bool { return m.checkpointed || (m.cfg.Services.HasSynced() && m.cfg.EndpointSlices.HasSynced()) },
 		ServiceCIDR: m.cfg.ServiceCIDR, ClusterCIDR: m.cfg.ClusterCIDR,
 		Second: []netip.Prefix{m.cfg.Plan.Second.ServiceCIDR, m.cfg.Plan.Second.PodCIDR}, Metrics: m.cfg.Metrics, Logger: m.cfg.Logger,
 	})

@@ -43,7 +43,7 @@ func TestDualStackObstacle(t *testing.T) {
 		{dualStackObstacle("", false, false, lan), "remove ipv6.disable"},
 		{dualStackObstacle("", true, true, vpn), "the MTU of tailscale0 is 1280, which leaves 1230 for pods"},
 	} {
-		if !strings.Contains(tt.got, tt.want) || tt.want == "" && tt.got != "" {
+		if !strings.Contains(tt.got, tt.want) || (tt.want == "" && tt.got != "") {
 			t.Errorf("%q, want %q", tt.got, tt.want)
 		}
 	}

@@ -60,7 +60,8 @@ func (m *Manager) updateEncryptedPeers(ctx context.Context, net *podnetwork.Netw
 	peers, links := here.selectPeers(nodes, func(c keyClaim) (wgtypes.Key, bool) {
 		v, known := e.verdicts[c]
 		if !known {
-			if v.key, v.err = wireguard.Verify(c.node, c.key, c.proof); v.err != nil {
+			v.key, v.err = wireguard.Verify(c.node, c.key, c.proof)
+			if v.err != nil {
 				m.cfg.Logger.Warn("a node's WireGuard key is invalid, so its pods are unreachable", "node", c.node, "error", v.err)
 			}
 		}
@@ -70,7 +71,8 @@ func (m *Manager) updateEncryptedPeers(ctx context.Context, net *podnetwork.Netw
 	blocked := map[string]bool{}
 	for _, p := range peers {
 		if address := cmp.Or(p.Blocked[:]...); address.IsValid() {
-			if blocked[p.Node] = true; !e.blocked[p.Node] {
+			blocked[p.Node] = true
+			if !e.blocked[p.Node] {
 				m.cfg.Logger.Warn("several Nodes have the same InternalIP, so pod traffic to that address is dropped", "node", p.Node, "address", address)
 			}
 		}
@@ -131,7 +133,8 @@ func (s surroundings) selectPeers(nodes []*corev1.Node, verify func(keyClaim) (w
 			p.Overlay = commonOverlay(s.fallback, state.overlay)
 		}
 		// A node with an invalid key gets no route, rather than an unencrypted one.
-		if p.Key, ok = verify(keyClaim{n.Name, state.Key, state.proof}); !ok || keys[p.Key] {
+		p.Key, ok = verify(keyClaim{n.Name, state.Key, state.proof})
+		if !ok || keys[p.Key] {
 			continue
 		}
 		for i, address := range usable[n.Name] {
@@ -153,7 +156,7 @@ func sameSite(x, y nodelink.Link) bool {
 	}
 	public := func(l nodelink.Link) netip.Addr { return cmp.Or(l.ObservedIP, l.ExternalIP, l.InternalIP) }
 	untranslated := func(l nodelink.Link) bool { return public(l) == l.InternalIP }
-	return public(x) == public(y) || untranslated(x) && untranslated(y)
+	return public(x) == public(y) || (untranslated(x) && untranslated(y))
 }
 
 // mayCarry reports whether pod traffic to a peer's own address may be sent to that peer.

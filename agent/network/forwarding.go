@@ -26,7 +26,7 @@ func (m *Manager) keepForwarding(ctx context.Context, group *errgroup.Group) {
 	f := forwarder{cfg: m.cfg, isNew: errors.Is(err, fs.ErrNotExist) && !HasPlugins(m.cfg.DataDir)}
 	isRouted := m.cfg.Overlay == clusternetwork.OverlayRoutes || m.cfg.Overlay == clusternetwork.OverlayWireGuard
 	changes := m.repairs.kernel.Subscribe(forward.NodeChain, func(e watch.Event) bool {
-		return watch.Tables("filter")(e) || isRouted && e.Kind == watch.RouteDeleted
+		return watch.Tables("filter")(e) || (isRouted && e.Kind == watch.RouteDeleted)
 	})
 	m.repairs.forwarding = changes
 	sync := func() error { return f.sync(ctx) }
@@ -83,7 +83,8 @@ func (f forwarder) scope(ctx context.Context) (forward.Scope, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return scope, err
 	}
-	if scope = forward.All; !f.isNew {
+	scope = forward.All
+	if !f.isNew {
 		tables, err := ruleset.Read(ctx)
 		if err != nil {
 			return forward.None, err

@@ -35,7 +35,8 @@ func (m *Manager) forwardHostPorts(ctx context.Context, group *errgroup.Group) e
 			before := warned
 			warned = map[types.UID]bool{}
 			for _, pod := range without {
-				if warned[pod.UID] = true; !before[pod.UID] {
+				warned[pod.UID] = true
+				if !before[pod.UID] {
 					m.cfg.Recorder.Event(pod, corev1.EventTypeWarning, "HostPortConflict", "A host port of this pod is already in use by an older pod on the node")
 				}
 			}
@@ -60,7 +61,7 @@ func (m *Manager) forwardHostPorts(ctx context.Context, group *errgroup.Group) e
 				return nil
 			}
 			defer m.cfg.Pods.OnChange(func(old, now *corev1.Pod) {
-				if old != nil && proxy.HasHostPorts(old) || now != nil && proxy.HasHostPorts(now) {
+				if (old != nil && proxy.HasHostPorts(old)) || (now != nil && proxy.HasHostPorts(now)) {
 					runner.Notify()
 				}
 			})()
@@ -84,7 +85,8 @@ func (m *Manager) warnUnknownHostIPs(addresses []netip.Addr, before map[types.UI
 		if at == "" {
 			continue
 		}
-		if out[pod.UID] = true; !before[pod.UID] {
+		out[pod.UID] = true
+		if !before[pod.UID] {
 			m.cfg.Recorder.Event(pod, corev1.EventTypeWarning, "HostPortNowhere", "Host port is unreachable: hostIP %s is not an address of node %s, which has %v", at, m.cfg.NodeName, addresses)
 		}
 	}

@@ -18,7 +18,8 @@ func TestUnknownHostIP(t *testing.T) {
 		if got := unknownHostIP(pod, addresses); got != want {
 			t.Errorf("at %q: %q, want %q", hostIP, got, want)
 		}
-		if pod.Spec.HostNetwork = true; unknownHostIP(pod, addresses) != "" {
+		pod.Spec.HostNetwork = true
+		if unknownHostIP(pod, addresses) != "" {
 			t.Errorf("at %q on the host's network: the pod's own program listens there", hostIP)
 		}
 	}

@@ -44,7 +44,8 @@ func (m *Manager) InspectService(ctx context.Context, req *agentv1.InspectServic
 		probes.Go(func() { response.Peers = m.monitor.probeNow(ctx) })
 	}
 	answers, err := dns.Ask(ctx, m.cfg.ClusterDNS, response.GetDnsName(), svc.Spec.Type == corev1.ServiceTypeExternalName)
-	if response.DnsAnswers = answers; err != nil {
+	response.DnsAnswers = answers
+	if err != nil {
 		response.DnsError = err.Error()
 	}
 	if m.primaryRules == nil {
@@ -107,7 +108,7 @@ func (m *Manager) testEndpoints(ctx context.Context, routes []*agentv1.ServiceRo
 	for _, route := range routes {
 		for _, e := range route.GetEndpoints() {
 			to, err := netip.ParseAddrPort(e.GetAddress())
-			if err != nil || route.GetProtocol() != string(proxy.TCP) || !m.cfg.ClusterCIDR.Contains(to.Addr()) && !m.cfg.Plan.Second.PodCIDR.Contains(to.Addr()) {
+			if err != nil || route.GetProtocol() != string(proxy.TCP) || (!m.cfg.ClusterCIDR.Contains(to.Addr()) && !m.cfg.Plan.Second.PodCIDR.Contains(to.Addr())) {
 				continue
 			}
 			if _, known := byAddress[e.GetAddress()]; known || len(byAddress) < maxTestedEndpoints {

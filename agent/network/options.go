@@ -49,7 +49,7 @@ func (o Options) Check() error {
 	case port == 0 || port == podnetwork.VXLANPort:
 	case port < 1024 || port > 65535:
 		return badflag.Errorf("vxlan-port", "--vxlan-port must be between 1024 and 65535, not %d", port)
-	case isReserved || port >= ports.NodePortFirst && port <= ports.NodePortLast:
+	case isReserved || (port >= ports.NodePortFirst && port <= ports.NodePortLast):
 		return badflag.Errorf("vxlan-port", "--vxlan-port %d is one of Muster's other ports or a node port: choose another, such as 4789", port)
 	}
 	return nil

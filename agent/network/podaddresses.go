@@ -58,7 +58,7 @@ func (n recordingNetwork) Detach(ctx context.Context, podUID, netnsPath string) 
 func (m *Manager) namespacesAt(client netip.Addr) []string {
 	uid := m.podAddresses.uid(client)
 	sends := func(p *corev1.Pod) bool {
-		return string(p.UID) == uid || p.Spec.HostNetwork && client == m.cfg.ClusterDNS
+		return string(p.UID) == uid || (p.Spec.HostNetwork && client == m.cfg.ClusterDNS)
 	}
 	var namespaces []string
 	for _, p := range m.cfg.Pods.List() {

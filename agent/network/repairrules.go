@@ -34,7 +34,8 @@ func (k *keptPolicies) Refused() ([]policies.Refusal, error) {
 
 // policyApplier returns the applier of NetworkPolicies. The first call starts its repairs.
 func (r *repairer) policyApplier() (k *keptPolicies, err error) {
-	if k = &r.policies; k.applier != nil {
+	k = &r.policies
+	if k.applier != nil {
 		return k, nil
 	}
 	if k.applier, err = policies.New(r.ledger, r.cfg.Logger); err != nil {
@@ -93,12 +94,12 @@ func (r *repairer) applier(set ruleSet) (proxy.Applier, error) {
 		name, table, inTables = "host ports", proxy.HostPortsTable, watch.Tables(proxy.HostPortsTable)
 	}
 	servers, isIPVS := applier.(*ipvs.Applier)
-	repairs := r.kernel.Subscribe(name, func(e watch.Event) bool { return inTables(e) || isIPVS && servers.Affected(e) })
+	repairs := r.kernel.Subscribe(name, func(e watch.Event) bool { return inTables(e) || (isIPVS && servers.Affected(e)) })
 	if isIPVS {
 		r.spawn(func(ctx context.Context) { servers.Poll(ctx, repairs.Trigger) })
 	}
 	if saved := k.last.Load(); saved != nil && len(saved.Services) > 0 {
-		if !nft.FamilyOf(saved.ServiceCIDR.Addr()).HasRules(table) || isIPVS && servers.Empty() {
+		if !nft.FamilyOf(saved.ServiceCIDR.Addr()).HasRules(table) || (isIPVS && servers.Empty()) {
 			repairs.Trigger()
 		}
 	}

@@ -86,7 +86,8 @@ func (m *Manager) serviceRules() func(proxy.Options) proxy.Rules {
 		services, before := m.cfg.Services.List(), warned
 		warned = map[types.UID]bool{}
 		for _, s := range proxy.LeftToPrograms(services, options) {
-			if warned[s.UID] = true; !before[s.UID] {
+			warned[s.UID] = true
+			if !before[s.UID] {
 				m.cfg.Recorder.Event(s, corev1.EventTypeWarning, "PortInUse", "A process on node %s already listens on the Service's port, so the port is not forwarded on that node", m.cfg.NodeName)
 			}
 		}

@@ -70,7 +70,8 @@ func (e evidence) after(result connectivity.Result, ran bool, pods []*corev1.Pod
 		if f.Uncertain {
 			continue
 		}
-		if found(f.Reason, f.Fault); f.IsLocal() && local.Reason == "" {
+		found(f.Reason, f.Fault)
+		if f.IsLocal() && local.Reason == "" {
 			local = f.Fault
 		}
 	}
@@ -82,7 +83,7 @@ func (e evidence) after(result connectivity.Result, ran bool, pods []*corev1.Pod
 	if local.Reason == nodefault.ForwardingBlocked && isCutOff(result.Peers) {
 		next.isolated = e.isolated + 1
 	}
-	next.worked = e.worked || ran && !slices.ContainsFunc(result.Faults, connectivity.Fault.IsLocal)
+	next.worked = e.worked || (ran && !slices.ContainsFunc(result.Faults, connectivity.Fault.IsLocal))
 	next.Known = e.Known || len(next.streaks) == 0 || next.Problem.Reason != ""
 
 	isNew := e.idleAtStart && !e.worked

@@ -74,7 +74,8 @@ func TestEvidence(t *testing.T) {
 		if e.NotReady.Reason != "" {
 			got += " notReady:" + e.NotReady.Reason
 		}
-		if got = strings.TrimSpace(got); got != tc.want {
+		got = strings.TrimSpace(got)
+		if got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}

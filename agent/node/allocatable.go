@@ -96,7 +96,8 @@ func subtract(capacity corev1.ResourceList, withheld ...corev1.ResourceList) cor
 	for _, list := range withheld {
 		for name, amount := range list {
 			left := out[name]
-			if left.Sub(amount); left.Sign() < 0 {
+			left.Sub(amount)
+			if left.Sign() < 0 {
 				left.Set(0)
 			}
 			out[name] = left

@@ -99,7 +99,7 @@ func (last extendedState) changes(status *corev1.NodeStatus, pluginCapacity, plu
 		}
 		next.manual[name] = amount
 		_, listed := status.Allocatable[name]
-		if before, seen := last.manual[name]; !listed || seen && !before.Equal(amount) {
+		if before, seen := last.manual[name]; !listed || (seen && !before.Equal(amount)) {
 			allocatable.set(status.Allocatable, name, amount)
 		}
 	}

@@ -57,7 +57,8 @@ func TestExtendedResources(t *testing.T) {
 		patch("capacity", "a.io/dongle", nil)
 		want("a.io/dongle", "0/0 false")
 		writes := r.cluster.Calls("Patch")
-		if want("a.io/limited", "4/2 true"); writes == 0 || r.cluster.Calls("Patch") != writes {
+		want("a.io/limited", "4/2 true")
+		if writes == 0 || r.cluster.Calls("Patch") != writes {
 			r.Errorf("%d patches after %d, want no more", r.cluster.Calls("Patch"), writes)
 		}
 	})

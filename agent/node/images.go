@@ -38,7 +38,7 @@ func (r *Registrar) reportImages(ctx context.Context) error {
 	if r.cfg.RuntimeHandlers != nil {
 		handlers = r.cfg.RuntimeHandlers()
 	}
-	if err != nil || equality.Semantic.DeepEqual(images, r.images) && equality.Semantic.DeepEqual(handlers, r.handlers) {
+	if err != nil || (equality.Semantic.DeepEqual(images, r.images) && equality.Semantic.DeepEqual(handlers, r.handlers)) {
 		return err
 	}
 	if err := r.patch(ctx, map[string]any{"images": images, "runtimeHandlers": handlers}); err != nil {

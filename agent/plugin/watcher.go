@@ -67,7 +67,8 @@ func (w Watcher) run(ctx context.Context, newWatcher func() (*fsnotify.Watcher, 
 		if err != nil && rescan == nil {
 			w.Logger.Warn("watching the plugin registry failed; polling it instead", "path", w.Dir, "error", err)
 		}
-		if rescan = nil; err != nil {
+		rescan = nil
+		if err != nil {
 			rescan = time.After(rescanInterval)
 		}
 		w.reconcile(ctx, sessions, sockets)

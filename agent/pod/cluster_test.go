@@ -81,7 +81,8 @@ func (c *cluster) remove(name string, grace int64) {
 func (c *cluster) maybePanic(call string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.panics[call]--; c.panics[call] >= 0 {
+	c.panics[call]--
+	if c.panics[call] >= 0 {
 		panic("oops: " + call)
 	}
 	delete(c.panics, call)

@@ -85,7 +85,8 @@ func withGPUs(t *testing.T, g *gpus, test func(t *testing.T, r *rig)) {
 		r.node.Store(&corev1.Node{Status: corev1.NodeStatus{Allocatable: corev1.ResourceList{gpu: resource.MustParse("0")}}})
 		r.start()
 		test(t, r)
-		if r.after(time.Minute); len(g.Pods()) > 0 {
+		r.after(time.Minute)
+		if len(g.Pods()) > 0 {
 			t.Errorf("the pods %v still have devices", g.Pods())
 		}
 	})
@@ -95,7 +96,8 @@ func TestAPodWaitsForItsDevicesAndReportsTheirHealth(t *testing.T) {
 	g := &gpus{prepareErr: &device.Error{Reason: "Waiting", Message: "for the plugin"}}
 	withGPUs(t, g, func(t *testing.T, r *rig) {
 		r.apply(requesting("web", gpu, "1"))
-		if r.after(time.Minute); r.pod("web").Status.Phase != corev1.PodPending || r.cluster.countEvents("Waiting: for the plugin") == 0 {
+		r.after(time.Minute)
+		if r.pod("web").Status.Phase != corev1.PodPending || r.cluster.countEvents("Waiting: for the plugin") == 0 {
 			t.Errorf("status %+v, events %q", r.pod("web").Status, r.cluster.events)
 		}
 		for _, health := range []corev1.ResourceHealthStatus{corev1.ResourceHealthStatusHealthy, corev1.ResourceHealthStatusUnhealthy} {
@@ -143,7 +145,8 @@ func TestAPodTerminatesOnlyAfterItsDevicesAreReleased(t *testing.T) {
 			}
 		}
 		g.with(func() { g.releaseErr = nil })
-		if r.after(time.Minute); r.pod("job").Status.Phase != corev1.PodSucceeded || r.cluster.get("web") != nil {
+		r.after(time.Minute)
+		if r.pod("job").Status.Phase != corev1.PodSucceeded || r.cluster.get("web") != nil {
 			t.Errorf("job is %s, and web is %v", r.pod("job").Status.Phase, r.cluster.get("web"))
 		}
 	})
@@ -155,7 +158,8 @@ func TestAHungPluginBlocksNoOtherPod(t *testing.T) {
 		r.apply(simple("web", "serve"))
 		r.admitted("web", "")
 		r.cluster.remove("stuck", 30)
-		if r.after(time.Second); r.cluster.get("stuck") != nil || r.cluster.countEvents("Interrupted") > 0 {
+		r.after(time.Second)
+		if r.cluster.get("stuck") != nil || r.cluster.countEvents("Interrupted") > 0 {
 			t.Errorf("stuck is %v, events %q", r.cluster.get("stuck"), r.cluster.events)
 		}
 	})
@@ -171,7 +175,8 @@ func TestAForceDeletedPodReleasesItsDevicesEvenIfItsCleanupFails(t *testing.T) {
 		r.apply(requesting("web", gpu, "1"))
 		r.cluster.panics = map[string]int{"Detach uid-web": 6}
 		r.manager.Remove("uid-web")
-		if r.after(10 * time.Second); len(g.Pods()) > 0 {
+		r.after(10 * time.Second)
+		if len(g.Pods()) > 0 {
 			t.Error("the pod still has its device")
 		}
 	})

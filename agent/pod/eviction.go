@@ -94,7 +94,7 @@ func (m *Manager) Evict(ctx context.Context, uid string, e Eviction) error {
 		if !wait.Sleep(ctx, evictionPollInterval) {
 			return ctx.Err()
 		}
-		if pod := w.latest(); pod == nil || podstate.Terminal(pod) && w.finished.Load() || m.lookUp(uid) != w {
+		if pod := w.latest(); pod == nil || (podstate.Terminal(pod) && w.finished.Load()) || m.lookUp(uid) != w {
 			return nil
 		}
 	}

@@ -64,7 +64,7 @@ func TestChangesToNetworkFilesAreKept(t *testing.T) {
 			if got := r.file("pods/uid-web/resolv.conf") + r.file("pods/uid-web/hostname"); got != "own\nown\n" {
 				t.Errorf("%s resolv.conf and hostname hold %q", when, got)
 			}
-			if got := r.file("pods/uid-web/hosts"); (got == "own\n") != hostsStay || !hostsStay && !strings.Contains(got, "10.244.0.1\tweb\n") {
+			if got := r.file("pods/uid-web/hosts"); (got == "own\n") != hostsStay || (!hostsStay && !strings.Contains(got, "10.244.0.1\tweb\n")) {
 				t.Errorf("%s hosts holds %q", when, got)
 			}
 		}

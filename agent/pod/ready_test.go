@@ -35,7 +35,8 @@ func TestReadinessGateTakesEffectImmediately(t *testing.T) {
 		}
 		p := r.pod("gated")
 		p.Status.Conditions = slices.DeleteFunc(p.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == gate })
-		if r.apply(p); r.ready("gated") || condition(r.pod("gated"), gate) != nil {
+		r.apply(p)
+		if r.ready("gated") || condition(r.pod("gated"), gate) != nil {
 			t.Errorf("after the gate's condition was removed, the conditions are %+v", r.pod("gated").Status.Conditions)
 		}
 	})

@@ -100,7 +100,7 @@ func TestStartErrorLeavesTheContainerWaiting(t *testing.T) {
 		r.apply(simple("web", "nothing"))
 		r.after(time.Second)
 		c := r.main("web")
-		if w := c.State.Waiting; w == nil || w.Reason != "CrashLoopBackOff" && w.Reason != "RunContainerError" {
+		if w := c.State.Waiting; w == nil || (w.Reason != "CrashLoopBackOff" && w.Reason != "RunContainerError") {
 			t.Errorf("state %+v", c.State)
 		}
 		if l := c.LastTerminationState.Terminated; l == nil || l.Reason != "StartError" || l.ExitCode != 128 || !strings.Contains(l.Message, "executable file not found") {

@@ -142,7 +142,8 @@ func TestRestartAllContainersSurvivesAnAgentRestart(t *testing.T) {
 				r.end()
 			}
 			r.crash("job", "main", 42)
-			if r.after(at); at > 0 {
+			r.after(at)
+			if at > 0 {
 				r.end()
 			}
 			r.start()

@@ -113,7 +113,8 @@ func TestOutdatedPodStaysAwakeIfItMountsConfiguration(t *testing.T) {
 			r.expectSleep(podsleep.ReasonIdle)
 			r.change(func(p *corev1.Pod) { p.Annotations[configrestart.StateAnnotation] = "outdated uid-web" })
 			for _, wait := range []time.Duration{time.Second, time.Hour} {
-				if r.after(wait); podsleep.Sleeping(r.pod("web")) == mounts {
+				r.after(wait)
+				if podsleep.Sleeping(r.pod("web")) == mounts {
 					t.Errorf("mounts %t, after %s: %+v", mounts, wait, r.pod("web").Status)
 				}
 			}

@@ -44,7 +44,8 @@ func (t *traps) state() trapState { return t.with(func(*trapState) {}) }
 
 func (t *traps) connect() {
 	t.with(func(s *trapState) {
-		if s.lastUse = time.Now(); s.armed {
+		s.lastUse = time.Now()
+		if s.armed {
 			s.held++
 			t.wake()
 		}
@@ -168,7 +169,7 @@ func TestPodsThatStayAwake(t *testing.T) {
 				r.after(10 * time.Minute)
 				c, counts := condition(r.pod("web"), podsleep.Condition), name == "unready" || name == "connection at Arm"
 				if r.main("web").State.Running == nil || r.traps.state().armed || (r.traps.state().opened > 0) != counts ||
-					(c == nil) != (p.Annotations == nil) || c != nil && (c.Reason == podsleep.ReasonAwake) != counts {
+					(c == nil) != (p.Annotations == nil) || (c != nil && (c.Reason == podsleep.ReasonAwake) != counts) {
 					t.Errorf("container %+v, condition %+v, trap %+v", r.main("web"), c, r.traps.state())
 				}
 			})

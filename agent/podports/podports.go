@@ -83,7 +83,7 @@ func inspectable(p pod.Snapshot) bool {
 
 func serves(at, to netip.AddrPort) bool {
 	a := at.Addr()
-	return at.Port() == to.Port() && (!a.IsValid() || a == to.Addr() || a.IsUnspecified() && a.Is4() == to.Addr().Is4())
+	return at.Port() == to.Port() && (!a.IsValid() || a == to.Addr() || (a.IsUnspecified() && a.Is4() == to.Addr().Is4()))
 }
 
 // describe returns the first few listeners, beginning with those of a port.

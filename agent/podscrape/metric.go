@@ -67,7 +67,8 @@ func (m *metric) read(selects func(labels.Labels) bool) (*podscrapev1.Reading, e
 		if !selects(s.labels) {
 			continue
 		}
-		if samples = max(samples, len(s.values)); m.counter {
+		samples = max(samples, len(s.values))
+		if m.counter {
 			sum += increase(s.values)
 		} else {
 			sum += s.values[len(s.values)-1]

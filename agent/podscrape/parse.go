@@ -112,7 +112,8 @@ func (m *scraped) decode(name string) {
 	}
 	parser := expfmt.NewTextParser(model.LegacyValidation)
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(m.text))
-	if m.text = nil; err != nil {
+	m.text = nil
+	if err != nil {
 		m.err = fmt.Errorf("%s is not in Prometheus' text format: check the output with `promtool check metrics`", name)
 		return
 	}

@@ -299,7 +299,7 @@ func TestOnlyTheFirstRequestWaitsForASlowPod(t *testing.T) {
 		}, nil)
 		for i := range 3 {
 			began := time.Now()
-			if got := n.read(t, &podscrapev1.ReadRequest{Metric: "queue"}); got != "7" || i > 0 && time.Since(began) > 0 {
+			if got := n.read(t, &podscrapev1.ReadRequest{Metric: "queue"}); got != "7" || (i > 0 && time.Since(began) > 0) {
 				t.Errorf("request %d: %s after %s", i, got, time.Since(began))
 			}
 			time.Sleep(2 * time.Second)

@@ -49,7 +49,8 @@ func TestNamespacesShareTheReadRate(t *testing.T) {
 			s.bytes.Charge("huge", -4096) // The failed scrape's first read.
 			time.Sleep(time.Second)
 		}
-		if s.bytes.Charge("huge", 1<<30); scrape("other") != nil {
+		s.bytes.Charge("huge", 1<<30)
+		if scrape("other") != nil {
 			t.Error("another namespace is affected")
 		}
 	})

@@ -137,7 +137,7 @@ func (e *Evictor) reclaimDisk(ctx context.Context, due []Threshold) error {
 	e.Pods.RemoveDeadContainers(ctx)
 	_, _, observed, err := e.Monitor.sample(ctx)
 	ofImages := slices.ContainsFunc(due, func(t Threshold) bool { return t.Signal.ofImages() })
-	if err != nil || !ofImages && !observed.OneDisk {
+	if err != nil || (!ofImages && !observed.OneDisk) {
 		return err
 	}
 	return e.Images.RemoveUnused(ctx)

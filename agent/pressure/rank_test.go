@@ -48,8 +48,8 @@ func TestRankIsFair(t *testing.T) {
 		for i := 1; i < len(all); i++ {
 			a, b := all[i-1], all[i]
 			overA, overB := a.Used > a.Requested, b.Used > b.Requested
-			if !overA && overB || overA == overB && (*a.Pod.Spec.Priority > *b.Pod.Spec.Priority ||
-				*a.Pod.Spec.Priority == *b.Pod.Spec.Priority && a.Used-a.Requested < b.Used-b.Requested) {
+			if (!overA && overB) || (overA == overB && (*a.Pod.Spec.Priority > *b.Pod.Spec.Priority ||
+				(*a.Pod.Spec.Priority == *b.Pod.Spec.Priority && a.Used-a.Requested < b.Used-b.Requested))) {
 				t.Fatalf("%+v goes before %+v", a, b)
 			}
 		}

@@ -76,7 +76,7 @@ func TestEvaluateOverTime(t *testing.T) {
 			last = now
 		}
 		short, plenty := left < 100<<20, left >= 200<<20
-		if short && len(due) == 0 || plenty && len(due) > 0 || state.Memory != (now.Sub(last) < time.Minute) || state.Disk || state.PIDs {
+		if (short && len(due) == 0) || (plenty && len(due) > 0) || state.Memory != (now.Sub(last) < time.Minute) || state.Disk || state.PIDs {
 			t.Fatalf("%d MiB left %v after the last shortage: %+v, evicts for %v", left>>20, now.Sub(last), state, due)
 		}
 	}

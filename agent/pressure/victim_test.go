@@ -125,7 +125,7 @@ func TestOnlyEvictionsThatHelpAndCanBeRecorded(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 			defer cancel()
 			_ = e.Run(ctx)
-			if got := strings.Join(n.evicted, " "); got != c.want || got == "" && explained != 1 {
+			if got := strings.Join(n.evicted, " "); got != c.want || (got == "" && explained != 1) {
 				t.Errorf("%s: evicted %q, want %q; %d explanations", name, got, c.want, explained)
 			}
 		})

@@ -66,7 +66,8 @@ func (p *Prober) checkHealth(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if took = time.Since(sent); p.cfg.Counted != nil {
+		took = time.Since(sent)
+		if p.cfg.Counted != nil {
 			p.cfg.Counted(Readiness, resultOf(err), took)
 		}
 		switch {
@@ -78,7 +79,8 @@ func (p *Prober) checkHealth(ctx context.Context) {
 			p.cfg.Failed(Readiness, err)
 		default:
 			p.cfg.Failed(Readiness, err)
-			if failures++; failures >= h.Retries || p.Health().Status == Unhealthy {
+			failures++
+			if failures >= h.Retries || p.Health().Status == Unhealthy {
 				p.setHealth(Health{Status: Unhealthy, Output: err.Error()})
 			}
 		}

@@ -43,7 +43,8 @@ func (c healthCase) transitions(t *testing.T) string {
 				ctx, cancel := context.WithTimeout(ctx, limit)
 				defer cancel()
 				sent := time.Now()
-				if <-ctx.Done(); time.Since(sent) < limit && age() < 120 {
+				<-ctx.Done()
+				if time.Since(sent) < limit && age() < 120 {
 					t.Errorf("a check was killed after %v, before its timeout", time.Since(sent))
 				}
 				return nil, 0, runtime.ErrTimeout
@@ -56,7 +57,8 @@ func (c healthCase) transitions(t *testing.T) string {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if p.Run(ctx); p.FailedProbe() != "" {
+	p.Run(ctx)
+	if p.FailedProbe() != "" {
 		t.Error("a health check requires a restart")
 	}
 	return strings.Join(seen, " ")

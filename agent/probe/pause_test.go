@@ -20,7 +20,8 @@ func TestAProbeThatFailsDuringAPauseIsRepeatedOnce(t *testing.T) {
 				StartedAt: time.Now(), Changed: func() {}, Failed: func(string, error) {},
 				AwaitResume: func(context.Context, time.Time) bool { return true },
 				Call: func(string) error {
-					if failures--; failures >= 0 {
+					failures--
+					if failures >= 0 {
 						return errors.New("timeout")
 					}
 					return nil
@@ -28,7 +29,8 @@ func TestAProbeThatFailsDuringAPauseIsRepeatedOnce(t *testing.T) {
 			})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			if p.Run(ctx); p.FailedProbe() != want {
+			p.Run(ctx)
+			if p.FailedProbe() != want {
 				t.Errorf("the failed probe is %q, want %q", p.FailedProbe(), want)
 			}
 		})

@@ -115,7 +115,7 @@ func TestOnce(t *testing.T) {
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
 			err := probe.Once(t.Context(), &corev1.Probe{ProbeHandler: tc.handler, TimeoutSeconds: 5}, host, c, exec)
-			if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
+			if (err == nil) != (tc.want == "") || (err != nil && !strings.Contains(err.Error(), tc.want)) {
 				t.Errorf("got %v, want %q", err, tc.want)
 			}
 			if unknown := (*probe.UnknownError)(nil); errors.As(err, &unknown) != tc.unknown {
@@ -201,7 +201,8 @@ func TestProbeErrorIsNeitherFailureNorSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked int
 		exec := func(context.Context, []string, time.Duration) ([]byte, int, error) {
-			switch asked++; asked {
+			asked++
+			switch asked {
 			case 20:
 				panic("a fault of ours")
 			case 30:
@@ -322,7 +323,7 @@ func TestHookAcceptsAnyStatusAndFallsBackToHTTP(t *testing.T) {
 	for _, scheme := range []corev1.URIScheme{corev1.URISchemeHTTP, corev1.URISchemeHTTPS} {
 		h := &corev1.HTTPGetAction{Port: intstr.FromInt(port), Path: "/hook", Scheme: scheme, HTTPHeaders: []corev1.HTTPHeader{{Name: "Authorization", Value: "x"}}}
 		err, warning := probe.Call(t.Context(), h, host, &corev1.Container{}), (*probe.Warning)(nil)
-		if errors.As(err, &warning) != (scheme == corev1.URISchemeHTTPS) || warning == nil && err != nil {
+		if errors.As(err, &warning) != (scheme == corev1.URISchemeHTTPS) || (warning == nil && err != nil) {
 			t.Errorf("%s: %v", scheme, err)
 		}
 	}

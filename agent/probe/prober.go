@@ -239,7 +239,7 @@ func (p *Prober) loop(ctx context.Context, kind string, c *corev1.Probe, verdict
 			good, bad = 0, bad+1
 			p.cfg.Failed(kind, err)
 		}
-		if good >= threshold(c.SuccessThreshold, 1) && verdict(true) || bad >= threshold(c.FailureThreshold, 3) && verdict(false) {
+		if (good >= threshold(c.SuccessThreshold, 1) && verdict(true)) || (bad >= threshold(c.FailureThreshold, 3) && verdict(false)) {
 			return true
 		}
 	}

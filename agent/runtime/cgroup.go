@@ -11,7 +11,8 @@ const (
 
 // KubepodsCgroup returns the kubepods level below a parent cgroup, or the parent itself if it has that name.
 func KubepodsCgroup(parent string) string {
-	if parent = path.Join("/", parent); path.Base(parent) == Kubepods {
+	parent = path.Join("/", parent)
+	if path.Base(parent) == Kubepods {
 		return parent
 	}
 	return path.Join(parent, Kubepods)

@@ -28,7 +28,7 @@ func TrafficOf(namespace *netlink.Handle) ([]Traffic, error) {
 	var out []Traffic
 	for _, link := range links {
 		a := link.Attrs()
-		if a.Flags&net.FlagLoopback != 0 || a.Statistics == nil || link.Type() == "veth" && a.MasterIndex != 0 {
+		if a.Flags&net.FlagLoopback != 0 || a.Statistics == nil || (link.Type() == "veth" && a.MasterIndex != 0) {
 			continue
 		}
 		out = append(out, Traffic{

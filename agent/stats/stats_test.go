@@ -160,7 +160,7 @@ func TestRates(t *testing.T) {
 		u := measured()
 		u.Time, u.Machine.CPU = u.Time.Add(step.after), step.cpu
 		got := s.Summary(u).Node.CPU.UsageNanoCores
-		if (got != nil) != step.known || got != nil && *got != step.want {
+		if (got != nil) != step.known || (got != nil && *got != step.want) {
 			t.Errorf("after %s: %v, want %d", step.after, got, step.want)
 		}
 	}

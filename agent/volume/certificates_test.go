@@ -88,7 +88,7 @@ func TestMissingTrustBundles(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		paths, err := volume.Make(t.Context(), dir, trust(test.p), source{})
-		if err != nil && err.Error() != test.want || err == nil && test.want != "" {
+		if (err != nil && err.Error() != test.want) || (err == nil && test.want != "") {
 			t.Errorf("got  %v\nwant %s", err, test.want)
 		}
 		if test.want != "" {

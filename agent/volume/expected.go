@@ -34,7 +34,7 @@ func CheckHostPaths(expected []poddata.Expected, node string) error {
 		if err != nil {
 			return err
 		}
-		if !exists || anyNode && !hasData {
+		if !exists || (anyNode && !hasData) {
 			return fmt.Errorf("the host path %[1]s lacks the data that it had before the cluster was restored: put the files in place "+
 				"on node %[2]s, or run `muster restore %[1]s --as %[2]s:%[1]s`. "+
 				"To start without the data, run `muster backup host-path accept %[1]s`", e.Path, node)

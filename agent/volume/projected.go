@@ -132,7 +132,7 @@ func onlyUser(pod *corev1.Pod) *int64 {
 	for _, list := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
 		for i := range list {
 			user := of(list[i].SecurityContext)
-			if user == nil || only != nil && *only != *user {
+			if user == nil || (only != nil && *only != *user) {
 				return nil
 			}
 			only = user

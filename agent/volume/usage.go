@@ -32,7 +32,7 @@ func Usage(ctx context.Context, dir string, pod *corev1.Pod, each func(*corev1.V
 
 // OnNodeDisk reports whether a volume uses the node's ephemeral storage. Secrets are in memory.
 func OnNodeDisk(v *corev1.Volume) bool {
-	return v.EmptyDir != nil && v.EmptyDir.Medium == corev1.StorageMediumDefault || v.ConfigMap != nil || v.DownwardAPI != nil
+	return (v.EmptyDir != nil && v.EmptyDir.Medium == corev1.StorageMediumDefault) || v.ConfigMap != nil || v.DownwardAPI != nil
 }
 
 // HasDiskLimit reports whether a volume must be measured to enforce its sizeLimit. The kernel enforces the

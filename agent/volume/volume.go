@@ -136,7 +136,7 @@ func IsReadOnly(pod *corev1.Pod, name string) bool {
 	for _, v := range pod.Spec.Volumes {
 		if v.Name == name {
 			return v.Secret != nil || v.ConfigMap != nil || v.DownwardAPI != nil || v.Projected != nil || v.Image != nil ||
-				v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ReadOnly || v.CSI != nil && ptr.Deref(v.CSI.ReadOnly, false)
+				(v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ReadOnly) || (v.CSI != nil && ptr.Deref(v.CSI.ReadOnly, false))
 		}
 	}
 	return false

@@ -200,7 +200,7 @@ func TestProjectionsThatOverlap(t *testing.T) {
 			t.Fatalf("a is not the later source's: %v", err)
 		}
 		now, err := os.Readlink(filepath.Join(paths["v"], "..data"))
-		if err != nil || first != "" && now != first {
+		if err != nil || (first != "" && now != first) {
 			t.Errorf("files that did not change were written again: %v", err)
 		}
 		first = now
@@ -240,7 +240,7 @@ func TestRefusals(t *testing.T) {
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
 			_, err := volume.Make(t.Context(), t.TempDir(), podWith(tc.source), source{map[string]string{"a": "1"}})
-			if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
+			if (err == nil) != (tc.want == "") || (err != nil && !strings.Contains(err.Error(), tc.want)) {
 				t.Errorf("got %v, want %q", err, tc.want)
 			}
 		})

@@ -56,7 +56,8 @@ func (b *breaker) run(ctx context.Context, faults []fault) (err error) {
 		if err := b.mendUntil(ctx, &active, begin); err != nil {
 			return err
 		}
-		if wait.Sleep(ctx, time.Until(start.Add(f.begin))); ctx.Err() != nil {
+		wait.Sleep(ctx, time.Until(start.Add(f.begin)))
+		if ctx.Err() != nil {
 			return nil
 		}
 		b.number++

@@ -97,7 +97,8 @@ func (m *members) MoveClock(name string, by time.Duration) error {
 	if m.ahead == nil {
 		m.ahead = map[string]time.Duration{}
 	}
-	if m.ahead[name] = by; by == 0 {
+	m.ahead[name] = by
+	if by == 0 {
 		delete(m.ahead, name)
 	}
 	return nil

@@ -59,7 +59,8 @@ func (w *worker) leave() {
 // move goes to another member when it is time. Every fourth worker has a client
 // that knows them all, as programs have.
 func (w *worker) move() (err error) {
-	if w.left--; w.client != nil && w.left > 0 {
+	w.left--
+	if w.client != nil && w.left > 0 {
 		return nil
 	}
 	w.leave()

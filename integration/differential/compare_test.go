@@ -33,7 +33,7 @@ var listIndex = regexp.MustCompile(`\[\d+\]`)
 // It does not compare the texts of errors.
 func compare(want, got response) []difference {
 	var found []difference
-	if want.code != got.code || !want.ok() && text(want.body, "reason") != text(got.body, "reason") {
+	if want.code != got.code || (!want.ok() && text(want.body, "reason") != text(got.body, "reason")) {
 		kind, failure := "status", response{}
 		switch {
 		case want.ok() && !got.ok():

@@ -46,7 +46,8 @@ func TestDifferential(t *testing.T) {
 			suite.run(p)
 			finished = true
 		})
-		if complete = complete && finished; finished {
+		complete = complete && finished
+		if finished {
 			fmt.Printf("%-12s %s\n", suite.name, p.tally)
 			total = tally{total.requests + p.requests, total.same + p.same, total.excepted + p.excepted}
 		}

@@ -34,14 +34,16 @@ func (m mutation) apply(v any) any {
 	rest, remove := mutation{m.path[1:], m.value}, len(m.path) == 1 && m.value == nil
 	if i, ok := m.path[0].(int); ok {
 		items := slices.Clone(v.([]any))
-		if items[i] = rest.apply(items[i]); remove {
+		items[i] = rest.apply(items[i])
+		if remove {
 			return slices.Delete(items, i, i+1)
 		}
 		return items
 	}
 	key, out := m.path[0].(string), object{}
 	maps.Copy(out, members(v))
-	if out[key] = rest.apply(out[key]); remove {
+	out[key] = rest.apply(out[key])
+	if remove {
 		delete(out, key)
 	}
 	return out
@@ -70,7 +72,7 @@ func mutations(v any, path []any) []mutation {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(members(v))) {
-		if len(path) > 0 || key != "apiVersion" && key != "kind" {
+		if len(path) > 0 || (key != "apiVersion" && key != "kind") {
 			all = append(all, mutations(at(v, key), below(path, key))...)
 		}
 	}

@@ -126,7 +126,8 @@ func (p *pair) settle(observe func() (state string, ready bool)) bool {
 	last, unchanged := "", 0
 	return poll.Until(p.t.Context(), func() error {
 		state, ready := observe()
-		if unchanged++; state != last || !ready {
+		unchanged++
+		if state != last || !ready {
 			last, unchanged = state, 0
 		}
 		if unchanged < quietPolls {

@@ -48,7 +48,7 @@ func (s schemas) unset(v, schema any, path []any, kind any) []mutation {
 		return s.unset(items[0], at(schema, "items"), below(path, 0), kind)
 	}
 	// Pods represent the pod templates of other kinds, and ConfigMaps their metadata.
-	if members(v) == nil || name == "PodSpec" && kind != "Pod" || name == "ObjectMeta" && kind != "ConfigMap" {
+	if members(v) == nil || (name == "PodSpec" && kind != "Pod") || (name == "ObjectMeta" && kind != "ConfigMap") {
 		return nil
 	}
 	var all []mutation
@@ -94,7 +94,8 @@ func (s schemas) samples(schema any, vary bool) []any {
 		for _, key := range list(schema, "required") {
 			minimal[key.(string)] = s.samples(properties[key.(string)], false)[0]
 		}
-		if values = []any{minimal}; len(minimal) > 0 {
+		values = []any{minimal}
+		if len(minimal) > 0 {
 			values = append(values, object{})
 		}
 		if !vary {

@@ -49,7 +49,8 @@ func (p *pair) runScripts(directory string, v view) {
 			}
 		}
 		for line := range strings.Lines(strings.ReplaceAll(string(data), "\n  ", " ")) {
-			if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			line = strings.TrimSpace(line)
+			if line != "" && line[0] != '#' {
 				for _, line := range expand(line) {
 					s.run(line, v)
 				}

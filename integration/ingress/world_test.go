@@ -212,14 +212,15 @@ func (w *world) endpoint(service string, pod int) http.Handler {
 		a := answer{Service: service, Pod: pod, Host: r.Host, URI: r.RequestURI, Proto: r.Proto, Asked: r.Header}
 		a.Length, _ = io.Copy(io.Discard, r.Body)
 		if r.TLS != nil {
-			if a.Called = r.TLS.ServerName; len(r.TLS.PeerCertificates) > 0 {
+			a.Called = r.TLS.ServerName
+			if len(r.TLS.PeerCertificates) > 0 {
 				a.Peer = r.TLS.PeerCertificates[0].Subject.CommonName
 			}
 		}
 		if service == "echo" {
 			w.seen <- a
 		}
-		if r.URL.Path == "/flaky" && pod == 0 || r.URL.Path == "/broken" {
+		if (r.URL.Path == "/flaky" && pod == 0) || r.URL.Path == "/broken" {
 			w.held <- struct{}{}
 			out.WriteHeader(http.StatusBadGateway)
 		}

@@ -144,7 +144,7 @@ func countTests(events []byte, depth int, r *Result) error {
 		if e.Test == "" && e.Action == "fail" && name != "" && !r.Failed.hasPrefix(name+" ") {
 			r.Failed.add("the package failed in its build, its setup or an unfinished test", name)
 		}
-		if e.Test == "" || depth != 0 && strings.Count(e.Test, "/") != depth {
+		if e.Test == "" || (depth != 0 && strings.Count(e.Test, "/") != depth) {
 			continue
 		}
 		switch reason := cmp.Or(reasons[name], "the test logged no reason"); e.Action {

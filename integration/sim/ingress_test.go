@@ -53,7 +53,8 @@ func proxiesOn(c *sim.Cluster, nodes ...string) (pods []string) {
 			}
 			on, pods = append(on, p.Spec.NodeName), append(pods, p.Name)
 		}
-		if slices.Sort(on); !slices.Equal(on, nodes) {
+		slices.Sort(on)
+		if !slices.Equal(on, nodes) {
 			return fmt.Errorf("proxies are on %v, want %v", on, nodes)
 		}
 		return nil
@@ -190,7 +191,8 @@ func TestIngressOutlivesTheProxiesNamespace(t *testing.T) {
 			return len(must(sdk.Get[*networkingv1.Ingress](t.Context(), c.Client, "default", "web")).Status.LoadBalancer.Ingress)
 		}
 		c.Nodes[0].Answering.Store(new(string))
-		if sim.Create(c, ingress); addresses() != 0 {
+		sim.Create(c, ingress)
+		if addresses() != 0 {
 			t.Error("it has an address at which nobody answers")
 		}
 		c.Nodes[0].Answering.Store(nil)

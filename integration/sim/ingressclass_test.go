@@ -56,7 +56,8 @@ func TestIngressControllersTakeTurns(t *testing.T) {
 				told = append(told, e.InvolvedObject.Name+" "+e.Reason)
 			}
 		}
-		if slices.Sort(told); !slices.Equal(slices.Compact(told), []string{"none LeftToAnother", "none ServedTwice", "old LeftToAnother", "typo UnknownClass"}) {
+		slices.Sort(told)
+		if !slices.Equal(slices.Compact(told), []string{"none LeftToAnother", "none ServedTwice", "old LeftToAnother", "typo UnknownClass"}) {
 			t.Errorf("events: %q", told)
 		}
 		must(sdk.DeleteCollection[*networkingv1.Ingress](t.Context(), c.Client, sdk.ListOptions{Namespace: "default"}, sdk.DeleteOptions{}))

@@ -158,7 +158,8 @@ func TestAddressesWithoutServers(t *testing.T) {
 					s.Start()
 				}
 				for _, n := range c.Nodes {
-					if n.Heal(); n == stopped {
+					n.Heal()
+					if n == stopped {
 						n.Start()
 					}
 				}
@@ -182,7 +183,7 @@ func TestAddressOutlastsItsAgent(t *testing.T) {
 		only := func(node *sim.Node, d time.Duration, when string) {
 			t.Helper()
 			for begin := time.Now(); time.Since(begin) < d; time.Sleep(50 * time.Millisecond) {
-				if on := answering(c, address); len(on) != 1 || node != nil && on[0] != node {
+				if on := answering(c, address); len(on) != 1 || (node != nil && on[0] != node) {
 					t.Fatalf("%v %s, %v answer", time.Since(begin), when, names(on))
 				}
 			}

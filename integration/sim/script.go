@@ -8,7 +8,8 @@ import (
 // Steps splits the script of a random test at its commas.
 func Steps(text string) (steps []string) {
 	for step := range strings.SplitSeq(text, ",") {
-		if step = strings.TrimSpace(step); step != "" {
+		step = strings.TrimSpace(step)
+		if step != "" {
 			steps = append(steps, step)
 		}
 	}

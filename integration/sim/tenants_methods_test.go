@@ -241,7 +241,7 @@ func (c tenants) checkUntargeted(t *testing.T, method protoreflect.MethodDescrip
 	for who, id := range c.intruders {
 		response, err := c.call(t, id, method, "{}")
 		code := status.Code(err)
-		if closed && code != codes.PermissionDenied && code != codes.Unimplemented || bytes.Contains(response, []byte("victim")) {
+		if (closed && code != codes.PermissionDenied && code != codes.Unimplemented) || bytes.Contains(response, []byte("victim")) {
 			t.Errorf("%s as %s: %q, %v", method.FullName(), who, response, err)
 		}
 	}

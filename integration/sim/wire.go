@@ -95,7 +95,7 @@ func (w *Wire) reboot() { _, _ = w.Answer(nil, time.Time{}) }
 func (w *Wire) Answers(address netip.Addr) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Contains(w.kernel, address) || slices.Contains(w.addresses, address) && time.Now().Before(w.until)
+	return slices.Contains(w.kernel, address) || (slices.Contains(w.addresses, address) && time.Now().Before(w.until))
 }
 
 // Told is how often the node has said to all that it has the address.

@@ -100,7 +100,8 @@ func (w *world) reached(h *host, step string) {
 	var f fault
 	w.locked(func() {
 		// Renewals and generations repeat. A step counts once for each volume in each version of the placement.
-		if w.seen[h.name+step]++; w.faults != nil && w.seen[h.name+step] <= len(w.names) {
+		w.seen[h.name+step]++
+		if w.faults != nil && w.seen[h.name+step] <= len(w.names) {
 			f = w.faults[w.steps]
 			w.steps++
 		}
@@ -116,7 +117,8 @@ func (w *world) reached(h *host, step string) {
 	case "crash":
 		h.crash(f.duration)
 	case "power cut":
-		if h.powerOff(f.duration); h.machine != nil {
+		h.powerOff(f.duration)
+		if h.machine != nil {
 			h.machine.Reboot()
 		}
 	case "pause":
@@ -139,7 +141,8 @@ func (w *world) settle(s scenario) {
 			ok = ok && h.left(&h.down) <= 0 && w.net.stalled(h.name, api) <= 0
 		}
 		w.locked(func() {
-			if calm++; !ok || w.lossy || time.Since(w.acknowledged) > time.Second {
+			calm++
+			if !ok || w.lossy || time.Since(w.acknowledged) > time.Second {
 				calm = 0
 			}
 			if time.Now().After(deadline) {
@@ -191,7 +194,8 @@ func sweep(t *testing.T, stride int) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			clean := simulate(t, s, 0, "", map[int]fault{})
-			if clean.check(t, s, 0); clean.primary != s.ends {
+			clean.check(t, s, 0)
+			if clean.primary != s.ends {
 				t.Fatalf("the volume is on %s, want %s:\n%s", clean.primary, s.ends, clean.log)
 			}
 			runs, kinds := 0, faultKinds()

@@ -48,7 +48,8 @@ type host struct {
 
 func (h *host) left(until *time.Time) (d time.Duration) {
 	h.w.locked(func() {
-		if d = time.Until(*until); until == &h.down && h.held {
+		d = time.Until(*until)
+		if until == &h.down && h.held {
 			d = time.Second
 		}
 	})
@@ -214,12 +215,14 @@ func (h *host) syncPods(ctx context.Context, client *sdk.Client, node *replica.N
 	}
 	var epoch int64
 	var started bool
-	if h.w.locked(func() { _, started = h.running[string(pod.UID)] }); started {
+	h.w.locked(func() { _, started = h.running[string(pod.UID)] })
+	if started {
 		return
 	}
 	for _, name := range h.w.names {
 		pv, _ := volumes.Get("", name)
-		if epoch = localvolume.PlacementOf(pv).Epoch; h.machine.Mount(ctx, name, string(pod.UID), func() error { return node.Gate(ctx, pod, pv) }) != nil {
+		epoch = localvolume.PlacementOf(pv).Epoch
+		if h.machine.Mount(ctx, name, string(pod.UID), func() error { return node.Gate(ctx, pod, pv) }) != nil {
 			return
 		}
 	}

@@ -237,7 +237,8 @@ func (w *world) beforeCall(_ string, request any) error {
 	w.reached(w.hosts["c1"], "commit")
 	var delay time.Duration
 	w.locked(func() {
-		if delay, w.commits = w.commitDelay, w.commits+1; w.commits > 200 {
+		delay, w.commits = w.commitDelay, w.commits+1
+		if w.commits > 200 {
 			w.violated("the controllers write in a loop")
 			delay = time.Minute
 		}
@@ -316,7 +317,8 @@ func (w *world) write() {
 				continue
 			}
 			// A writer of an earlier epoch counts even before the new pod has started.
-			if writers++; writers > 1 || epoch < w.epoch {
+			writers++
+			if writers > 1 || epoch < w.epoch {
 				w.violated("two writers: a pod of epoch %d on %s has its network in epoch %d", epoch, h.name, w.epoch)
 			}
 			if stores {

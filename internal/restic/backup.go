@@ -161,7 +161,8 @@ func (b *backup) recall(ctx context.Context, d *directory, tree ID) error {
 // add appends a node to the listing of the innermost directory.
 func (b *backup) add(n *node, additionalLink bool) error {
 	d, weight := &b.stack[len(b.stack)-1], n.weight()
-	if b.repeated += n.repeatedBytes(additionalLink); b.repeated > maxRepeatedBytes {
+	b.repeated += n.repeatedBytes(additionalLink)
+	if b.repeated > maxRepeatedBytes {
 		return errRepeated
 	}
 	if b.open+weight+d.below > maxOpenBytes {

@@ -54,7 +54,8 @@ func writeEveryType(t *testing.T, dir string) {
 func wantSparse(t *testing.T, dir string) {
 	t.Helper()
 	var s unix.Stat_t
-	if check(t, unix.Stat(filepath.Join(dir, "sparse"), &s)); s.Blocks*512 > 4<<20 {
+	check(t, unix.Stat(filepath.Join(dir, "sparse"), &s))
+	if s.Blocks*512 > 4<<20 {
 		t.Errorf("the sparse file occupies %d bytes", s.Blocks*512)
 	}
 }

@@ -93,7 +93,8 @@ func (r *reader) collect(ctx context.Context, top ID, used map[blobKey]location)
 		if err != nil {
 			return err
 		}
-		if used[k] = l; k.Type == treeBlob {
+		used[k] = l
+		if k.Type == treeBlob {
 			pending = append(pending, l)
 		}
 		return r.memory.Take(keyCost)
@@ -113,7 +114,8 @@ func (r *reader) collect(ctx context.Context, top ID, used map[blobKey]location)
 	for excess := int64(0); len(pending) > 0 && err == nil; {
 		l := pending[len(pending)-1]
 		pending = pending[:len(pending)-1]
-		if excess += max(l.plainSize()-plausibleRatio*int64(l.Length), 0); excess > maxExcessBytes {
+		excess += max(l.plainSize()-plausibleRatio*int64(l.Length), 0)
+		if excess > maxExcessBytes {
 			return errExcess
 		}
 		err = cmp.Or(context.Cause(ctx), r.scan(ctx, l.ID, visit))

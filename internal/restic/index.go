@@ -137,7 +137,7 @@ func (r *Repository) loadIndex(ctx context.Context, memory *budget.Account) (_ *
 			return nil, err
 		}
 		for _, p := range file.Packs {
-			if p == nil || seen[p.ID] != nil && slices.Equal(seen[p.ID].Blobs, p.Blobs) {
+			if p == nil || (seen[p.ID] != nil && slices.Equal(seen[p.ID].Blobs, p.Blobs)) {
 				continue
 			}
 			if err := memory.Take(fileCost + blobCost*int64(len(p.Blobs))); err != nil {

@@ -38,7 +38,8 @@ func nodeOf(name string, e filetree.Entry) node {
 		LinkTarget: e.Target, RawLinkTarget: rawBytes(e.Target), Device: e.Device,
 	}
 	if !e.Mode.IsDir() {
-		if n.Links = e.Links; n.Links > 1 {
+		n.Links = e.Links
+		if n.Links > 1 {
 			n.DeviceID = e.FileSystem
 		}
 	}

@@ -23,7 +23,8 @@ func harm(t testing.TB, backend restic.Backend, name, kind string) {
 	t.Helper()
 	data, err := backend.Load(t.Context(), name, 0, 0)
 	check(t, err)
-	if data = harms[kind](data); data == nil {
+	data = harms[kind](data)
+	if data == nil {
 		check(t, backend.Remove(t.Context(), name))
 	} else {
 		check(t, backend.Save(t.Context(), name, data))

@@ -142,7 +142,8 @@ func TestDamage(t *testing.T) {
 			repo := initRepository(t, m)
 			data, err := m.Load(t.Context(), f.Name, 0, 0)
 			check(t, err)
-			switch data[20]++; kind {
+			data[20]++
+			switch kind {
 			case "flip":
 				check(t, m.Save(t.Context(), f.Name, data))
 			case "truncate":
@@ -159,7 +160,8 @@ func TestDamage(t *testing.T) {
 			} else if !errors.Is(err, restic.ErrDamaged) {
 				t.Fatalf("%s %s: Restore = %v", kind, f.Name, err)
 			}
-			if detected++; kind == "flip" {
+			detected++
+			if kind == "flip" {
 				continue // Only reading the data reveals it.
 			}
 			_, before := list(t, m, "data")
@@ -294,10 +296,12 @@ func TestBackupOutwaitsOnlyAbandonedPruning(t *testing.T) {
 		}
 		killed.Store(false)
 		start := time.Now()
-		if check(t, repo.Reading(t.Context(), idle)); time.Since(start) > 0 {
+		check(t, repo.Reading(t.Context(), idle))
+		if time.Since(start) > 0 {
 			t.Errorf("a restore waited for %v", time.Since(start))
 		}
-		if check(t, repo.Shared(t.Context(), idle)); time.Since(start) != 90*time.Second {
+		check(t, repo.Shared(t.Context(), idle))
+		if time.Since(start) != 90*time.Second {
 			t.Errorf("a backup waited for %v", time.Since(start))
 		}
 	})

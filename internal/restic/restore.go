@@ -147,7 +147,8 @@ func (p *planner) visitTop(ctx context.Context, top *node) error {
 func (p *planner) visit(ctx context.Context, at string, n *node) error {
 	e := n.entry(at)
 	if id := (inode{n.DeviceID, n.Inode}); n.Links > 1 && n.Type != dirNode {
-		if e.LinkTo = p.links[id]; e.LinkTo == "" {
+		e.LinkTo = p.links[id]
+		if e.LinkTo == "" {
 			p.links[id] = at
 			if err := p.reader.memory.Take(int64(keyCost + len(at))); err != nil {
 				return err
@@ -192,7 +193,8 @@ func (p *planner) addContent(ctx context.Context, at string, n *node) error {
 			return err
 		}
 		size := l.plainSize()
-		if total += size * r.count; total > n.Size {
+		total += size * r.count
+		if total > n.Size {
 			break
 		}
 		if err := p.addRun(ctx, l, r.count); err != nil {
@@ -207,7 +209,7 @@ func (p *planner) addContent(ctx context.Context, at string, n *node) error {
 
 func (p *planner) addRun(ctx context.Context, l location, count int64) (err error) {
 	size := l.plainSize()
-	if size == 0 || (size == smallZeros || size == largeZeros) && l.ID == p.zeros.of(size) {
+	if size == 0 || ((size == smallZeros || size == largeZeros) && l.ID == p.zeros.of(size)) {
 		p.earlier.skip(size * count)
 		return p.add(ctx, step{hole: size * count})
 	}
@@ -223,7 +225,8 @@ func (p *planner) addRun(ctx context.Context, l location, count int64) (err erro
 }
 
 func (p *planner) add(ctx context.Context, s step) error {
-	if p.next.steps = append(p.next.steps, s); len(p.next.steps) < batchSteps && p.next.size < batchBytes {
+	p.next.steps = append(p.next.steps, s)
+	if len(p.next.steps) < batchSteps && p.next.size < batchBytes {
 		return nil
 	}
 	return p.flush(ctx)

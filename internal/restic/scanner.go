@@ -35,7 +35,7 @@ func scanTree(ctx context.Context, in *bufio.Reader, visit func(*node) error) er
 			return context.Cause(ctx)
 		}
 		var n node
-		if !first && !s.skip(",") || !s.object() || json.Unmarshal(s.text, &n) != nil {
+		if (!first && !s.skip(",")) || !s.object() || json.Unmarshal(s.text, &n) != nil {
 			return errMalformed
 		}
 		if err := visit(&n); err != nil {
@@ -59,7 +59,7 @@ func (s *scanner) object() bool {
 	s.text, s.ids = s.text[:0], 0
 	for depth := 0; len(s.text)-s.ids <= maxMetadataText; {
 		c, err := s.in.ReadByte()
-		if err != nil || depth == 0 && c != '{' {
+		if err != nil || (depth == 0 && c != '{') {
 			return false
 		}
 		s.text = append(s.text, c)
@@ -67,7 +67,8 @@ func (s *scanner) object() bool {
 		case '{':
 			depth++
 		case '}':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return true
 			}
 		case '"':
@@ -87,7 +88,8 @@ func (s *scanner) quoted() error {
 		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
 			return err
 		}
-		if s.text = append(s.text, part...); len(s.text)-s.ids > maxMetadataText {
+		s.text = append(s.text, part...)
+		if len(s.text)-s.ids > maxMetadataText {
 			return io.ErrShortBuffer
 		}
 		if err == nil {

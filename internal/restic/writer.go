@@ -170,8 +170,10 @@ func (w *writer) work(ctx context.Context) error {
 				return err
 			}
 			content := j.data
-			if b.Uncompressed = j.uncompressed; b.Uncompressed == 0 {
-				if compressed = w.encoder.EncodeAll(j.data, compressed[:0]); len(compressed) < len(content) {
+			b.Uncompressed = j.uncompressed
+			if b.Uncompressed == 0 {
+				compressed = w.encoder.EncodeAll(j.data, compressed[:0])
+				if len(compressed) < len(content) {
 					content, b.Uncompressed = compressed, uint32(len(j.data))
 				}
 			}
@@ -238,7 +240,8 @@ func (w *writer) upload(ctx context.Context) error {
 		}
 		var batch []*pack
 		w.indexMu.Lock()
-		if w.unindexed = append(w.unindexed, &pack{id, p.Blobs}); len(w.unindexed) >= packsPerIndex {
+		w.unindexed = append(w.unindexed, &pack{id, p.Blobs})
+		if len(w.unindexed) >= packsPerIndex {
 			batch, w.unindexed = w.unindexed, nil
 		}
 		w.indexMu.Unlock()

@@ -42,7 +42,7 @@ func history(b *testing.B, list []labels.Labels, length int64) (s *Store, batch 
 	for now = epoch; now < epoch+length-15*second; now += 15 * second {
 		sampleAll(b, batch, list, now)
 		// Earlier windows are flushed once, which saves time and results in the same files.
-		if next := now + 15*second; next%(2*hour) == 0 || next%resolution == 0 && next > epoch+length-2*hour {
+		if next := now + 15*second; next%(2*hour) == 0 || (next%resolution == 0 && next > epoch+length-2*hour) {
 			maintain(b, s, next)
 		}
 	}
@@ -65,7 +65,8 @@ func BenchmarkNode(b *testing.B) {
 	heap, disk := liveHeap()-before, totalSize(s.segments)
 	for b.Loop() {
 		for end := now + 2*hour; now < end; now += 15 * second {
-			if sampleAll(b, batch, list, now); now%resolution == 0 {
+			sampleAll(b, batch, list, now)
+			if now%resolution == 0 {
 				maintain(b, s, now)
 			}
 		}

@@ -90,7 +90,7 @@ func (e *encoder) append(t int64, v float64) {
 		e.mint, e.constant = t, v
 	case e.xor != nil:
 		e.xor.Append(0, t, v)
-	case math.Float64bits(v) != math.Float64bits(e.constant) || e.count > 1 && t != e.maxt+e.interval():
+	case math.Float64bits(v) != math.Float64bits(e.constant) || (e.count > 1 && t != e.maxt+e.interval()):
 		e.xor = e.expand()
 		e.xor.Append(0, t, v)
 	}

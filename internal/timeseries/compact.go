@@ -119,7 +119,8 @@ func (m *merger) tolerate(c *cursor, err error) error {
 }
 
 func (m *merger) advance(c *cursor) (err error) {
-	if c.done = c.current.next >= c.recordsEnd; !c.done {
+	c.done = c.current.next >= c.recordsEnd
+	if !c.done {
 		c.current, err = c.record(c.current.next)
 		c.done = err != nil
 	}
@@ -139,7 +140,8 @@ func (m *merger) copyTo(ctx context.Context, w *segmentWriter) error {
 		if w.level == levelDownsampled {
 			samples = downsample(samples, isCounter(s.labels))
 		}
-		if s.chunks = encode(samples); len(s.chunks) > 0 {
+		s.chunks = encode(samples)
+		if len(s.chunks) > 0 {
 			w.add(s)
 		}
 	}

@@ -34,7 +34,7 @@ func downsample(samples []sample, counter bool) []sample {
 			return true
 		}
 		a, b := samples[i-1], samples[i]
-		return b.t-a.t > interruption || counter && b.v < a.v ||
+		return b.t-a.t > interruption || (counter && b.v < a.v) ||
 			math.IsNaN(a.v) != math.IsNaN(b.v) || value.IsStaleNaN(a.v) || value.IsStaleNaN(b.v)
 	}
 	var kept []sample
@@ -42,10 +42,10 @@ func downsample(samples []sample, counter bool) []sample {
 		low, high := start, start
 		for end = start; end < len(samples) && samples[end].t/resolution == samples[start].t/resolution; end++ {
 			v := samples[end].v
-			if !counter && (v < samples[low].v || math.IsNaN(samples[low].v) && !math.IsNaN(v)) {
+			if !counter && (v < samples[low].v || (math.IsNaN(samples[low].v) && !math.IsNaN(v))) {
 				low = end
 			}
-			if !counter && (v > samples[high].v || math.IsNaN(samples[high].v) && !math.IsNaN(v)) {
+			if !counter && (v > samples[high].v || (math.IsNaN(samples[high].v) && !math.IsNaN(v))) {
 				high = end
 			}
 		}

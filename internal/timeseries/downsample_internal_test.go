@@ -32,7 +32,8 @@ func TestQueriesOnDownsampledHistory(t *testing.T) {
 	counter, gauge, total := s.NewBatch(), s.NewBatch(), 0.0
 	for at := start; at < end; at += hour {
 		commitRange(t, counter, at, at+hour, func(at int64) float64 {
-			if total += 30; at == start+62*minute || at == start+64*minute {
+			total += 30
+			if at == start+62*minute || at == start+64*minute {
 				total = 30
 			}
 			return total

@@ -91,7 +91,8 @@ func (h *head) cut() []*series {
 	for _, peers := range h.namespaces {
 		for _, s := range peers {
 			s.close()
-			if s.flushing = int32(len(s.chunks)); s.flushing > 0 {
+			s.flushing = int32(len(s.chunks))
+			if s.flushing > 0 {
 				list = append(list, &series{labels: s.labels, chunks: s.chunks})
 			}
 		}
@@ -197,7 +198,8 @@ func (b *Batch) Add(l labels.Labels, v float64) {
 func (b *Batch) get(l labels.Labels) *activeSeries {
 	s, reason := b.head.get(l)
 	if s == nil {
-		if b.rejected++; b.rejected == 1 {
+		b.rejected++
+		if b.rejected == 1 {
 			b.example, b.reason = l, reason
 		}
 	}

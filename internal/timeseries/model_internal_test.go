@@ -90,7 +90,8 @@ func checkQuery(t *testing.T, queryable storage.Queryable, model map[labels.Labe
 	pods, _, err := q.LabelValues(t.Context(), "pod", nil, matchers...)
 	must(t, err)
 	for _, pod := range pods {
-		if delete(required, pod); !allowed[pod] {
+		delete(required, pod)
+		if !allowed[pod] {
 			t.Fatalf("%v from %d to %d lists %s", matchers, mint, maxt, pod)
 		}
 	}

@@ -180,7 +180,7 @@ func (g *segment) scan(ctx context.Context, sel *selector, visit visitor) error 
 		return err
 	}
 	mint, maxt := sel.readRange()
-	for i, offset := 0, int64(headerSize); indexed && i < len(offsets) || !indexed && offset < g.recordsEnd; i++ {
+	for i, offset := 0, int64(headerSize); (indexed && i < len(offsets)) || (!indexed && offset < g.recordsEnd); i++ {
 		if indexed {
 			offset = offsets[i]
 		}

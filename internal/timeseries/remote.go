@@ -71,7 +71,7 @@ func (s *seriesSet) receive(part *seriesv1.Series, sel *selector, budget *budget
 			return errInvalidSeries
 		}
 		l := labels.FromStrings(part.GetLabels()...)
-		if n := len(s.list); hasDuplicates(l) || !sel.matches(l) || n > 0 && labels.Compare(s.list[n-1].labels, l) >= 0 {
+		if n := len(s.list); hasDuplicates(l) || !sel.matches(l) || (n > 0 && labels.Compare(s.list[n-1].labels, l) >= 0) {
 			return errInvalidSeries
 		}
 		s.list, bytes = append(s.list, &series{labels: l, selector: sel}), seriesOverhead+int(l.ByteSize())

@@ -211,7 +211,8 @@ func (w *segmentWriter) writeIndex() {
 			w.pages = append(w.pages, indexPage{firstHash: hash})
 		}
 		page = appendNumbers(page, int64(hash), w.frame(list), count)
-		if entries++; entries == pageEntries || len(rest) == 0 {
+		entries++
+		if entries == pageEntries || len(rest) == 0 {
 			w.pages[len(w.pages)-1].offset = w.frame(page)
 			page, entries = page[:0], 0
 		}

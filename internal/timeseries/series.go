@@ -83,7 +83,8 @@ func (it *iterator) Next() chunkenc.ValueType {
 }
 
 func (it *iterator) Seek(t int64) chunkenc.ValueType { //nolint:govet // chunkenc.Iterator requires this signature.
-	if it.i = max(it.i, 0); it.i < len(it.samples) && it.samples[it.i].t < t {
+	it.i = max(it.i, 0)
+	if it.i < len(it.samples) && it.samples[it.i].t < t {
 		it.i += search(it.samples[it.i:], t)
 	}
 	return it.valueType()

@@ -124,7 +124,8 @@ func parseMatchers(list []*seriesv1.Matcher) ([]*labels.Matcher, error) {
 	var matchers []*labels.Matcher
 	bytes := 0
 	for _, m := range list {
-		if bytes += len(m.GetName()) + len(m.GetValue()); bytes > maxMatcherBytes || len(list) > maxMatchers {
+		bytes += len(m.GetName()) + len(m.GetValue())
+		if bytes > maxMatcherBytes || len(list) > maxMatchers {
 			return nil, limitStatus(fmt.Errorf("%w: a selector may have %d matchers with %d KiB in total",
 				ErrLimit, maxMatchers, maxMatcherBytes>>10))
 		}

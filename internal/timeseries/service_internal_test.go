@@ -27,7 +27,8 @@ func TestSlowTenantLeavesSlots(t *testing.T) {
 			for range 20 {
 				go call(strconv.Itoa(i), func() { running.Add(1); <-t.Context().Done() })
 			}
-			if synctest.Wait(); running.Load() != want {
+			synctest.Wait()
+			if running.Load() != want {
 				t.Errorf("%d tenants run %d calls, want %d", i+1, running.Load(), want)
 			}
 		}

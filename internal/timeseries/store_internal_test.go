@@ -226,7 +226,8 @@ func TestShrinksToKeepAShareOfTheDiskFree(t *testing.T) {
 		segments int
 	}{{15 << 30, 10}, {15<<30 - keptBytes, 8}, {1 << 30, 2}} {
 		s.disk = func() (int64, int64, error) { return step.free, 100 << 30, nil }
-		if must(t, s.trim()); len(s.segments) != step.segments {
+		must(t, s.trim())
+		if len(s.segments) != step.segments {
 			t.Errorf("%d segments remain with %d bytes free, want %d", len(s.segments), step.free, step.segments)
 		}
 	}

@@ -42,7 +42,7 @@ func TestUnmarshal(t *testing.T) {
 			Users []string `json:"users"`
 		}
 		err := userfile.Unmarshal([]byte(text), "f", &into)
-		if !strings.Contains(fmt.Sprint(err), want) || err == nil && len(into.Users) != 1 {
+		if !strings.Contains(fmt.Sprint(err), want) || (err == nil && len(into.Users) != 1) {
 			t.Errorf("%q: %v, %v", text, into, err)
 		}
 	}

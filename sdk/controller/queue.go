@@ -72,7 +72,7 @@ func (q *queue) addAfter(req Request, after time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	d, old := &delay{due: time.Now().Add(after)}, q.delayed[req]
-	if q.process == nil || old != nil && !d.due.Before(old.due) {
+	if q.process == nil || (old != nil && !d.due.Before(old.due)) {
 		return
 	}
 	if old != nil {
@@ -124,7 +124,8 @@ func (q *queue) work() {
 		q.mu.Lock()
 		q.order.Done(req.Namespace)
 		again := q.keys[req] == addedInProgress
-		if delete(q.keys, req); again {
+		delete(q.keys, req)
+		if again {
 			q.push(req)
 		}
 	}

@@ -61,7 +61,8 @@ func TestSlowNamespacesLeaveWorkersForOthers(t *testing.T) {
 			}
 			begin := time.Now()
 			add(controller.Request{Namespace: "quick"})
-			if <-quick; time.Since(begin) > want.wait {
+			<-quick
+			if time.Since(begin) > want.wait {
 				t.Errorf("%d spare workers: another namespace waited for %s", spare, time.Since(begin))
 			}
 			time.Sleep(2 * time.Hour)

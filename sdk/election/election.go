@@ -195,7 +195,8 @@ func (e *elector) hold(ctx context.Context, lead func(context.Context) error) (f
 		case <-ctx.Done():
 		case <-time.After(min(wait, time.Until(e.deadline))):
 			var leading bool
-			if wait, leading = e.renew(lctx); leading {
+			wait, leading = e.renew(lctx)
+			if leading {
 				continue
 			}
 		}

@@ -21,8 +21,11 @@ func (e *elector) try(ctx context.Context) (held bool, err error) {
 	e.reads.Observe(time.Since(now))
 	if err != nil {
 		lease = nil
-	} else if e.observe(lease); holder(lease) != "" && holder(lease) != e.Identity && now.Before(e.expiry()) {
-		return false, nil
+	} else {
+		e.observe(lease)
+		if holder(lease) != "" && holder(lease) != e.Identity && now.Before(e.expiry()) {
+			return false, nil
+		}
 	}
 	err = e.write(ctx, lease)
 	return err == nil, err
@@ -30,7 +33,8 @@ func (e *elector) try(ctx context.Context) (held bool, err error) {
 
 // write makes this candidate the holder, unless the stored lease differs from lease. nil creates the lease.
 func (e *elector) write(ctx context.Context, lease *coordinationv1.Lease) error {
-	if e.factor = 1; e.Peers != nil && e.Peers.Alone() {
+	e.factor = 1
+	if e.Peers != nil && e.Peers.Alone() {
 		e.factor = aloneFactor
 	}
 	// No candidate observes the write before it is sent. A write that shortens the lease may be applied although

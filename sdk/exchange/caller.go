@@ -73,7 +73,8 @@ func (c *Caller) session() *session {
 	if c.current != nil || c.unsupported || c.opening {
 		return c.current
 	}
-	if c.missed++; c.missed > 1 && c.ctx.Err() == nil {
+	c.missed++
+	if c.missed > 1 && c.ctx.Err() == nil {
 		c.opening = true
 		c.done.Go(c.run)
 	}

@@ -108,7 +108,8 @@ func (o *outbox) message(answers []*apiv1.Answer, closing bool) error {
 		if err := o.send(&apiv1.ExchangeResponse{Answers: answers[:n], Closing: closing && n == len(answers)}); err != nil {
 			return err
 		}
-		if answers = answers[n:]; len(answers) == 0 {
+		answers = answers[n:]
+		if len(answers) == 0 {
 			return nil
 		}
 	}

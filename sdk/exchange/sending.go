@@ -80,7 +80,7 @@ func (s *session) take() (batch []*apiv1.Call, left queueState) {
 	n, bytes := 0, 0
 	for _, w := range s.queue {
 		bytes += weight(w.call)
-		if n == maxMessageCalls || n > 0 && bytes > maxMessageBytes {
+		if n == maxMessageCalls || (n > 0 && bytes > maxMessageBytes) {
 			break
 		}
 		n++

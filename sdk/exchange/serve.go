@@ -124,7 +124,7 @@ func fitting(answers []*apiv1.Answer) int {
 	n, bytes := 0, 0
 	for _, a := range answers {
 		bytes += 64 + len(a.GetObject().GetValue()) + failureSize(a.GetFailure())
-		if n == maxMessageCalls || n > 0 && bytes > maxMessageBytes {
+		if n == maxMessageCalls || (n > 0 && bytes > maxMessageBytes) {
 			break
 		}
 		n++

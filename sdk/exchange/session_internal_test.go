@@ -53,7 +53,8 @@ func TestCallsWaitForThoseJustAnswered(t *testing.T) {
 	if senderWoken(s) {
 		t.Error("it was sent before the last one ran")
 	}
-	if s.ran(); !senderWoken(s) {
+	s.ran()
+	if !senderWoken(s) {
 		t.Error("it was not sent when the last one ran")
 	}
 	if _, sent := queued(t, s); !sent {

@@ -172,7 +172,8 @@ func (c *cache) listAndWatch(ctx context.Context) (listed bool, err error) {
 				c.trim(ev.Object)
 				initial = append(initial, ev.Object)
 			case sdk.Bookmark:
-				if listed = ev.InitialEventsEnd; listed {
+				listed = ev.InitialEventsEnd
+				if listed {
 					c.replace(initial)
 					initial = nil
 					c.once.Do(func() { close(c.synced) })

@@ -201,7 +201,8 @@ func TestRunEndsWhenTheAnswerStaysNo(t *testing.T) {
 		cluster := sdktest.New(t)
 		failures := 0
 		cluster.Fail(func(method string, _ any) error {
-			if failures++; failures < 4 {
+			failures++
+			if failures < 4 {
 				return sdktest.Refuse(apierrors.NewInternalError(errors.New("for now")))
 			}
 			return sdktest.Refuse(apierrors.NewForbidden(corev1.Resource("configmaps"), "", fmt.Errorf("not yours")))

@@ -26,7 +26,8 @@ func (sets keySets) add(k objectKey, values []string) {
 func (sets keySets) drop(k objectKey, values []string) {
 	for _, v := range values {
 		set := sets[v]
-		if delete(set.many, k); len(set.many) == 0 && (set.many != nil || set.only == k) {
+		delete(set.many, k)
+		if len(set.many) == 0 && (set.many != nil || set.only == k) {
 			delete(sets, v)
 		}
 	}

@@ -111,7 +111,8 @@ func (s *store) len() int {
 func (s *store) reserve(n int) (empty bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if empty = len(s.objects) == 0; empty {
+	empty = len(s.objects) == 0
+	if empty {
 		s.objects = make(map[objectKey]sdk.AnyObject, n)
 	}
 	return empty

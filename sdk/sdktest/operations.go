@@ -297,7 +297,7 @@ func (tx *transaction) delete(r *apiv1.DeleteRequest) (obj sdk.Object, gone bool
 		tx.put(k, nil)
 		return obj, true, nil
 	}
-	if had := obj.GetDeletionGracePeriodSeconds(); obj.GetDeletionTimestamp() == nil || had != nil && grace < *had {
+	if had := obj.GetDeletionGracePeriodSeconds(); obj.GetDeletionTimestamp() == nil || (had != nil && grace < *had) {
 		at := metav1.NewTime(now().Add(secondsOf(grace)))
 		obj.SetDeletionTimestamp(&at)
 		obj.SetDeletionGracePeriodSeconds(&grace)

@@ -43,7 +43,7 @@ func ownersOf(t *testing.T, obj metav1.Object) map[string]string {
 			key += "/" + e.Subresource
 		}
 		out[key] = e.FieldsV1.GetRawString()
-		if e.Time == nil && e.Subresource != "scale" || e.FieldsType != "FieldsV1" || e.APIVersion == "" {
+		if (e.Time == nil && e.Subresource != "scale") || e.FieldsType != "FieldsV1" || e.APIVersion == "" {
 			t.Errorf("entry %+v", e)
 		}
 	}

@@ -147,7 +147,7 @@ func TestExplainPodFollowsPermissions(t *testing.T) {
 	}{{"", codes.OK, 100, 1}, {"bob", codes.OK, 100, 0}, {"ann", codes.OK, 0, 0}, {"eve", codes.PermissionDenied, 0, 0}} {
 		response, err := server.controlPlaneAs(t, tc.user).ExplainPod(t.Context(), request)
 		e := response.GetExplanation()
-		if status.Code(err) != tc.code || len(e.GetNodes()) != tc.nodes || len(e.GetAdvice()) != tc.advice || tc.nodes > 0 && e.GetNodes()[99].GetNode() != "n149" {
+		if status.Code(err) != tc.code || len(e.GetNodes()) != tc.nodes || len(e.GetAdvice()) != tc.advice || (tc.nodes > 0 && e.GetNodes()[99].GetNode() != "n149") {
 			t.Errorf("%+v: got %v, %v", tc, e, err)
 		}
 	}

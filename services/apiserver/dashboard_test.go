@@ -167,7 +167,8 @@ func TestBrowserSockets(t *testing.T) {
 		}
 		for got := ""; !strings.Contains(got, want); {
 			_, message, err := conn.ReadMessage()
-			if got += string(message); err != nil && !strings.Contains(err.Error(), want) {
+			got += string(message)
+			if err != nil && !strings.Contains(err.Error(), want) {
 				t.Fatalf("want %s, got %s, %v", want, got, err)
 			} else if err != nil {
 				return
@@ -219,7 +220,7 @@ func TestDashboardPortIsReserved(t *testing.T) {
 		version, resource := path.Split(tc.path)
 		body := `{"metadata": {"generateName": "a"}, "spec": {` + tc.spec + `}}`
 		err := rest.Post().AbsPath(version, "namespaces/default", resource).SetHeader("Content-Type", "application/json").Body([]byte(body)).Do(t.Context()).Error()
-		if (err != nil) != tc.reserved || err != nil && !strings.Contains(err.Error(), "reserved for the dashboard") {
+		if (err != nil) != tc.reserved || (err != nil && !strings.Contains(err.Error(), "reserved for the dashboard")) {
 			t.Errorf("%+v: %v", tc, err)
 		}
 	}

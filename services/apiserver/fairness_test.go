@@ -82,7 +82,7 @@ func TestGreedyClient(t *testing.T) {
 			}
 		})
 	}
-	poll.True(t, "the greedy client gets both 201 and 429", func() bool { return t.Failed() || served.Load() > 0 && rejected.Load() > 0 })
+	poll.True(t, "the greedy client gets both 201 and 429", func() bool { return t.Failed() || (served.Load() > 0 && rejected.Load() > 0) })
 	for range 100 {
 		if code, _ := modest("GET", configMaps+"?limit=1", ""); code != http.StatusOK {
 			t.Fatalf("modest client: status %d", code)

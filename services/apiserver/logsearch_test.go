@@ -85,7 +85,7 @@ func TestLogSearchIsAuthorizedAndAudited(t *testing.T) {
 				got += string(l.GetText())
 			}
 		}
-		if got != tc.want || (status.Code(err) == codes.PermissionDenied) != (tc.want == denied) || tc.want != denied && !errors.Is(err, io.EOF) {
+		if got != tc.want || (status.Code(err) == codes.PermissionDenied) != (tc.want == denied) || (tc.want != denied && !errors.Is(err, io.EOF)) {
 			t.Errorf("%+v: got %q, %v", tc, got, err)
 		}
 	}

@@ -89,7 +89,7 @@ func TestAnonymousPaths(t *testing.T) {
 	s := startServer(t, func(c *apiserver.Config) { c.AuthenticationFile = file })
 	nobody, admin := s.client(t, pki.AdminIdentity(), showing("")), s.client(t, pki.AdminIdentity())
 	for path, open := range map[string]bool{"/livez": true, "/livez/ping": false, "/healthz/ping": false, "/version": false, "/api": false} {
-		if _, err := nobody.RESTClient().Get().AbsPath(path).DoRaw(t.Context()); open && err != nil || !open && !apierrors.IsUnauthorized(err) {
+		if _, err := nobody.RESTClient().Get().AbsPath(path).DoRaw(t.Context()); (open && err != nil) || (!open && !apierrors.IsUnauthorized(err)) {
 			t.Errorf("%s without credentials: %v", path, err)
 		}
 		if _, err := admin.RESTClient().Get().AbsPath(path).DoRaw(t.Context()); err != nil {
@@ -127,7 +127,8 @@ func TestRevokingEndsWhatRuns(t *testing.T) {
 	if _, err := alice.CoreV1().Namespaces().List(ctx, metav1.ListOptions{}); !apierrors.IsUnauthorized(err) {
 		t.Errorf("a new request: %v", err)
 	}
-	if _, _ = io.Copy(io.Discard, watch); ctx.Err() != nil {
+	_, _ = io.Copy(io.Discard, watch)
+	if ctx.Err() != nil {
 		t.Error("the watch over HTTP went on")
 	}
 	for err == nil {

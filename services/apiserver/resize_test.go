@@ -129,7 +129,7 @@ func TestResizeIsHeldToTheRules(t *testing.T) {
 	} {
 		body := fmt.Sprintf(`{"spec":{"containers":[{"name":"main","resources":{"requests":{"cpu":%q},"limits":{"cpu":%q}}}]}}`, test.request, test.limit)
 		_, err := client.CoreV1().Pods("sizes").Patch(ctx, "web", types.StrategicMergePatchType, []byte(body), metav1.PatchOptions{}, "resize")
-		if test.want == "" && err != nil || test.want != "" && (!apierrors.IsForbidden(err) || err.Error() != test.want) {
+		if (test.want == "" && err != nil) || (test.want != "" && (!apierrors.IsForbidden(err) || err.Error() != test.want)) {
 			t.Errorf("to %s of %s: %v, want %q", test.request, test.limit, err, test.want)
 		}
 		if test.cause != "" && !apierrors.HasStatusCause(err, metav1.CauseType(test.cause)) {

@@ -146,7 +146,8 @@ func TestSDKPages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if seen++; seen == 1 {
+		seen++
+		if seen == 1 {
 			if _, err := sdk.Create(ctx, c, &corev1.ConfigMap{ObjectMeta: inDefault("late")}); err != nil {
 				t.Fatal(err)
 			}

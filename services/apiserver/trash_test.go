@@ -80,7 +80,8 @@ func TestANamespaceOwnsOnlyItsOwnTrash(t *testing.T) {
 		var got [3]string // listed, restored, purged
 		listed, _ := client.List(t.Context(), &trashv1.ListRequest{Namespace: "shop"})
 		for _, e := range listed.GetEntries() {
-			if got[0] += " " + e.GetId(); e.GetEarlierNamespace() != (e.GetId() == "earlier") {
+			got[0] += " " + e.GetId()
+			if e.GetEarlierNamespace() != (e.GetId() == "earlier") {
 				t.Errorf("entry %v", e)
 			}
 		}

@@ -63,7 +63,8 @@ func TestCronJobOutlivesItsLeaders(t *testing.T) {
 		calls := 0
 		w.cluster.Fail(func(_ string, req any) error {
 			if tx, ok := req.(*apiv1.TransactRequest); ok && len(tx.GetOperations()) == 2 {
-				if calls++; calls%3 == 0 {
+				calls++
+				if calls%3 == 0 {
 					return errors.New("the network is gone")
 				}
 			}

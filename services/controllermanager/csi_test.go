@@ -122,7 +122,8 @@ func TestAttributesClassInUseStays(t *testing.T) {
 		create(w, claim)
 		w.within(5*time.Second, "the finalizer", func() bool { return slices.Contains(classes()[0].Finalizers, "kubernetes.io/vac-protection") })
 		remove[*storagev1.VolumeAttributesClass](w, "", "gold")
-		if time.Sleep(time.Second); len(classes()) == 0 {
+		time.Sleep(time.Second)
+		if len(classes()) == 0 {
 			t.Fatal("a class in use was deleted")
 		}
 		remove[*corev1.PersistentVolumeClaim](w, "default", "data")
@@ -145,7 +146,8 @@ func TestOutOfServiceTaintFreesAVolume(t *testing.T) {
 		pod.Spec.Tolerations = []corev1.Toleration{
 			{Key: corev1.TaintNodeNotReady, Operator: corev1.TolerationOpExists}, {Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists}}
 		create(w, pod)
-		if time.Sleep(10 * time.Minute); !attached() {
+		time.Sleep(10 * time.Minute)
+		if !attached() {
 			t.Fatal("the volume is not attached")
 		}
 		change(w, "off", func(n *corev1.Node) {

@@ -27,7 +27,7 @@ func TestEndpointsAreMirrored(t *testing.T) {
 		is := func(want string) func() bool {
 			return func() bool {
 				got := mirror()
-				return want == "" && len(got) == 0 || len(got) == 1 && got[0] == want
+				return (want == "" && len(got) == 0) || (len(got) == 1 && got[0] == want)
 			}
 		}
 		svc := webService()

@@ -41,7 +41,7 @@ func TestNamespaceIsPopulatedAndEmptied(t *testing.T) {
 		}
 		w.within(10*time.Second, "the namespace let go", func() bool {
 			ns, err := sdk.Get[*corev1.Namespace](w.ctx, w.client, "", "default")
-			return apierrors.IsNotFound(err) || err == nil && !slices.Contains(ns.Spec.Finalizers, corev1.FinalizerKubernetes)
+			return apierrors.IsNotFound(err) || (err == nil && !slices.Contains(ns.Spec.Finalizers, corev1.FinalizerKubernetes))
 		})
 		if n := len(list[*corev1.Pod](w)) + len(list[*corev1.ConfigMap](w)) + len(list[*corev1.ServiceAccount](w)); n != 0 {
 			t.Errorf("%d objects are left", n)

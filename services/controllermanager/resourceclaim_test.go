@@ -76,7 +76,8 @@ func TestGeneratedResourceClaimLivesAsLongAsItsPodRuns(t *testing.T) {
 		w.allocate(name)
 		w.within(5*time.Second, "a reservation", w.reserved(name, 1))
 		w.finishPod("p")
-		if time.Sleep(time.Second); len(list[*resourcev1.ResourceClaim](w)) > 0 {
+		time.Sleep(time.Second)
+		if len(list[*resourcev1.ResourceClaim](w)) > 0 {
 			t.Error("the finished pod has a claim")
 		}
 	})
@@ -92,7 +93,8 @@ func TestSharedResourceClaimIsDeallocatedAfterItsLastPod(t *testing.T) {
 		w.finishPod("one")
 		w.within(5*time.Second, "one reservation", w.reserved("one", 1))
 		remove[*corev1.Pod](w, "default", "two")
-		if time.Sleep(time.Second); get[*resourcev1.ResourceClaim](w, "one").Status.Allocation == nil {
+		time.Sleep(time.Second)
+		if get[*resourcev1.ResourceClaim](w, "one").Status.Allocation == nil {
 			t.Fatal("the claim of a terminating pod was deallocated")
 		}
 		w.finishPod("two")
@@ -102,7 +104,8 @@ func TestSharedResourceClaimIsDeallocatedAfterItsLastPod(t *testing.T) {
 		}
 
 		w.allocate("one")
-		if time.Sleep(time.Second); get[*resourcev1.ResourceClaim](w, "one").Status.Allocation == nil {
+		time.Sleep(time.Second)
+		if get[*resourcev1.ResourceClaim](w, "one").Status.Allocation == nil {
 			t.Fatal("a claim that was allocated in advance was deallocated")
 		}
 		remove[*resourcev1.ResourceClaim](w, "default", "one")
@@ -136,7 +139,8 @@ func TestResourceSliceTaintsEvictPods(t *testing.T) {
 		time.Sleep(time.Second)
 		publish("new", 2)
 		w.within(5*time.Second, "the event", w.told("patient", "DeviceTaintManagerEviction", "Cancelling deletion"))
-		if time.Sleep(time.Minute); w.evictedFromDevice("healthy") || !w.evictedFromDevice("intolerant") || w.evictedFromDevice("patient") {
+		time.Sleep(time.Minute)
+		if w.evictedFromDevice("healthy") || !w.evictedFromDevice("intolerant") || w.evictedFromDevice("patient") {
 			t.Errorf("pods %v", list[*corev1.Pod](w))
 		}
 	})

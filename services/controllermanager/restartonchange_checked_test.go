@@ -99,7 +99,8 @@ func TestRestartOnChangeHonoursADisruptionBudget(t *testing.T) {
 				c.start(w)
 				history := w.followPods(0)
 				w.setMode("two")
-				if w.runs("two", c.pods); history().leastAvailable != c.least {
+				w.runs("two", c.pods)
+				if history().leastAvailable != c.least {
 					w.t.Errorf("%+v", history())
 				}
 			})
@@ -130,7 +131,8 @@ func TestRestartOnChangeWaitsForTheVerdict(t *testing.T) {
 				upgrade("v2", corev1.EnvFromSource{ConfigMapRef: &corev1.ConfigMapEnvSource{Name: "extra"}})
 				before := len(history().created)
 				w.setMode("two")
-				if w.awaitEvent("RestartWaiting", "rollout"); len(history().created) > before {
+				w.awaitEvent("RestartWaiting", "rollout")
+				if len(history().created) > before {
 					w.t.Fatal("pods were replaced before the verdict")
 				}
 				w.requestRollout(rollout.Abort)

@@ -28,7 +28,8 @@ func TestRestartOnChangeOfASharedConfigMap(t *testing.T) {
 		stop()
 		w.cluster.Compact()
 		w.manage("b")
-		if time.Sleep(time.Minute); len(history().created) > 0 {
+		time.Sleep(time.Minute)
+		if len(history().created) > 0 {
 			w.t.Fatalf("a leader change created %v", history().created)
 		}
 		w.setMode("two")
@@ -39,7 +40,8 @@ func TestRestartOnChangeOfASharedConfigMap(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		w.runs("two", 10)
-		if time.Sleep(time.Minute); len(history().created) != 10 {
+		time.Sleep(time.Minute)
+		if len(history().created) != 10 {
 			w.t.Errorf("one change created %v", history().created)
 		}
 	})
@@ -73,7 +75,8 @@ func TestRestartOnChangeLeavesAnotherSecretAlone(t *testing.T) {
 			Namespace: "default", Name: configrestart.SecretPrefix + string(get[*appsv1.Deployment](w, "web").UID)})
 		for _, value := range []string{"true", "false"} {
 			change(w, "web", func(d *appsv1.Deployment) { d.Annotations[configrestart.Annotation] = value })
-			if time.Sleep(quiet); get[*corev1.Secret](w, other.Name).ResourceVersion != other.ResourceVersion {
+			time.Sleep(quiet)
+			if get[*corev1.Secret](w, other.Name).ResourceVersion != other.ResourceVersion {
 				w.t.Fatalf("the value %s changed the Secret", value)
 			}
 		}

@@ -120,7 +120,8 @@ func TestRestartOnChangeIgnoresIrrelevantChanges(t *testing.T) {
 			annotate("false"), setPassword, annotate("true"),
 		} {
 			step()
-			if time.Sleep(2 * quiet); len(history().created) > 0 {
+			time.Sleep(2 * quiet)
+			if len(history().created) > 0 {
 				w.t.Fatalf("step %d restarted pods", i)
 			}
 		}
@@ -177,7 +178,8 @@ func TestRestartOnChangeAndRollouts(t *testing.T) {
 		upgrade("three", "v3")
 		w.manage("b")
 		w.runs("three", 4)
-		if time.Sleep(time.Minute); len(history().created) != 8 {
+		time.Sleep(time.Minute)
+		if len(history().created) != 8 {
 			w.t.Errorf("two upgrades created %v", history().created)
 		}
 
@@ -212,7 +214,8 @@ func TestRestartOnChangeWaitsForPauseAndRecreates(t *testing.T) {
 		history := w.followPods(0)
 		change(w, "web", func(d *appsv1.Deployment) { d.Spec.Paused = true })
 		w.setMode("two")
-		if w.awaitEvent("RestartWaiting", "paused"); len(history().created) > 0 {
+		w.awaitEvent("RestartWaiting", "paused")
+		if len(history().created) > 0 {
 			w.t.Fatal("a paused Deployment was restarted")
 		}
 		change(w, "web", func(d *appsv1.Deployment) { d.Spec.Paused = false })
@@ -232,7 +235,8 @@ func TestRestartOnChangeFollowsAStatefulSetsStrategy(t *testing.T) {
 		configured(w, set, 3)
 		history := w.followPods(0)
 		expect := func(names ...string) {
-			if w.t.Helper(); !slices.Equal(history().created, names) {
+			w.t.Helper()
+			if !slices.Equal(history().created, names) {
 				w.t.Fatalf("replaced %v, want %v", history().created, names)
 			}
 		}

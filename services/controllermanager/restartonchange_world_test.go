@@ -30,7 +30,8 @@ func (w *world) readSettings(ctx context.Context, pod *corev1.Pod) (mode string,
 	if err != nil {
 		return "", false
 	}
-	if mode = settings.Data["mode"]; mode == "broken" {
+	mode = settings.Data["mode"]
+	if mode == "broken" {
 		pod.Status = corev1.PodStatus{Phase: corev1.PodRunning, Message: mode}
 		_, _ = sdk.UpdateStatus(ctx, w.client, pod)
 	}

@@ -13,7 +13,7 @@ const collectorName = "garbagecollector"
 
 // Selects reports whether a value of Config.Controllers runs the named controller.
 func Selects(selection []string, name string) bool {
-	return selection == nil || slices.Contains(selection, name) || slices.Contains(selection, "all") && !slices.Contains(selection, "-"+name)
+	return selection == nil || slices.Contains(selection, name) || (slices.Contains(selection, "all") && !slices.Contains(selection, "-"+name))
 }
 
 func selectControllers(selection []string, all []controller.Controller) ([]controller.Controller, error) {

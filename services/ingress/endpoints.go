@@ -31,7 +31,8 @@ func trim(s *discoveryv1.EndpointSlice) {
 	service, traits := serviceOf(s).Name, traitsOf(s)
 	s.ObjectMeta = identity(&s.ObjectMeta)
 	s.Labels = map[string]string{discoveryv1.LabelServiceName: service}
-	if traits.Side.Mark(&s.ObjectMeta); traits.MaySleep {
+	traits.Side.Mark(&s.ObjectMeta)
+	if traits.MaySleep {
 		s.Labels[podsleep.SliceLabel] = "true"
 	}
 	for i, e := range s.Endpoints {
@@ -93,7 +94,8 @@ func endpointsOf(of []*discoveryv1.EndpointSlice) (map[string][]netip.AddrPort, 
 					ranked[name] = new([unusable][]netip.AddrPort)
 				}
 				target := netip.AddrPortFrom(address, uint16(*p.Port))
-				if ranked[name][rank] = append(ranked[name][rank], target); own != (upstream.Traits{}) {
+				ranked[name][rank] = append(ranked[name][rank], target)
+				if own != (upstream.Traits{}) {
 					traits[target] = own
 				}
 			}

@@ -153,7 +153,8 @@ func (f *Syncer) setPorts(old, now *corev1.Service) {
 		}
 	}
 	err := f.plane.SetPorts(now.Name, ports)
-	if delete(f.unopened, now.Name); err != nil {
+	delete(f.unopened, now.Name)
+	if err != nil {
 		f.unopened[now.Name] = ports
 	}
 	f.report("Service", now.Name, err)

@@ -213,12 +213,14 @@ func TestPortsOpenLastAndStayWithoutTheAPI(t *testing.T) {
 		put(r, frontend)
 		r.cluster.Unserve(sdk.TypeNameOf[*discoveryv1.EndpointSlice]())
 		r.start()
-		if r.wants("front", nil); r.loaded.Load() {
+		r.wants("front", nil)
+		if r.loaded.Load() {
 			r.Error("it is ready without endpoints")
 		}
 		r.cluster.Unserve()
 		time.Sleep(time.Minute)
-		if r.wants("front", ports); !r.loaded.Load() {
+		r.wants("front", ports)
+		if !r.loaded.Load() {
 			r.Error("it is not ready")
 		}
 		// The server is away, and comes back without the proxy's rights.

@@ -142,7 +142,7 @@ func (f *fixture) connect(a, b *client, index uint32) {
 func (f *fixture) expect(packet []byte, from, to Address, want outcome) []byte {
 	f.t.Helper()
 	out, destination, got := f.handle(bytes.Clone(packet), from, f.now)
-	if got != want || destination != to || len(out) > len(packet) || got == forwarded && !bytes.Equal(out, packet) {
+	if got != want || destination != to || len(out) > len(packet) || (got == forwarded && !bytes.Equal(out, packet)) {
 		f.t.Fatalf("%d of %d bytes went to %v as %s, want to %v as %s", len(out), len(packet), destination, outcomeNames[got], to, outcomeNames[want])
 	}
 	return out

@@ -66,7 +66,8 @@ func (s *Scheduler) bindWithClaims(ctx context.Context, it *queue.Item, res *cor
 		}
 	}
 	if err == nil && res.Waits {
-		if s.cache.Wait(pod.UID); !s.queue.Hold(it) {
+		s.cache.Wait(pod.UID)
+		if !s.queue.Hold(it) {
 			s.cache.Forget(pod.UID)
 			s.wake(res.Node.Name)
 		}

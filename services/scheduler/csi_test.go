@@ -101,7 +101,8 @@ func TestPodWaitsForItsProvisioner(t *testing.T) {
 		f.waits("p", "b")
 		f.wantExplained(s, "p", `waits for ebs.csi.aws.com to provision PersistentVolumeClaim "data"`)
 		update(f, "default", "data", func(c *corev1.PersistentVolumeClaim) { delete(c.Annotations, volumehelper.AnnSelectedNode) })
-		if f.waits("p", "a"); f.claim("data").Annotations[volumehelper.AnnSelectedNode] != "a" {
+		f.waits("p", "a")
+		if f.claim("data").Annotations[volumehelper.AnnSelectedNode] != "a" {
 			t.Fatalf("annotations %v", f.claim("data").Annotations)
 		}
 		rival := pod("a-rival", "1")

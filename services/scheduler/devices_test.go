@@ -87,7 +87,8 @@ func TestNoDeviceIsAllocatedTwice(t *testing.T) {
 		_, stop := f.start("s0")
 		for i := range pods {
 			create(f, gpuClaim(fmt.Sprint("c", i)))
-			if create(f, using(pod(fmt.Sprint("p", i), "1"), fmt.Sprint("c", i))); i == 6 {
+			create(f, using(pod(fmt.Sprint("p", i), "1"), fmt.Sprint("c", i)))
+			if i == 6 {
 				f.start("s1")
 				stop()
 			}
@@ -97,7 +98,7 @@ func TestNoDeviceIsAllocatedTwice(t *testing.T) {
 		owners := map[string]int{}
 		for i := range pods {
 			node, got := f.pod(fmt.Sprint("p", i)).Spec.NodeName, f.devicesOf(fmt.Sprint("c", i))
-			if (node == "") != (len(got) == 0) || node != "" && !strings.HasPrefix(got[0], node+"/") {
+			if (node == "") != (len(got) == 0) || (node != "" && !strings.HasPrefix(got[0], node+"/")) {
 				t.Fatalf("pod %d is on %q with the devices %v", i, node, got)
 			}
 			for _, d := range got {
@@ -259,7 +260,8 @@ func TestBindingConditions(t *testing.T) {
 				using(p, name)
 			}
 			create(f, p)
-			if f.waits("p", "a"); extended {
+			f.waits("p", "a")
+			if extended {
 				name = f.pod("p").Status.ExtendedResourceClaimStatus.ResourceClaimName
 			}
 			f.wantExplained(s, "p", "waits for the DRA driver gpu.example.com to report the condition Ready")
@@ -293,7 +295,8 @@ func TestGangWithClaims(t *testing.T) {
 		create(f, gang(3))
 		create(f, using(member(0), "shared"), using(member(1), "shared"), using(member(2), "own"))
 		f.start("s")
-		if f.wantPending("p0", "cannot allocate all claims"); len(f.devicesOf("shared")) > 0 {
+		f.wantPending("p0", "cannot allocate all claims")
+		if len(f.devicesOf("shared")) > 0 {
 			t.Fatal("a gang that cannot start holds a device")
 		}
 		update(f, "", "a", func(s *resourcev1.ResourceSlice) { s.Spec = gpus("a", "x", "x").Spec })

@@ -119,6 +119,6 @@ func (s *Scheduler) summary(pod *corev1.Pod, res core.Result) string {
 func started(pod *corev1.Pod) bool {
 	return podstate.Terminal(pod) || slices.ContainsFunc(podstate.Containers(pod), func(c corev1.ContainerStatus) bool {
 		w := c.State.Waiting
-		return w == nil || w.Reason != "ContainerCreating" && w.Reason != "PodInitializing"
+		return w == nil || (w.Reason != "ContainerCreating" && w.Reason != "PodInitializing")
 	})
 }

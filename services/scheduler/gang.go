@@ -63,7 +63,8 @@ func (s *Scheduler) missingGroupAdvice(namespace, group string) string {
 		}
 	}
 	text := fmt.Sprintf("create the PodGroup %q in the namespace %q", group, namespace)
-	if slices.Sort(names); len(names) > 0 {
+	slices.Sort(names)
+	if len(names) > 0 {
 		const few = 5
 		text += ", or recreate the pod with an existing PodGroup: " + strings.Join(names[:min(len(names), few)], ", ")
 	}

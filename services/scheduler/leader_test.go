@@ -61,7 +61,8 @@ func TestDeposedLeaderAllocatesNothing(t *testing.T) {
 			return nil
 		})
 		create(f, using(pod("p", "1"), "c"))
-		if f.wantNode("p", ""); !deposed.Load() || len(f.devicesOf("c")) > 0 {
+		f.wantNode("p", "")
+		if !deposed.Load() || len(f.devicesOf("c")) > 0 {
 			t.Errorf("deposed: %v, devices: %v", deposed.Load(), f.devicesOf("c"))
 		}
 	})

@@ -47,7 +47,7 @@ func (s *Scheduler) preempt(ctx context.Context, pods []*corev1.Pod, results []c
 		if group := cache.GroupOf(pod); failed[i] && group != "" {
 			// The group's other nominations are useless without this pod's.
 			for j := range pods {
-				failed[j] = failed[j] || results[j].Nominated != "" && cache.GroupOf(pods[j]) == group
+				failed[j] = failed[j] || (results[j].Nominated != "" && cache.GroupOf(pods[j]) == group)
 			}
 		}
 	}

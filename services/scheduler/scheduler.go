@@ -182,7 +182,8 @@ func (s *Scheduler) podChanged(old, pod *corev1.Pod) {
 	}
 	switch {
 	case !needsScheduling(pod):
-		if s.queue.Delete(pod.UID); pod.Spec.NodeName == "" {
+		s.queue.Delete(pod.UID)
+		if pod.Spec.NodeName == "" {
 			s.wake(s.cache.StopWaiting(pod.UID))
 		}
 	case s.queue.Update(pod):

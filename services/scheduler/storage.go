@@ -35,7 +35,8 @@ func (s *Scheduler) watchStorage() {
 			s.wakeForVolumes(cmp.Or(now, old).Name)
 		}),
 		watch(s, func(old, now *storagev1.VolumeAttachment) {
-			if s.cache.Record(func(b *storage.Cache) { b.SetAttachment(old, now) }); now == nil {
+			s.cache.Record(func(b *storage.Cache) { b.SetAttachment(old, now) })
+			if now == nil {
 				s.wakeForVolumes(old.Spec.NodeName)
 			}
 		}),
@@ -44,7 +45,7 @@ func (s *Scheduler) watchStorage() {
 
 func (s *Scheduler) volumeChanged(old, now *corev1.PersistentVolume) {
 	s.cache.Record(func(b *storage.Cache) { b.SetVolume(old, now) })
-	freed := now == nil || old != nil && !slices.Equal(volumebinding.LocalHosts(old), volumebinding.LocalHosts(now))
+	freed := now == nil || (old != nil && !slices.Equal(volumebinding.LocalHosts(old), volumebinding.LocalHosts(now)))
 	s.queue.Wake(func(p *core.Pod) bool {
 		if freed || now.Spec.ClaimRef == nil { // Capacity was freed, or a volume is available.
 			return storage.HasClaims(p.Object)

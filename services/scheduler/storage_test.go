@@ -349,7 +349,8 @@ func TestExternalProvisionersGetTheSelectedNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		if c = f.claim("data"); c.Spec.VolumeName != "" {
+		c = f.claim("data")
+		if c.Spec.VolumeName != "" {
 			t.Fatalf("the claim got volume %s while one is made for it", c.Spec.VolumeName)
 		}
 		v := &corev1.PersistentVolume{Name: "made"}

@@ -82,7 +82,7 @@ func rejected(format string, args ...any) error {
 func (m *Manager) Prepare(ctx context.Context, pod *corev1.Pod) error {
 	for _, name := range requests(pod) {
 		record, _ := m.pods.Get(string(pod.UID))
-		if a, ok := record[name]; ok && a.BootID == m.cfg.BootID || !ok && !m.Provides(pod, name) {
+		if a, ok := record[name]; (ok && a.BootID == m.cfg.BootID) || (!ok && !m.Provides(pod, name)) {
 			continue
 		}
 		if err := m.allocate(ctx, pod, name, record); err != nil {
@@ -189,7 +189,8 @@ func (m *Manager) unused(name corev1.ResourceName, healthy sets.Set[string]) (fr
 	free = healthy.Clone()
 	for uid, record := range m.pods.All() {
 		for id := range record[name].ids().Intersection(healthy) {
-			if free.Delete(id); !active.Has(uid) {
+			free.Delete(id)
+			if !active.Has(uid) {
 				leaving++
 			}
 		}

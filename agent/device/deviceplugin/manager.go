@@ -104,7 +104,8 @@ func (m *Manager) Run(ctx context.Context) error {
 		case e := <-m.registered:
 			watching := m.add(ctx, e)
 			wg.Go(func() {
-				if m.watch(watching, e); ctx.Err() == nil {
+				m.watch(watching, e)
+				if ctx.Err() == nil {
 					m.remove(e)
 					m.expire(ctx, e.resource)
 				}

@@ -150,7 +150,8 @@ func parseDevices(list []*pluginapi.Device) (devices map[string]Device, healthy 
 		for _, numa := range listed.GetTopology().GetNodes() {
 			d.NUMANodes = append(d.NUMANodes, numa.GetID())
 		}
-		if devices[d.ID] = d; listed.GetHealth() == pluginapi.Healthy {
+		devices[d.ID] = d
+		if listed.GetHealth() == pluginapi.Healthy {
 			healthy.Insert(d.ID)
 		}
 	}

@@ -194,7 +194,8 @@ func (f *fake) list(devices string) {
 	f.lists <- devices
 	all, healthy := 0, 0
 	for _, id := range devices {
-		if all++; !unicode.IsUpper(id) {
+		all++
+		if !unicode.IsUpper(id) {
 			healthy++
 		}
 	}
@@ -233,7 +234,8 @@ func (f *fake) GetPreferredAllocation(_ context.Context, r *pluginapi.PreferredA
 
 func (f *fake) Allocate(ctx context.Context, r *pluginapi.AllocateRequest) (*pluginapi.AllocateResponse, error) {
 	ids := strings.Join(r.ContainerRequests[0].DevicesIds, "")
-	if f.rig.record("Allocate %s", ids); f.onAllocate != nil {
+	f.rig.record("Allocate %s", ids)
+	if f.onAllocate != nil {
 		if err := f.onAllocate(ctx); err != nil {
 			return nil, err
 		}

@@ -95,7 +95,7 @@ func (m *Manager) setHealth(i *instance, change func(old map[deviceKey]health) m
 	m.mu.Unlock()
 	changed := func(d Device) bool {
 		was, is := old[deviceKey{d.Pool, d.Name}], reports[deviceKey{d.Pool, d.Name}]
-		return d.Driver == i.Name && (was.status != is.status || was.message != is.message || was.status != "" && time.Now().After(was.expires))
+		return d.Driver == i.Name && (was.status != is.status || was.message != is.message || (was.status != "" && time.Now().After(was.expires)))
 	}
 	for _, claim := range m.claims.All() {
 		if slices.ContainsFunc(claim.Devices, changed) {
@@ -116,7 +116,8 @@ func (m *Manager) deviceHealth(d Device) corev1.ResourceHealth {
 	defer m.mu.Unlock()
 	for _, i := range m.instances {
 		if h := i.health[deviceKey{d.Pool, d.Name}]; i.Name == d.Driver && time.Now().Before(h.expires) {
-			if out.Health = h.status; h.message != "" {
+			out.Health = h.status
+			if h.message != "" {
 				out.Message = &h.message
 			}
 			break

@@ -173,7 +173,7 @@ func (m *Manager) driver(name string) (*instance, error) {
 	defer m.mu.Unlock()
 	var best *instance
 	for _, i := range m.instances {
-		if i.Name == name && (best == nil || i.connected && !best.connected) {
+		if i.Name == name && (best == nil || (i.connected && !best.connected)) {
 			best = i
 		}
 	}

@@ -54,7 +54,8 @@ func TestASharedClaimIsUnpreparedAfterItsLastPod(t *testing.T) {
 	r.driver(gpus, "gpu")
 	r.check(r.Release(t.Context(), "q"))
 	r.wantCalls("gpu unprepares x")
-	if r.restart(); len(r.Pods()) > 0 {
+	r.restart()
+	if len(r.Pods()) > 0 {
 		t.Errorf("pods = %v", r.Pods())
 	}
 }
@@ -160,7 +161,8 @@ func TestTheSlicesOfDriversThatAreGoneAreDeleted(t *testing.T) {
 				r.check(err)
 				got = append(got, slice.Name)
 			}
-			if slices.Sort(got); !slices.Equal(got, want) {
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
 				return fmt.Errorf("slices = %q, want %q", got, want)
 			}
 			return nil

@@ -62,7 +62,7 @@ func archivedFiles(dir string) ([]file, error) {
 	var files []file
 	for _, e := range entries {
 		parts, suffix := strings.Split(e.Name(), "."), filepath.Ext(e.Name())
-		if len(parts) != 5 || suffix != rawSuffix && suffix != packedSuffix {
+		if len(parts) != 5 || (suffix != rawSuffix && suffix != packedSuffix) {
 			continue
 		}
 		attempt, errAttempt := strconv.Atoi(parts[1])
@@ -91,10 +91,11 @@ func (a *Archive) livePaths(p logs.Pod, spare bool) ([]string, error) {
 		for _, e := range entries {
 			attempt, rotation, ok := strings.Cut(e.Name(), rawSuffix)
 			n, _ := strconv.Atoi(strings.TrimPrefix(rotation, "."))
-			if !ok || rotation != "" && n == 0 {
+			if !ok || (rotation != "" && n == 0) {
 				continue
 			}
-			if paths = append(paths, filepath.Join(dir, e.Name())); spare {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+			if spare {
 				paths = append(paths, filepath.Join(dir, attempt+rawSuffix+"."+strconv.Itoa(n+1)))
 			}
 		}
@@ -119,7 +120,7 @@ func openLive(path string) (*os.File, file, error) {
 	n, errRead := opened.ReadAt(head[:], 0)
 	line, _, _ := bytes.Cut(head[:n], []byte("\n"))
 	entry, ok := logs.Parse(line)
-	if !ok || errInfo != nil || errName != nil || errRead != nil && !errors.Is(errRead, io.EOF) || !info.Mode().IsRegular() || info.Size() > maxFileBytes {
+	if !ok || errInfo != nil || errName != nil || (errRead != nil && !errors.Is(errRead, io.EOF)) || !info.Mode().IsRegular() || info.Size() > maxFileBytes {
 		opened.Close()
 		return nil, file{}, os.ErrNotExist
 	}
@@ -182,7 +183,8 @@ func (a *Archive) open(p logs.Pod, f file) (*blocks, error) {
 		if err != nil {
 			return nil, err
 		}
-		if f = files[f.fileID]; f.path == "" {
+		f = files[f.fileID]
+		if f.path == "" {
 			break
 		}
 	}

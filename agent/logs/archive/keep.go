@@ -63,7 +63,8 @@ func (a *Archive) sweep(before map[identity]bool) map[identity]bool {
 				continue
 			}
 			id := identity{stat.Ino, stat.Mtim.Nano()}
-			if done[id] = before[id]; !done[id] && !a.backlogged() {
+			done[id] = before[id]
+			if !done[id] && !a.backlogged() {
 				err := a.keep(p.Pod, path)
 				done[id], failed = err == nil && unchanged(path, stat.Ino), cmp.Or(failed, err)
 			}

@@ -15,7 +15,7 @@ func (s *search) merge(waiting []*source) error {
 	var open []*source // the source with the oldest line is last
 	for len(waiting)+len(open) > 0 {
 		var src *source
-		if n := len(open); n == 0 || len(waiting) > 0 && waiting[0].first <= open[n-1].lines[0].at {
+		if n := len(open); n == 0 || (len(waiting) > 0 && waiting[0].first <= open[n-1].lines[0].at) {
 			src, waiting = waiting[0], waiting[1:]
 		} else {
 			src, open = open[n-1], open[:n-1]

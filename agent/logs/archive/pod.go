@@ -48,7 +48,7 @@ func describe(p *corev1.Pod) *pod {
 func (p *pod) matches(q *logquery.Query, createdSince time.Time) bool {
 	owned := q.GetWorkload() == ""
 	for _, o := range p.Owners {
-		owned = owned || o.Name == q.GetWorkload() && strings.EqualFold(o.Kind, q.GetWorkloadKind())
+		owned = owned || (o.Name == q.GetWorkload() && strings.EqualFold(o.Kind, q.GetWorkloadKind()))
 	}
 	return owned && p.Namespace == q.GetNamespace() && !p.Created.Before(createdSince) &&
 		(q.GetPod() == "" || p.Name == q.GetPod()) && q.Selector.Matches(labels.Set(p.Labels))

@@ -46,7 +46,8 @@ func (a *Archive) trim(limit int64) error {
 		for _, p := range pods {
 			dir := filepath.Join(a.root(), ns.Name(), p.Name())
 			files, err := archivedFiles(dir)
-			if failed = cmp.Or(failed, err); len(files) == 0 {
+			failed = cmp.Or(failed, err)
+			if len(files) == 0 {
 				dirs = append(dirs, dir)
 			}
 			for _, f := range files {

@@ -220,7 +220,8 @@ func (s *search) warn(p *pod, err error) {
 
 func (s *search) add(l *logsv1.Line) error {
 	s.response.Lines = append(s.response.Lines, l)
-	if s.bytes += logquery.Size(l); s.bytes >= logquery.BatchBytes {
+	s.bytes += logquery.Size(l)
+	if s.bytes >= logquery.BatchBytes {
 		return s.flush()
 	}
 	return nil

@@ -121,11 +121,12 @@ func (s *search) parse(src *source, block []byte) {
 		l := line{e.Time.UnixNano(), e.Stderr, e.Text}
 		// Leave the lines that were written during this round for the next, so that they are merged in order.
 		// A line from the future, after the clock was set back, must not stop the reading.
-		if ok && (l.at >= s.until || l.at > s.round && !e.Time.After(time.Now())) {
+		if ok && (l.at >= s.until || (l.at > s.round && !e.Time.After(time.Now()))) {
 			src.done = true
 			return
 		}
-		if src.offset += int64(len(raw)); !ok {
+		src.offset += int64(len(raw))
+		if !ok {
 			continue
 		}
 		partial := &src.partial[0]

@@ -32,7 +32,8 @@ func (l *lines) read(r io.Reader) {
 	defer close(l.chunks)
 	for chunk := make([]byte, maxLine); l.err == nil; {
 		var n int
-		if n, l.err = r.Read(chunk); n > 0 {
+		n, l.err = r.Read(chunk)
+		if n > 0 {
 			l.chunks <- chunk[:n]
 			<-l.taken
 		}

@@ -51,7 +51,7 @@ func (l *lost) fail(err error, now time.Time) {
 
 // report sends the unreported losses to the agent. If the agent is stopped, they are sent later.
 func (l *lost) report() {
-	if l.pipe == "" || l.lines == l.reportedLines && l.bytes == l.reportedBytes {
+	if l.pipe == "" || (l.lines == l.reportedLines && l.bytes == l.reportedBytes) {
 		return
 	}
 	err := losses.Send(l.pipe, losses.Report{Log: l.log, Lines: l.lines - l.reportedLines, Bytes: l.bytes - l.reportedBytes, Error: l.err.Error()})

@@ -66,7 +66,7 @@ type Opinion struct {
 // Keeps reports whether a node that cannot reach a quorum keeps its addresses. It does if no other node
 // reaches a quorum either, because then no new owner can be assigned. If there are other nodes and none
 // responds, this node is probably the one that is isolated.
-func (o Opinion) Keeps() bool { return o.Others == 0 || o.Answered > 0 && !o.Majority }
+func (o Opinion) Keeps() bool { return o.Others == 0 || (o.Answered > 0 && !o.Majority) }
 
 // Config configures an Announcer.
 type Config struct {
@@ -153,7 +153,8 @@ func (a *Announcer) answer(ctx context.Context) error {
 			return nil
 		case <-a.changed:
 			owned = a.cfg.Owned()
-			if a.owner.Store(len(owned) > 0); len(owned) > 0 {
+			a.owner.Store(len(owned) > 0)
+			if len(owned) > 0 {
 				wait.Notify(a.owns)
 			}
 		case <-timer.C:

@@ -147,7 +147,8 @@ func TestNoGapWhileLeaseRenewalIsSlow(t *testing.T) {
 		defer running.Wait()
 		defer cancel()
 		for range 1000 {
-			if time.Sleep(33 * time.Millisecond); !w.answers() {
+			time.Sleep(33 * time.Millisecond)
+			if !w.answers() {
 				t.Fatalf("it is silent after %v", time.Since(begin))
 			}
 		}

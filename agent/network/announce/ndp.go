@@ -41,7 +41,8 @@ func (s *ndpSpeaker) set(addresses []netip.Addr) error {
 		if err != nil {
 			return err
 		}
-		if want[group] = true; s.groups[group] {
+		want[group] = true
+		if s.groups[group] {
 			continue
 		}
 		if err := s.conn.JoinGroup(group); err != nil {

@@ -71,7 +71,7 @@ func (s *standby) repair() error {
 	defer s.mu.Unlock()
 	changed := s.watcher.Version(unix.NFPROTO_NETDEV, standbyTable).Changes != s.version.Changes
 	switch {
-	case changed || len(s.addresses) > 0 && !(nft.Family{Table: nftables.TableFamilyNetdev}).HasRules(standbyTable):
+	case changed || (len(s.addresses) > 0 && !(nft.Family{Table: nftables.TableFamilyNetdev}).HasRules(standbyTable)):
 		return s.write(s.addresses)
 	case len(s.addresses) == 0:
 		return nil
@@ -98,7 +98,7 @@ func writeStandby(addresses map[device][]netip.Addr, watcher *watch.Watcher) err
 		return err
 	}
 	table, err := findStandby(conn)
-	if err != nil || table == nil && len(addresses) == 0 {
+	if err != nil || (table == nil && len(addresses) == 0) {
 		return err
 	}
 	if table != nil {

@@ -85,7 +85,8 @@ func Keep(ctx context.Context, path string, current func() Objects, changed <-ch
 			err = durable.ReplaceFileNoSync(path, content, 0o600)
 		}
 		pause := max(minPause, time.Duration(len(content))*time.Second/bytesPerSecond)
-		if saved = content; err != nil {
+		saved = content
+		if err != nil {
 			logger.Warn("saving the DNS checkpoint failed", "path", path, "error", err)
 			saved, pause = nil, retry
 		}

@@ -121,7 +121,8 @@ func (a *attachment) inspect(dir string) (*libcni.NetworkConfigList, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.mapsPorts = mapsPorts(list); a.EnforcesPolicies == nil {
+	a.mapsPorts = mapsPorts(list)
+	if a.EnforcesPolicies == nil {
 		a.EnforcesPolicies = new(enforcesPolicies(list, dir))
 	}
 	return list, nil

@@ -128,7 +128,7 @@ func TestPluginErrors(t *testing.T) {
 		if _, err := r.ExecPlugin(context.Background(), program, nil, []string{"CNI_COMMAND=DEL", "CNI_NETNS="}); strings.Contains(script, "no such") && err != nil {
 			t.Errorf("what is gone cannot be taken back: %v", err)
 		}
-		if want == "" && (err != nil || string(out) != "fine\n") || want != "" && (err == nil || err.Error() != want) {
+		if (want == "" && (err != nil || string(out) != "fine\n")) || (want != "" && (err == nil || err.Error() != want)) {
 			t.Errorf("%s: %q, %v", script, out, err)
 		}
 	}

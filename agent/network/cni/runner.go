@@ -49,7 +49,7 @@ func (r *runner) ExecPlugin(ctx context.Context, program string, configuration [
 	c.WaitDelay = waitDelay
 	err := c.Run()
 	switch {
-	case err == nil || errors.Is(err, exec.ErrWaitDelay) && limited.Err() == nil:
+	case err == nil || (errors.Is(err, exec.ErrWaitDelay) && limited.Err() == nil):
 		return output.Bytes(), nil
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
@@ -76,7 +76,7 @@ func isGone(environment []string, message string) bool {
 		return ""
 	}
 	return value("CNI_COMMAND") == "DEL" &&
-		(strings.Contains(message, "not found") || value("CNI_NETNS") == "" && strings.Contains(message, "no such file or directory"))
+		(strings.Contains(message, "not found") || (value("CNI_NETNS") == "" && strings.Contains(message, "no such file or directory")))
 }
 
 // pluginError extracts a plugin's error: the JSON object that the specification requires, or else any output.

@@ -74,7 +74,8 @@ func (p *probe) testPeer(ctx context.Context, peer podnetwork.Peer) Peer {
 		result.Err = err
 		return result
 	}
-	if result.Err = p.testOutgoing(ctx, peer.Gateway(), path); errors.Is(result.Err, ErrNoResponse) {
+	result.Err = p.testOutgoing(ctx, peer.Gateway(), path)
+	if errors.Is(result.Err, ErrNoResponse) {
 		result.Incoming = once(ctx, func(ctx context.Context) error { return p.provoke(ctx, peer) }) == nil
 		return result
 	}

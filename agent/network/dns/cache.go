@@ -31,7 +31,7 @@ func (c *cache) get(key []byte, version uint64, now time.Time) *packed {
 		found = c.older[string(key)]
 	}
 	c.mu.RUnlock()
-	if found == nil || !now.Before(found.expires) || found.ours && found.version != version {
+	if found == nil || !now.Before(found.expires) || (found.ours && found.version != version) {
 		return nil
 	}
 	if !used {
@@ -48,7 +48,8 @@ func (c *cache) put(key string, p *packed) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	size := len(key) + len(p.wire) + cachedOverhead
-	if c.bytes += size; c.recent == nil || c.bytes > cacheBytes {
+	c.bytes += size
+	if c.recent == nil || c.bytes > cacheBytes {
 		c.older, c.recent, c.bytes = c.recent, map[string]*packed{}, size
 	}
 	c.recent[key] = p

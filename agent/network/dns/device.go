@@ -55,7 +55,7 @@ func ensureDevice(name string, address netip.Addr) error {
 // affects selects the events that damage the interface with this name, or its table.
 func affects(name string) watch.Filter {
 	return func(e watch.Event) bool {
-		return e.Table == name || e.On(name) && (e.Kind == watch.LinkChanged || e.Kind == watch.AddressDeleted)
+		return e.Table == name || (e.On(name) && (e.Kind == watch.LinkChanged || e.Kind == watch.AddressDeleted))
 	}
 }
 
@@ -88,7 +88,7 @@ func (s *Server) maintainDevice(ctx context.Context, failover bool) {
 		}
 		current, now := s.peers.Load(), watcher.Version(family, name)
 		unknown := current == nil && failover // The table has the peers of the previous run.
-		if now.Changes == version.Changes && (unknown || current == written && now == version) {
+		if now.Changes == version.Changes && (unknown || (current == written && now == version)) {
 			return nil
 		}
 		var peers []netip.Addr

@@ -61,7 +61,7 @@ func (p *packed) extend(from, to int) {
 	const address4, address6 = 16, 28
 	size := to - from
 	t := binary.BigEndian.Uint16(p.wire[min(from+2, len(p.wire)-2):])
-	movable := p.wire[from] >= 0xc0 && (t == dns.TypeA && size == address4 || t == dns.TypeAAAA && size == address6)
+	movable := p.wire[from] >= 0xc0 && ((t == dns.TypeA && size == address4) || (t == dns.TypeAAAA && size == address6))
 	switch {
 	case !movable:
 		p.run.count = 0
@@ -127,7 +127,7 @@ func (p *packed) message() (*dns.Msg, error) {
 
 // lifetime is the shortest TTL of the answer records, or the SOA's negative caching TTL (RFC 2308).
 func lifetime(reply *dns.Msg) time.Duration {
-	if reply.Truncated || reply.Rcode != dns.RcodeSuccess && reply.Rcode != dns.RcodeNameError {
+	if reply.Truncated || (reply.Rcode != dns.RcodeSuccess && reply.Rcode != dns.RcodeNameError) {
 		return 0
 	}
 	if len(reply.Answer) > 0 {

@@ -52,7 +52,7 @@ func exchangeRaw(t *testing.T, server string, sent []byte, wanted bool) *dns.Msg
 		}
 	}
 	var first *dns.Msg
-	for second := false; !second || wanted && first == nil; {
+	for second := false; !second || (wanted && first == nil); {
 		in := make([]byte, 1500)
 		if err := conn.SetReadDeadline(time.Now().Add(poll.Limit)); err != nil {
 			t.Fatal(err)

@@ -40,7 +40,8 @@ func (s *Server) Configure(config corefile.Config) {
 				continue
 			}
 			own := newForwarder(self, servers)
-			if own.tcp = f.TCP; f.Concurrent > 0 {
+			own.tcp = f.TCP
+			if f.Concurrent > 0 {
 				own.slots = make(chan struct{}, f.Concurrent)
 			}
 			r.forwards[f] = own

@@ -78,11 +78,11 @@ func Inherit(tables []ruleset.Table, podCIDRs []netip.Prefix) Scope {
 	for _, cidr := range podCIDRs {
 		own := slices.DeleteFunc(slices.Clone(tables), func(t ruleset.Table) bool { return !t.Filters(cidr.Addr()) })
 		hasFirewall := slices.ContainsFunc(own, func(t ruleset.Table) bool {
-			return t.HasFirewalld() || len(t.Closed(ruleset.Input)) > 0 || !t.IsIptables() && len(t.Closed(ruleset.Forward)) > 0
+			return t.HasFirewalld() || len(t.Closed(ruleset.Input)) > 0 || (!t.IsIptables() && len(t.Closed(ruleset.Forward)) > 0)
 		})
 		for _, t := range own {
 			// Rules for other programs' traffic name those programs' interfaces.
-			admitsPods := func(r ruleset.Rule) bool { return r.Names(cidr) || isAny(t, r.In) && isAny(t, r.Out) }
+			admitsPods := func(r ruleset.Rule) bool { return r.Names(cidr) || (isAny(t, r.In) && isAny(t, r.Out)) }
 			switch {
 			case !dropsByPolicy(t):
 			case slices.ContainsFunc(accepts(t), admitsPods):

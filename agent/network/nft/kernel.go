@@ -126,7 +126,7 @@ func (t *Table) read(s *nftables.Set) ([]nftables.SetElement, error) {
 		return nil, fmt.Errorf("list elements of %s: %w", s.Name, err)
 	}
 	return slices.DeleteFunc(elements, func(e nftables.SetElement) bool {
-		return len(e.Key) != int(s.KeyType.Bytes) || s.IsMap && len(e.Val) != int(s.DataType.Bytes)
+		return len(e.Key) != int(s.KeyType.Bytes) || (s.IsMap && len(e.Val) != int(s.DataType.Bytes))
 	}), nil
 }
 

@@ -23,7 +23,8 @@ func count(parts []*Part) (owned, []Element) {
 func (o owned) add(added []Element, parts ...*Part) []Element {
 	for _, p := range parts {
 		for _, e := range p.Elements {
-			if o[e]++; o[e] == 1 {
+			o[e]++
+			if o[e] == 1 {
 				added = append(added, e)
 			}
 		}
@@ -53,7 +54,8 @@ func (o owned) replace(have, want []*Part) (removed, added []Element) {
 	}
 	for p := range before {
 		for _, e := range p.Elements {
-			if o[e]--; o[e] == 0 {
+			o[e]--
+			if o[e] == 0 {
 				delete(o, e)
 				removed = append(removed, e)
 			}

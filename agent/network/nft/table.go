@@ -252,7 +252,7 @@ func diff(have, want Elements) (remove []string, add []Element) {
 // Delete costs no transaction, unless another program may have created the table.
 func (t *Table) Delete() error {
 	version, err := t.ledger.version(t.Table)
-	if err != nil || t.deleted && version == t.version {
+	if err != nil || (t.deleted && version == t.version) {
 		return err
 	}
 	t.have = nil

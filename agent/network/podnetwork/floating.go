@@ -34,5 +34,5 @@ func Floating(device string) (map[netip.Addr]bool, error) {
 // single addresses, but those expire.
 func isFloating(a netlink.Addr) bool {
 	ones, bits := a.Mask.Size()
-	return a.Flags&unix.IFA_F_DEPRECATED != 0 || ones == bits && a.Flags&unix.IFA_F_PERMANENT != 0
+	return a.Flags&unix.IFA_F_DEPRECATED != 0 || (ones == bits && a.Flags&unix.IFA_F_PERMANENT != 0)
 }

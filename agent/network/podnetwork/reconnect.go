@@ -95,7 +95,8 @@ func (n *Network) recreateVeth(a Attachment, bridge, mtu int) error {
 	if err != nil {
 		return nil // The veth was deleted with the pod's network namespace.
 	}
-	if leave(); !allocated {
+	leave()
+	if !allocated {
 		return nil
 	}
 	if err := n.connect(a.UID, a.NetNS, address, bridge, mtu); err != nil {

@@ -79,8 +79,8 @@ func Remove(bridge, stateDir string) error {
 	for _, link := range links {
 		// A veth with such a name on another bridge is not ours.
 		master := link.Attrs().MasterIndex
-		pod := isPodLink(link) && (master == 0 || index >= 0 && master == links[index].Attrs().Index)
-		if pod || link.Attrs().Name == vxlanDevice && link.Type() == "vxlan" {
+		pod := isPodLink(link) && (master == 0 || (index >= 0 && master == links[index].Attrs().Index))
+		if pod || (link.Attrs().Name == vxlanDevice && link.Type() == "vxlan") {
 			errs = append(errs, deleteLink(link.Attrs().Name))
 		}
 	}

@@ -32,7 +32,7 @@ func (n *Network) Repair(ctx context.Context) error {
 func (n *Network) restorePeers() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.peers == nil || n.bridge == 0 || n.isEncrypted() && n.wireGuard == nil {
+	if n.peers == nil || n.bridge == 0 || (n.isEncrypted() && n.wireGuard == nil) {
 		return nil // SyncPeers has not been called, or ensureDevices has never succeeded.
 	}
 	return n.applyPeers()

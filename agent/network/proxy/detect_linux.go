@@ -41,7 +41,7 @@ func Detect(mode string) (string, error) {
 // ipvsAvailable checks for what IPVS mode needs. It runs modprobe if needed, because the kernel reports IPVS
 // only once the module is loaded.
 func ipvsAvailable() error {
-	loaded := hasIPVS() || exec.Command("modprobe", "ip_vs").Run() == nil && exec.Command("modprobe", "ip_vs_rr").Run() == nil && hasIPVS()
+	loaded := hasIPVS() || (exec.Command("modprobe", "ip_vs").Run() == nil && exec.Command("modprobe", "ip_vs_rr").Run() == nil && hasIPVS())
 	switch {
 	case !loaded:
 		return errors.New("the kernel does not support IPVS")

@@ -47,7 +47,7 @@ func balancerAddresses(s *corev1.Service, port *corev1.ServicePort, node *Option
 			continue
 		}
 		switch {
-		case own && (ports.Owner(port.Protocol, port.Port) != "" || ofNode && node.listens(port, addr)):
+		case own && (ports.Owner(port.Protocol, port.Port) != "" || (ofNode && node.listens(port, addr))):
 		case !own && (node.OtherNodes[addr] || ofNode):
 		case !listsPort(in.Ports, port):
 		default:

@@ -40,7 +40,7 @@ func HostPorts(pods []*corev1.Pod, node Options) (rules Rules, without []*corev1
 			case err != nil || at.IsUnspecified():
 				// The unspecified address of either family means all of the node's addresses.
 				s.NodePort = uint16(p.HostPort)
-			case !node.has(at) || !at.IsLoopback() && !slices.Contains(node.NodeAddresses, at):
+			case !node.has(at) || (!at.IsLoopback() && !slices.Contains(node.NodeAddresses, at)):
 				continue // Do not intercept traffic to another host's address.
 			default:
 				s.External, s.Port = []netip.Addr{at}, uint16(p.HostPort)

@@ -61,7 +61,7 @@ func TestHostPorts(t *testing.T) {
 			if !reflect.DeepEqual(got.Services, tc.want) {
 				t.Errorf("got  %+v\nwant %+v", got.Services, tc.want)
 			}
-			if len(without) > 1 || (len(without) == 1) != (tc.lose != "") || len(without) == 1 && without[0].Name != tc.lose {
+			if len(without) > 1 || (len(without) == 1) != (tc.lose != "") || (len(without) == 1 && without[0].Name != tc.lose) {
 				t.Errorf("%d pods go without, want %q", len(without), tc.lose)
 			}
 		})

@@ -136,7 +136,7 @@ func (t Table) DockerBridges() []string {
 func (t Table) Closed(hook string) []Chain {
 	return slices.DeleteFunc(slices.Clone(t.Chains), func(c Chain) bool {
 		_, verdict := t.catchAll(c, 0)
-		return c.Hook != hook || verdict == Accept || verdict == "" && c.Policy != Drop
+		return c.Hook != hook || verdict == Accept || (verdict == "" && c.Policy != Drop)
 	})
 }
 

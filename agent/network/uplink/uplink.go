@@ -149,7 +149,8 @@ func (u *Uplink) runAs(ctx context.Context, tunnelled bool) error {
 		TLS: u.cfg.TLS, Dial: u.cfg.Dial, Agent: u.cfg.Agent, Servers: func(context.Context) []string { return u.cfg.Servers() },
 		Status: func() tunnel.Status { return *u.status.Load() },
 		Observed: func(o tunnel.Observation) {
-			if u.observe(o); u.decide(tunnelled) != tunnelled {
+			u.observe(o)
+			if u.decide(tunnelled) != tunnelled {
 				cancel()
 			}
 			attempted()

@@ -32,7 +32,8 @@ func TestAutoFollowsObservations(t *testing.T) {
 			o = tunnel.Observation{Server: step.server, Address: netip.MustParseAddr(step.sees), Translated: step.sees != own}
 		}
 		u.observe(o)
-		if tunnelled = u.decide(tunnelled); tunnelled != step.tunnelled || u.observed.Address.String() != step.published {
+		tunnelled = u.decide(tunnelled)
+		if tunnelled != step.tunnelled || u.observed.Address.String() != step.published {
 			t.Errorf("step %d: tunnelled is %t at %s", i, tunnelled, u.observed.Address)
 		}
 	}

@@ -224,7 +224,8 @@ func (d *Device) Sync(private wgtypes.Key, peers []Peer) error {
 	if state.PrivateKey != private { // All sessions end, so start as a new interface does.
 		change.PrivateKey, change.ReplacePeers, state.Peers = &private, true, nil
 	}
-	if change.Peers = peerChanges(state.Peers, peers); change.PrivateKey == nil && len(change.Peers) == 0 {
+	change.Peers = peerChanges(state.Peers, peers)
+	if change.PrivateKey == nil && len(change.Peers) == 0 {
 		return nil
 	}
 	if err := d.Configure(change); err != nil {

@@ -88,7 +88,8 @@ func (d *Device) ensureHelper() error {
 			return nil
 		}
 	}
-	if d.helper = d.connect(); d.helper != nil {
+	d.helper = d.connect()
+	if d.helper != nil {
 		if !d.helper.isOutdated() {
 			return nil
 		}

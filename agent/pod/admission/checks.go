@@ -142,7 +142,7 @@ func forbiddenSysctl(pod *corev1.Pod, unsafe []string) string {
 func allowedSysctl(name string, patterns []string) (sysctl.Namespace, bool) {
 	for _, p := range patterns {
 		ns, text, prefix := sysctl.GetNamespace(p)
-		if name == text || prefix && strings.HasPrefix(name, text) {
+		if name == text || (prefix && strings.HasPrefix(name, text)) {
 			return ns, true
 		}
 	}

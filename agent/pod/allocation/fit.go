@@ -38,7 +38,7 @@ func (l *Ledger) Shortage(pod *corev1.Pod, others []*corev1.Pod, extended corev1
 		if strings.Contains(string(name), "/") {
 			list = extended
 		}
-		if _, listed := list[name]; requested == 0 || !listed && !strings.HasPrefix(string(name), corev1.ResourceHugePagesPrefix) {
+		if _, listed := list[name]; requested == 0 || (!listed && !strings.HasPrefix(string(name), corev1.ResourceHugePagesPrefix)) {
 			continue
 		}
 		if used, all := l.used(name, others), valueOf(list, name); requested > all-used {

@@ -77,7 +77,7 @@ func recordPath(dir, podUID string) string { return filepath.Join(dir, podUID, "
 func readRecord(dir, podUID string) (g grants, found bool, err error) {
 	b, err := os.ReadFile(recordPath(dir, podUID))
 	// It is empty when the power failed right after it was replaced.
-	if errors.Is(err, os.ErrNotExist) || err == nil && len(b) == 0 {
+	if errors.Is(err, os.ErrNotExist) || (err == nil && len(b) == 0) {
 		return nil, false, nil
 	}
 	if err != nil {

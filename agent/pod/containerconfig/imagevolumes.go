@@ -185,7 +185,7 @@ func (b *Builder) AdoptImageVolumes(ctx context.Context, pod *corev1.Pod) error 
 
 func (b *Builder) findTemporary(ctx context.Context, instance runtime.Container) (map[string]string, error) {
 	dirs, name := map[string]string{}, instance.Name
-	if name == "" || !exists(b.ImageVolumesDir(name, instance.Attempt)) && !exists(b.KeptImageVolumesDir(name)) {
+	if name == "" || (!exists(b.ImageVolumesDir(name, instance.Attempt)) && !exists(b.KeptImageVolumesDir(name))) {
 		return dirs, nil
 	}
 	img, err := b.Images.Image(ctx, instance.ImageID)

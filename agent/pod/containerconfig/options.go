@@ -29,7 +29,7 @@ const maxHealthCommand = 64 << 10
 // healthcheck merges the options with the image's HEALTHCHECK and Docker's defaults. It returns nil if there is no check.
 func healthcheck(in Instance, options *dockercompat.Healthcheck, vars *env.Variables) (check *runtime.Healthcheck, err error) {
 	probe, image := in.Container.ReadinessProbe, in.Image.Healthcheck
-	if options == nil || probe == nil && len(image.Command) == 0 {
+	if options == nil || (probe == nil && len(image.Command) == 0) {
 		return nil, nil
 	}
 	check = &runtime.Healthcheck{

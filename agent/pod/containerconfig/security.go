@@ -94,7 +94,7 @@ func nonRoot(pod *corev1.Pod, c *corev1.Container, uid *int64, imageUser string)
 	}
 	user, _, _ := strings.Cut(imageUser, ":")
 	number, err := strconv.Atoi(user) // Parse as containerd does: 00, +0 and -0 are root too.
-	if user == "" || err == nil && number == 0 {
+	if user == "" || (err == nil && number == 0) {
 		return reject("container has runAsNonRoot and image will run as root")
 	}
 	if err != nil {

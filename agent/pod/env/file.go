@@ -101,11 +101,13 @@ func lookUpEnv(text, key string) (string, error) {
 			return "", invalid("the value must be enclosed in single quotes")
 		default:
 			var closed bool
-			if value, next, closed = strings.Cut(rest[len(name)+len("='"):], "'"); !closed {
+			value, next, closed = strings.Cut(rest[len(name)+len("='"):], "'")
+			if !closed {
 				return "", invalid("the single quote is not closed")
 			}
 			line, next, _ = strings.Cut(next, "\n")
-			if line = strings.TrimLeft(line, blanks); line != "" && line[0] != '#' {
+			line = strings.TrimLeft(line, blanks)
+			if line != "" && line[0] != '#' {
 				return "", invalid("only a comment may follow the closing quote")
 			}
 		}

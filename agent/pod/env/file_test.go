@@ -53,7 +53,7 @@ func TestEnvFilesAreBoundedAndStayInTheirVolume(t *testing.T) {
 		"large": "larger than 1 MiB", "other": `key "A" not found`,
 	} {
 		value, _, err := fileValue(dir, &corev1.FileKeySelector{VolumeName: "v", Path: path, Key: "A"}, &Variables{})
-		if want == "" && value != "1" || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if (want == "" && value != "1") || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%s: got %q, %v, want %q", path, value, err, want)
 		}
 	}

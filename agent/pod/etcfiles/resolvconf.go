@@ -21,7 +21,7 @@ const (
 func (n Node) resolvConf(pod *corev1.Pod) (string, error) {
 	var c resolver
 	policy := pod.Spec.DNSPolicy
-	cluster := policy == corev1.DNSClusterFirstWithHostNet || (policy == corev1.DNSClusterFirst || policy == "") && !pod.Spec.HostNetwork
+	cluster := policy == corev1.DNSClusterFirstWithHostNet || ((policy == corev1.DNSClusterFirst || policy == "") && !pod.Spec.HostNetwork)
 	if policy != corev1.DNSNone {
 		own, err := os.ReadFile(nameservers.Path())
 		if err != nil && !os.IsNotExist(err) {

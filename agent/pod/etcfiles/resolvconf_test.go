@@ -44,7 +44,8 @@ func TestLoopbackNameServersAreReplacedByTheClusterDNS(t *testing.T) {
 		"nameserver 192.0.2.1\nnameserver fe80::1%eth0":              "nameserver 192.0.2.1\nnameserver fe80::1%eth0\n",
 	} {
 		c := parseResolver(text)
-		if c.servers = n.reachable(c.servers); c.String() != want {
+		c.servers = n.reachable(c.servers)
+		if c.String() != want {
 			t.Errorf("%q: %q, want %q", text, c, want)
 		}
 	}

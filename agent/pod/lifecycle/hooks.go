@@ -90,7 +90,7 @@ func (r *Runner) preStop(ctx context.Context, pod *corev1.Pod, instance runtime.
 	}
 	r.preStopped.Store(instance.ID, true)
 	// Many hooks stop their container and wait. Such a hook is killed with the container, or finds it gone.
-	if err != nil && (ctx.Err() != nil || !errors.Is(err, errKilled) && !errors.Is(err, runtime.ErrNotFound)) {
+	if err != nil && (ctx.Err() != nil || (!errors.Is(err, errKilled) && !errors.Is(err, runtime.ErrNotFound))) {
 		r.Log.Info("preStop hook failed", "container", c.Name, "error", err)
 		r.Event(pod, corev1.EventTypeWarning, "FailedPreStopHook", "PreStopHook failed")
 	}

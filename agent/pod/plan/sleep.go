@@ -57,7 +57,7 @@ func (o *Observed) Sleepers() map[string]Sleeper {
 	out, latest := map[string]Sleeper{}, o.Latest()
 	for name, s := range o.Sleep.Record {
 		l := latest[name] // An absent container looks like one that was only created.
-		if l.Attempt < s.Attempt || l.Attempt == s.Attempt && (l.State == runtime.Created || l.CreatedAt.Equal(s.CreatedAt)) {
+		if l.Attempt < s.Attempt || (l.Attempt == s.Attempt && (l.State == runtime.Created || l.CreatedAt.Equal(s.CreatedAt))) {
 			out[name] = s
 		}
 	}
@@ -161,7 +161,7 @@ func (o *Observed) WakeCause() string {
 // start before its files are updated, and keep running, because it may not be able to start with the new data.
 func mountsChangedConfig(pod *corev1.Pod) bool {
 	return configrestart.Marked(pod) && slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
-		return v.ConfigMap != nil || v.Secret != nil || v.Projected != nil && !strings.HasPrefix(v.Name, "kube-api-access-")
+		return v.ConfigMap != nil || v.Secret != nil || (v.Projected != nil && !strings.HasPrefix(v.Name, "kube-api-access-"))
 	})
 }
 
@@ -206,7 +206,7 @@ func (o *Observed) wakeProblem() string {
 		if _, sleeps := sleepers[c.Name]; sleeps {
 			continue
 		}
-		if l.State == runtime.Exited && restarts > 0 || restarts > 1 && !o.ContainersReady() {
+		if (l.State == runtime.Exited && restarts > 0) || (restarts > 1 && !o.ContainersReady()) {
 			return fmt.Sprintf("container %s exited", c.Name)
 		}
 	}

@@ -81,7 +81,7 @@ func (n Neighbor) precedes(ctx context.Context, api API, pod *corev1.Pod, includ
 	}
 	if metav1.GetControllerOfNoCopy(other) == nil {
 		// A ReplicaSet releases and replaces a pod whose labels no longer match, and that pod keeps running.
-		return leaving || hasSameCreator(pod, other) && !includes(other), nil
+		return leaving || (hasSameCreator(pod, other) && !includes(other)), nil
 	}
 	return leaving && (includes(other) || inOtherStatefulSet(pod, other)), nil
 }

@@ -32,7 +32,7 @@ func (o *observation) conditions(s *corev1.PodStatus) {
 		o.restartCondition(s)
 		// As in Kubernetes, the pod stays initialized while its init containers run again.
 		was := condition(s, corev1.PodInitialized)
-		initialized = initialized || was != nil && was.Status == corev1.ConditionTrue
+		initialized = initialized || (was != nil && was.Status == corev1.ConditionTrue)
 	}
 	reason, message := "", ""
 	if !initialized {

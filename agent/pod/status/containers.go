@@ -98,7 +98,7 @@ func (o *observation) creating() corev1.ContainerStateWaiting {
 // restartsInNewSandbox reports whether a container exited with a former sandbox, and will be started in the
 // next one.
 func (o *observation) restartsInNewSandbox(c *corev1.Container, l runtime.Container, init bool) bool {
-	if !l.Former || o.Stopped || o.Failure != nil || init && restart.Sidecar(c) {
+	if !l.Former || o.Stopped || o.Failure != nil || (init && restart.Sidecar(c)) {
 		return false
 	}
 	if init {
@@ -178,7 +178,7 @@ func (o *observation) awaitingRestart(c *corev1.Container, l runtime.Container) 
 // the container stays ready, so that the pod keeps its endpoints.
 func (o *observation) sleepingContainer(c *corev1.Container, was *corev1.ContainerStatus) (s corev1.ContainerStatus, ok bool) {
 	recorded, ok := o.Sleep.Record[c.Name]
-	if _, sleeps := o.sleepers[c.Name]; !ok || !sleeps && o.Sleep.Phase == plan.Awake {
+	if _, sleeps := o.sleepers[c.Name]; !ok || (!sleeps && o.Sleep.Phase == plan.Awake) {
 		return s, false
 	}
 	s = o.absent(c, was)

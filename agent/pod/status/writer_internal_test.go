@@ -47,19 +47,22 @@ func TestStatusOverwrittenBeforeTheResponseIsRewritten(t *testing.T) {
 		if !api.respond("11") || api.respond("13") {
 			t.Fatal("the first rewrite is missing, or the second one was not delayed")
 		}
-		if time.Sleep(rewriteInterval); !api.respond("13") {
+		time.Sleep(rewriteInterval)
+		if !api.respond("13") {
 			t.Fatal("the status was not written after version 12")
 		}
 		synctest.Wait()
 		w.rewrite(at("12"), running)
-		if time.Sleep(rewriteInterval); api.respond("14") {
+		time.Sleep(rewriteInterval)
+		if api.respond("14") {
 			t.Error("the status was written again for an outdated pod")
 		}
 		w.rewrite(at("14"), running)
 		api.respond("15")
 		w.rewrite(at("16"), running)
 		synctest.Wait()
-		if w.write(at("16"), corev1.PodStatus{Phase: corev1.PodFailed}); !api.respond("17") {
+		w.write(at("16"), corev1.PodStatus{Phase: corev1.PodFailed})
+		if !api.respond("17") {
 			t.Error("a delayed rewrite delayed a new status")
 		}
 	})
@@ -93,12 +96,14 @@ func TestWritesFromAStalePodKeepOtherConditions(t *testing.T) {
 				synctest.Wait()
 			}
 		}
-		if writeTwice(); api.version != 12 || api.merges != 0 {
+		writeTwice()
+		if api.version != 12 || api.merges != 0 {
 			t.Fatalf("version %d after %d conflicts, want 12 and no conflict with the Writer's own changes", api.version, api.merges)
 		}
 		api.status.Conditions = []corev1.PodCondition{{Type: "example.com/gate", Status: corev1.ConditionTrue}}
 		api.version++
-		if writeTwice(); api.status.Phase != corev1.PodRunning || len(api.status.Conditions) != 1 {
+		writeTwice()
+		if api.status.Phase != corev1.PodRunning || len(api.status.Conditions) != 1 {
 			t.Errorf("status %+v, want Running with the readiness gate", api.status)
 		}
 	})

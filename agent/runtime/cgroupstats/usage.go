@@ -174,7 +174,8 @@ func (r *Reader) read(name string) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", path.Clean(name), err)
 		}
-		if size += n; n == 0 {
+		size += n
+		if n == 0 {
 			return r.buf[:size], nil
 		}
 	}
@@ -191,7 +192,8 @@ func keyed(content []byte, key string) uint64 {
 }
 
 func number(text []byte) uint64 {
-	if text = bytes.TrimSpace(text); len(text) == 0 {
+	text = bytes.TrimSpace(text)
+	if len(text) == 0 {
 		return 0
 	}
 	n, _ := strconv.ParseUint(string(text), 10, 64) // The kernel writes only numbers here.

@@ -263,7 +263,7 @@ func TestPullByRegistryConfig(t *testing.T) {
 		if err := os.WriteFile(file, []byte(test.text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.Pull(t.Context(), host+"/team/app:2", nil); (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+		if _, err := r.Pull(t.Context(), host+"/team/app:2", nil); (err == nil) != (test.want == "") || (err != nil && !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%s: %v", test.text, err)
 		}
 	}

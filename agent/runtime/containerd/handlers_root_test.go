@@ -135,7 +135,7 @@ func TestQoSCgroups(t *testing.T) {
 		t.Errorf("the sandbox moved to %s", s.CgroupPath)
 	}
 	for uid := range started {
-		if _, containers, err := r.Usage(t.Context(), uid); err != nil || uid != "b" && containers[started[uid].ID].Processes == 0 {
+		if _, containers, err := r.Usage(t.Context(), uid); err != nil || (uid != "b" && containers[started[uid].ID].Processes == 0) {
 			t.Errorf("usage of %s: %v, %v", uid, containers, err)
 		}
 		must(t, r.RemoveSandbox(t.Context(), uid))

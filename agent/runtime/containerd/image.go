@@ -139,7 +139,7 @@ func (s *imageStore) unpack(ctx context.Context, img client.Image) error {
 // that was imported, or pulled by an earlier version, has only its tag.
 func (s *imageStore) exactImage(ctx context.Context, want runtime.Image) (client.Image, error) {
 	img, err := s.client.GetImage(ctx, want.Ref)
-	if errdefs.IsNotFound(err) || err == nil && img.Target().Digest.String() != want.Digest() {
+	if errdefs.IsNotFound(err) || (err == nil && img.Target().Digest.String() != want.Digest()) {
 		return s.client.GetImage(ctx, want.RepoDigest)
 	}
 	return img, err

@@ -34,7 +34,7 @@ func viewOf(target string) string {
 
 // MountImage implements runtime.Images.
 func (s *imageStore) MountImage(ctx context.Context, ref, target string) error {
-	if mounted, err := mountinfo.Mounted(target); mounted || err != nil && !errors.Is(err, os.ErrNotExist) {
+	if mounted, err := mountinfo.Mounted(target); mounted || (err != nil && !errors.Is(err, os.ErrNotExist)) {
 		return err
 	}
 	name, err := normalise(ref)

@@ -80,7 +80,7 @@ func hostSource(name string) (string, error) {
 
 // replaces reports whether a mount replaces a standard mount. A mount at /dev replaces everything below /dev.
 func replaces(target, standard string) bool {
-	return target == standard || target == "/dev" && strings.HasPrefix(standard, "/dev/")
+	return target == standard || (target == "/dev" && strings.HasPrefix(standard, "/dev/"))
 }
 
 func depth(target string) int { return strings.Count(strings.TrimSuffix(target, "/"), "/") }

@@ -123,7 +123,7 @@ func (s sandboxRecord) kinds() []string {
 }
 
 func (r *Runtime) sandboxReady(s sandboxRecord) bool {
-	if !s.Complete || !cgroupExists(s.CgroupPath) || s.SharePID && !s.Reaper.alive() {
+	if !s.Complete || !cgroupExists(s.CgroupPath) || (s.SharePID && !s.Reaper.alive()) {
 		return false
 	}
 	return !slices.ContainsFunc(s.kinds(), func(kind string) bool { return !nsfile.Pinned(r.state.nsPath(s.PodUID, kind)) })

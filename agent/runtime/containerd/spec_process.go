@@ -42,7 +42,8 @@ func withArgs(c runtime.ContainerConfig, image ocispec.ImageConfig) oci.SpecOpts
 		}
 	}
 	return func(_ context.Context, _ oci.Client, _ *containers.Container, s *oci.Spec) error {
-		if s.Process.Args = slices.Concat(command, args); len(s.Process.Args) == 0 {
+		s.Process.Args = slices.Concat(command, args)
+		if len(s.Process.Args) == 0 {
 			return errors.New("no command specified")
 		}
 		return nil

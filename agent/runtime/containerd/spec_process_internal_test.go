@@ -106,7 +106,7 @@ func TestProcessUser(t *testing.T) {
 	} {
 		p, err := process(t, c.root, runtime.ContainerConfig{User: &c.pod}, ocispec.ImageConfig{Cmd: []string{"c"}, User: c.image})
 		got := fmt.Sprintf("%d:%d %v", p.User.UID, p.User.GID, p.User.AdditionalGids)
-		if err == nil && got != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil && got != c.want) || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("USER %s: got %s, %v, want %s", c.image, got, err, c.want)
 		}
 	}

@@ -35,7 +35,8 @@ func (m *Manager) registered() registered {
 	defer m.mu.Unlock()
 	out := registered{}
 	for name, all := range m.drivers {
-		if out[name] = nil; len(all) > 0 {
+		out[name] = nil
+		if len(all) > 0 {
 			newest := *all[len(all)-1]
 			out[name] = &newest
 		}
@@ -149,7 +150,7 @@ func (m *Manager) syncCSINode(ctx context.Context, node *corev1.Node, drivers re
 	if stale { // It belongs to a deleted Node, so the garbage collector may be about to delete it.
 		err = sdk.Delete[*storagev1.CSINode](ctx, m.cfg.Client, "", node.Name, sdk.DeleteOptions{UID: stored.UID})
 	}
-	if stale && err == nil || apierrors.IsNotFound(err) {
+	if (stale && err == nil) || apierrors.IsNotFound(err) {
 		_, entries := drivers.entries(nil)
 		_, err = sdk.Create(ctx, m.cfg.Client, &storagev1.CSINode{
 			Name: node.Name, Annotations: map[string]string{corev1.MigratedPluginsAnnotationKey: migratedPlugins},

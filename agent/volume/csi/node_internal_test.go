@@ -34,7 +34,7 @@ func (r *rig) wantDriver(limit int32) {
 
 func (r *rig) wantInUse(want int) {
 	r.t.Helper()
-	if got := get[*corev1.Node](r, "", "node").Status.VolumesInUse; len(got) != want || want > 0 && got[0] != "kubernetes.io/csi/d^handle" {
+	if got := get[*corev1.Node](r, "", "node").Status.VolumesInUse; len(got) != want || (want > 0 && got[0] != "kubernetes.io/csi/d^handle") {
 		r.t.Errorf("volumesInUse is %q, want %d volumes", got, want)
 	}
 }

@@ -103,7 +103,8 @@ func (m *Manager) publish(ctx context.Context, c *client, j *job, d *storagev1.C
 	}
 	// From here on, Release waits for this goroutine.
 	m.locked(v, func() {
-		if j.released = p.released; !j.released {
+		j.released = p.released
+		if !j.released {
 			p.state = max(p.state, uncertain)
 			j.state = p.state
 		}
@@ -118,7 +119,8 @@ func (m *Manager) publish(ctx context.Context, c *client, j *job, d *storagev1.C
 		return err
 	}
 	_, err := c.NodePublishVolume(ctx, request)
-	if j.state = j.state.after(err); j.state == absent && removeTarget(&j.publication) != nil {
+	j.state = j.state.after(err)
+	if j.state == absent && removeTarget(&j.publication) != nil {
 		j.state = suspected // The driver has left something behind.
 	}
 	m.locked(v, func() { p.state = j.state })

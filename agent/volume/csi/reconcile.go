@@ -168,7 +168,8 @@ func (m *Manager) tearDown(ctx context.Context, v *volume) error {
 		m.locked(v, func() { j.original.err = nil })
 		err := m.unpublish(ctx, j)
 		m.locked(v, func() {
-			if j.original.err = err; err == nil {
+			j.original.err = err
+			if err == nil {
 				v.drop(j.original)
 			}
 		})

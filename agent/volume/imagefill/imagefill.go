@@ -52,7 +52,7 @@ func (mount Image) directory(path string) (string, error) {
 		return "", err
 	}
 	info, err := os.Stat(source)
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) || err == nil && !info.IsDir() {
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) || (err == nil && !info.IsDir()) {
 		return "", nil
 	}
 	return source, err
@@ -178,7 +178,7 @@ func (v volume) isEmpty() (bool, error) {
 		if errors.Is(err, io.EOF) {
 			return true, nil
 		}
-		if err != nil || names[0] != "lost+found" && !strings.HasPrefix(names[0], stagingPrefix) {
+		if err != nil || (names[0] != "lost+found" && !strings.HasPrefix(names[0], stagingPrefix)) {
 			return false, err
 		}
 	}

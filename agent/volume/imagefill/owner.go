@@ -40,7 +40,7 @@ func (v volume) applyOwnerOf(dir *os.File) error {
 		return err
 	}
 	have, err := ownershipOf(v.File)
-	if applied := v.applied(); err != nil || applied != "" && applied != have.String() {
+	if applied := v.applied(); err != nil || (applied != "" && applied != have.String()) {
 		return err
 	}
 	return v.apply(want)

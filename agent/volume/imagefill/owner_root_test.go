@@ -45,7 +45,8 @@ func TestOwnersAndModes(t *testing.T) {
 		{true, new(int64(9)), "70:9 2770", "5:9 771"},
 	} {
 		r := request(t.TempDir(), image)
-		if r.NoPrivileges, r.FSGroup = c.noPrivileges, c.fsGroup; c.fsGroup != nil {
+		r.NoPrivileges, r.FSGroup = c.noPrivileges, c.fsGroup
+		if c.fsGroup != nil {
 			must(t, safedir.SetGroup(r.Dir, int(*c.fsGroup)))
 		}
 		must(t, new(imagefill.Filler).Fill(t.Context(), r))

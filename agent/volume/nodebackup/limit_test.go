@@ -42,7 +42,8 @@ func TestOneBackupAndOneRestoreAtATime(t *testing.T) {
 			transfers.Go(func() { _ = remote.Restore(t.Context(), conn, v, 1<<20, nil) })
 		}
 		for _, want := range []int32{1, 2} {
-			if time.Sleep(6 * time.Second); backups.Load() != want || restores.Load() != want {
+			time.Sleep(6 * time.Second)
+			if backups.Load() != want || restores.Load() != want {
 				t.Errorf("%d backups and %d restores have started, want %d of each", backups.Load(), restores.Load(), want)
 			}
 		}

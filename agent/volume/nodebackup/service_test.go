@@ -90,7 +90,8 @@ func newNode(t testing.TB) *node {
 
 // volume creates a volume with one file, unless size is 0, and its repository.
 func (n *node) volume(t testing.TB, handle string, size int, backend restic.Backend) (v remote.Volume, content []byte) {
-	if content = make([]byte, size); size > 0 {
+	content = make([]byte, size)
+	if size > 0 {
 		_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 		check(t, os.Mkdir(n.local.Path(handle), 0o755))
 		check(t, os.WriteFile(filepath.Join(n.local.Path(handle), "file"), content, 0o644))
@@ -308,7 +309,7 @@ func TestRestoreEndsAtItsTimeLimit(t *testing.T) {
 			err := remote.Restore(t.Context(), target.conn, v, 10<<20, nil)
 			synctest.Wait()
 			left, _ := target.local.Volumes()
-			if (err != nil) != c.fails || c.fails && (len(left) > 0 || !strings.Contains(err.Error(), "time limit of 12h0m10s")) {
+			if (err != nil) != c.fails || (c.fails && (len(left) > 0 || !strings.Contains(err.Error(), "time limit of 12h0m10s"))) {
 				t.Errorf("%+v: Restore = %v, and left %v", c, err, left)
 			}
 		})

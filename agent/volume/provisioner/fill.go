@@ -62,7 +62,7 @@ func (c *Controller) fill(ctx context.Context, cached *corev1.PersistentVolume) 
 // PersistentVolume, because the pods may have started and emptied the volume since the cache was updated.
 func (c *Controller) fillNow(ctx context.Context, cached *corev1.PersistentVolume) error {
 	pv, err := sdk.Get[*corev1.PersistentVolume](ctx, c.cfg.Client, "", cached.Name)
-	if apierrors.IsNotFound(err) || err == nil && (pv.UID != cached.UID || !fillsItself(pv)) {
+	if apierrors.IsNotFound(err) || (err == nil && (pv.UID != cached.UID || !fillsItself(pv))) {
 		c.postponeFill(cached) // Do not repeat the request until the cache has caught up.
 		return nil
 	}

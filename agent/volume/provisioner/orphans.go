@@ -18,7 +18,8 @@ import (
 // created after the backup that the cluster was restored from. cached has the host's PersistentVolumes, and may be stale.
 func Orphans(ctx context.Context, client *sdk.Client, local directory.Driver, host string, cached []*corev1.PersistentVolume) ([]string, error) {
 	handles, err := local.Volumes()
-	if handles = without(handles, cached); err != nil || len(handles) == 0 {
+	handles = without(handles, cached)
+	if err != nil || len(handles) == 0 {
 		return nil, err
 	}
 	current, err := sdk.List[*corev1.PersistentVolume](ctx, client, sdk.ListOptions{FieldSelector: volumebinding.HostField + "=" + host})

@@ -67,7 +67,8 @@ func TestNamespacesShareCopiesAndDeletionCancelsThem(t *testing.T) {
 				call.(func(old, now *corev1.PersistentVolume))(clone, nil)
 			}
 		}
-		if cache.hear(); copying.Load() != 0 {
+		cache.hear()
+		if copying.Load() != 0 {
 			r.Errorf("%d copies of deleted volumes continue", copying.Load())
 		}
 	})

@@ -54,7 +54,7 @@ func (c *Controller) isCloned(pv *corev1.PersistentVolume) bool {
 // created since.
 func (c *Controller) remove(ctx context.Context, cached *corev1.PersistentVolume) error {
 	pv, err := sdk.Get[*corev1.PersistentVolume](ctx, c.cfg.Client, "", cached.Name)
-	if apierrors.IsNotFound(err) || err == nil && (pv.UID != cached.UID || !slices.Contains(pv.Finalizers, volumebinding.LocalData)) {
+	if apierrors.IsNotFound(err) || (err == nil && (pv.UID != cached.UID || !slices.Contains(pv.Finalizers, volumebinding.LocalData))) {
 		return nil
 	}
 	if err != nil {

@@ -57,11 +57,13 @@ func TestAnUnusableDiskHasNoCapacity(t *testing.T) {
 func TestOvercommitIsReported(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		a := sized(r.make("a", "a", corev1.PersistentVolumeReclaimDelete), usable*2/3)
-		if r.hear(a); len(r.warnings("VolumesOvercommitted")) != 0 {
+		r.hear(a)
+		if len(r.warnings("VolumesOvercommitted")) != 0 {
 			r.Errorf("a volume that fits causes %q", r.events)
 		}
 		b := sized(r.make("b", "b", corev1.PersistentVolumeReclaimDelete), usable*2/3)
-		if r.hear(a, b); len(r.warnings("VolumesOvercommitted")) != 1 {
+		r.hear(a, b)
+		if len(r.warnings("VolumesOvercommitted")) != 1 {
 			r.Errorf("two volumes that do not fit cause %q", r.events)
 		}
 	})

@@ -78,7 +78,7 @@ func TestReceiverCrashLeavesOneGeneration(t *testing.T) {
 			r.place("b", localvolume.Placement{Epoch: 1, Term: 2})
 			b.retry(b.activate)
 			data, _ := b.Read("data", replica.Live)
-			if data == replicatest.Torn || !reached && data != "data 2" {
+			if data == replicatest.Torn || (!reached && data != "data 2") {
 				r.t.Fatalf("step %d: the volume has %q", step, data)
 			}
 			r.expect("b", replica.Live, strings.TrimPrefix(data, "data "))

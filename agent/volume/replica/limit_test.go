@@ -22,7 +22,7 @@ func TestTransferEndsAtItsTimeLimit(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			r.write("a", "2")
 			r.locked(func() { a.stall = stall })
-			if err := a.seal("b"); (err != nil) != fails || fails && !strings.Contains(err.Error(), "time limit of 12h") {
+			if err := a.seal("b"); (err != nil) != fails || (fails && !strings.Contains(err.Error(), "time limit of 12h")) {
 				t.Errorf("after %v: %v", stall, err)
 			}
 		})

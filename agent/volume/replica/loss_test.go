@@ -76,7 +76,8 @@ func TestReturningDisk(t *testing.T) {
 		time.Sleep(time.Second)
 		a.Replug()
 		time.Sleep(15 * time.Second)
-		if r.must(nil, a.mount("pod")); !localvolume.Disarmed(r.list()[0]) {
+		r.must(nil, a.mount("pod"))
+		if !localvolume.Disarmed(r.list()[0]) {
 			t.Error("the primary may grant itself a second lease in the term")
 		}
 	})

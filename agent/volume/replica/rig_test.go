@@ -116,7 +116,7 @@ func (r *rig) write(host, version string) {
 func (r *rig) expect(host string, at replica.Place, version string) {
 	r.t.Helper()
 	for _, pv := range r.list() {
-		if got, exists := r.nodes[host].Read(pv.Name, at); exists != (version != "") || exists && got != pv.Name+" "+version {
+		if got, exists := r.nodes[host].Read(pv.Name, at); exists != (version != "") || (exists && got != pv.Name+" "+version) {
 			r.t.Fatalf("node %s has %q in place %d, want version %q", host, got, at, version)
 		}
 	}
@@ -242,7 +242,8 @@ func (n *node) restart() {
 			if !crashed {
 				n.steps = append(n.steps, name)
 			}
-			if crashed = crashed || len(n.steps) == n.crashAt; crashed {
+			crashed = crashed || len(n.steps) == n.crashAt
+			if crashed {
 				err = errDown
 			}
 		})
@@ -288,7 +289,8 @@ func (c signedConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method
 
 func (n *node) call(ctx context.Context, f func() error) (err error) {
 	var delay time.Duration
-	if n.rig.locked(func() { delay = n.rig.apiDelay }); delay > 0 {
+	n.rig.locked(func() { delay = n.rig.apiDelay })
+	if delay > 0 {
 		select {
 		case <-time.After(delay):
 		case <-ctx.Done():
@@ -305,7 +307,8 @@ func (n *node) call(ctx context.Context, f func() error) (err error) {
 
 func (n *node) Volume(ctx context.Context, name string) (pv *corev1.PersistentVolume, err error) {
 	err = n.call(ctx, func() error {
-		if pv = n.rig.volumes[name]; pv == nil {
+		pv = n.rig.volumes[name]
+		if pv == nil {
 			return apierrors.NewNotFound(corev1.Resource("persistentvolumes"), name)
 		}
 		return nil

@@ -35,7 +35,7 @@ func (m *Manager) hold(t *target) *shadow {
 	defer m.mu.Unlock()
 	switch kept := m.shadows[handle]; {
 	case fresh.subvolume:
-	case kept == nil || kept.emptied || !kept.held && missing(kept.Dir):
+	case kept == nil || kept.emptied || (!kept.held && missing(kept.Dir)):
 		m.shadows[handle] = fresh
 	case !kept.held && kept.source == t.source:
 		kept.held = true
@@ -84,7 +84,7 @@ func (m *Manager) measure(shadows []*shadow) {
 
 // cost returns how many bytes deleting a shadow would leave to volumes.
 func (m *Manager) cost(s *shadow) int64 {
-	if s.subvolume || m.Method() != Copy && m.hasSnapshot(s.Handle) {
+	if s.subvolume || (m.Method() != Copy && m.hasSnapshot(s.Handle)) {
 		return 0 // It is not kept, or the volume would still share its blocks.
 	}
 	size, _ := safedir.Usage(s.Dir)

@@ -151,7 +151,8 @@ func testChanges(r *rig) {
 			r.Errorf("the ctime was %v before the change, and then %v and %v", last.Ctim, stats[0].Ctim, stats[1].Ctim)
 		}
 		last = stats[1]
-		if copy(mapped, "new"); r.Unchanged(r.Context(), tree) {
+		copy(mapped, "new")
+		if r.Unchanged(r.Context(), tree) {
 			r.Error("a write through mmap went unnoticed")
 		}
 	}

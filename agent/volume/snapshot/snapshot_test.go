@@ -116,7 +116,8 @@ func TestAHeldCaptureStaysUnchanged(t *testing.T) {
 
 func TestAnUnusedVolumeNeedsNoSpace(t *testing.T) {
 	r := newRig(t, t.TempDir())
-	if r.write("a", strings.Repeat("x", 1<<20)); r.Method() != snapshot.Copy {
+	r.write("a", strings.Repeat("x", 1<<20))
+	if r.Method() != snapshot.Copy {
 		r = newRig(t, memoryDir(t))
 		r.write("a", strings.Repeat("x", 1<<20))
 	}
@@ -162,7 +163,7 @@ func TestSnapshotEndsAtItsTimeLimit(t *testing.T) {
 			})
 			r.write("a", "data")
 			_, err := r.create("s", "a")
-			if (err != nil) != fails || fails && !strings.Contains(err.Error(), "time limit of 12h") {
+			if (err != nil) != fails || (fails && !strings.Contains(err.Error(), "time limit of 12h")) {
 				t.Errorf("after %v: %v", stall, err)
 			}
 			listed, err := snapshot.Service{Manager: r.Manager}.ListSnapshots(t.Context(), nil)

@@ -58,7 +58,8 @@ func TestAnIdleVolumeNeedsNoShadow(t *testing.T) {
 		tree = trees[0]
 		return r.Unchanged(t.Context(), tree)
 	})
-	if r.write("a", "other"); r.Unchanged(t.Context(), tree) {
+	r.write("a", "other")
+	if r.Unchanged(t.Context(), tree) {
 		t.Error("a write went unnoticed")
 	}
 	trees, release := r.capture("a")
@@ -70,7 +71,8 @@ func TestAShadowMakesWayForAnExpansion(t *testing.T) {
 	r, size := smallDisk(t)
 	r.fill("a", 160)
 	_, release := r.capture("a")
-	if release(); r.Size() < 160*unit {
+	release()
+	if r.Size() < 160*unit {
 		t.Fatalf("the shadows have %d bytes", r.Size())
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -90,7 +92,8 @@ func TestACaptureMakesWayWhileItIsRead(t *testing.T) {
 	trees, release := r.capture("a")
 	r.fill("a", 230)
 	poll.True(t, "the capture is invalid", func() bool { return errors.Is(trees[0].Verify(t.Context()), snapshot.ErrNoSpace) })
-	if release(); r.Problem() == nil {
+	release()
+	if r.Problem() == nil {
 		t.Error("no problem is reported")
 	}
 	r.expectNoCopies()

@@ -240,7 +240,8 @@ func (m *Manager) open(handle string) (dir string, release func(), err error) {
 	return filepath.Join(m.path(handle), dataName), func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if m.readers[handle]--; m.readers[handle] == 0 {
+		m.readers[handle]--
+		if m.readers[handle] == 0 {
 			delete(m.readers, handle)
 		}
 	}, nil

@@ -44,7 +44,8 @@ func seal(ctx context.Context, dir string, settled time.Time) (version string, e
 		if e.ChangeTime.Before(settled) {
 			return nil
 		}
-		if recent = true; !e.HasContent() {
+		recent = true
+		if !e.HasContent() {
 			return nil
 		}
 		f, err := open()

@@ -93,7 +93,8 @@ func (k *Keeper) measure(ctx context.Context, grants []Grant, exact bool) []usag
 	all := make([]usage, len(grants))
 	for i, g := range grants {
 		var recent bool
-		if all[i], recent = k.recall(g.Dir); recent && !exact {
+		all[i], recent = k.recall(g.Dir)
+		if recent && !exact {
 			continue
 		}
 		begin := time.Now()

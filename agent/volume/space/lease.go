@@ -157,7 +157,8 @@ func (l *Lease) balance(need int64, exact bool) (balance, error) {
 	}
 	grants, _ := k.grants()
 	others := l.others(grants)
-	if b.promised = total(others); b.missing() <= 0 {
+	b.promised = total(others)
+	if b.missing() <= 0 {
 		return b, nil
 	}
 	// A snapshot changes which blocks are shared, so earlier measurements do not apply.
@@ -183,7 +184,8 @@ func (l *Lease) Keep(bytes int64) error {
 		if k.fit(l.ctx, protected, b.available-b.floor) {
 			return nil
 		}
-		if b.promised = k.promised(l.ctx, protected, true); b.missing() <= bytes {
+		b.promised = k.promised(l.ctx, protected, true)
+		if b.missing() <= bytes {
 			return b.err()
 		}
 	}

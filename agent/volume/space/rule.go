@@ -66,7 +66,7 @@ func captureFloor(available, capacity, reserve, need int64) int64 {
 // in full for each standby update.
 func mayCache(free, promised, cached int64) bool {
 	overcommitted := free+cached < promised
-	return free >= promised || overcommitted && free >= ample
+	return free >= promised || (overcommitted && free >= ample)
 }
 
 var (

@@ -92,7 +92,7 @@ func TestWhoMayUseGrantedSpace(t *testing.T) {
 			r.write(".cache", 20)
 			request := space.Request{Kind: test.kind, Handle: "new", Bytes: int64(announced) * unit}
 			err := r.Write(t.Context(), request, func(context.Context) error { r.write(".new", test.units); return nil })
-			if (err == nil) != test.fits || err != nil && !errors.Is(err, space.ErrNoSpace) {
+			if (err == nil) != test.fits || (err != nil && !errors.Is(err, space.ErrNoSpace)) {
 				t.Errorf("%s, with %d units announced: %v", name, announced, err)
 			}
 		}

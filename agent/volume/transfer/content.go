@@ -36,7 +36,7 @@ type capacity struct {
 // has held more. A false claim of an archive gains at most the margin over what a pod could write.
 func (c capacity) limit() int64 {
 	switch {
-	case c.enforced && (c.ownExport || withMargin(c.usage.Used) > c.size && c.usage.FilesUsed > 1):
+	case c.enforced && (c.ownExport || (withMargin(c.usage.Used) > c.size && c.usage.FilesUsed > 1)):
 		return withMargin(c.size) // It does not depend on the usage, so that repeated imports cannot raise it.
 	case c.enforced:
 		return c.size

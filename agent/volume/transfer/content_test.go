@@ -66,7 +66,7 @@ func TestVolumeImportsItsOwnExport(t *testing.T) {
 			}
 			other := newNode(t)
 			other.pv.Spec.ClaimRef.Name = "other"
-			if err := other.overwrite(export); (size > 0) != (err != nil) || err != nil && !strings.Contains(err.Error(), "volume's size") {
+			if err := other.overwrite(export); (size > 0) != (err != nil) || (err != nil && !strings.Contains(err.Error(), "volume's size")) {
 				t.Errorf("another volume returned %v", err)
 			}
 		})

@@ -180,7 +180,7 @@ func TestExportEndsAtItsTimeLimit(t *testing.T) {
 				t.Fatal(err)
 			}
 			err := n.Pack(&transferv1.PackRequest{Volume: &transferv1.Volume{ClaimUid: "uid"}}, d)
-			if (err != nil) != fails || n.captured > 0 || fails && (d.messages > 1 || !strings.Contains(err.Error(), "time limit of 12h")) {
+			if (err != nil) != fails || n.captured > 0 || (fails && (d.messages > 1 || !strings.Contains(err.Error(), "time limit of 12h"))) {
 				t.Errorf("after %v: %v, with %d messages and %d captures", stall, err, d.messages, n.captured)
 			}
 		})
@@ -252,7 +252,8 @@ func TestANamespaceLeavesTransfersToOthers(t *testing.T) {
 			for ; ; count++ {
 				result := make(chan error, 1)
 				imports.Go(func() { result <- n.Unpack(newUpload(false, "new", 1)) })
-				if synctest.Wait(); len(result) == 0 {
+				synctest.Wait()
+				if len(result) == 0 {
 					continue
 				}
 				if err := <-result; status.Code(err) != codes.ResourceExhausted {

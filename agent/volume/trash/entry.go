@@ -42,7 +42,7 @@ func (t *Trash) newEntry(pv *corev1.PersistentVolume, reason trashv1.Reason) (*t
 		return nil, nil
 	}
 	has, err := t.cfg.Local.HasData(handle)
-	if err != nil || !has && !t.keepsEmpty(pv, reason) {
+	if err != nil || (!has && !t.keepsEmpty(pv, reason)) {
 		return nil, err
 	}
 	claim, mounted := &trashv1.Claim{}, t.cfg.Local.MountedClaim(handle)

@@ -120,7 +120,8 @@ func (t *Trash) watch(ctx context.Context) {
 	var reserve int64
 	var asked time.Time
 	for delay := time.Duration(0); wait.For(ctx, t.filled, delay); {
-		if delay = wait.Forever; !t.hasData.Load() {
+		delay = wait.Forever
+		if !t.hasData.Load() {
 			continue
 		}
 		delay = maxCheck

@@ -82,7 +82,7 @@ func New(cfg Config) *Trash {
 // VolumeChanged lets the trash give way to a volume that was added or expanded. old or now may be nil. A volume that
 // returns from the trash must not evict the others that the user is about to restore.
 func (t *Trash) VolumeChanged(old, now *corev1.PersistentVolume) {
-	if now == nil || old != nil && volumebinding.Size(now.Spec.Capacity) <= volumebinding.Size(old.Spec.Capacity) {
+	if now == nil || (old != nil && volumebinding.Size(now.Spec.Capacity) <= volumebinding.Size(old.Spec.Capacity)) {
 		return
 	}
 	if from, _ := localvolume.SourceOf(now); from.Trash == "" {

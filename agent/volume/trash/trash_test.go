@@ -103,7 +103,8 @@ func (n *node) restart(days int) {
 }
 
 func (n *node) must(errs ...error) {
-	if n.Helper(); errors.Join(errs...) != nil {
+	n.Helper()
+	if errors.Join(errs...) != nil {
 		n.Fatal(errors.Join(errs...))
 	}
 }

@@ -59,8 +59,11 @@ func work(queue string) {
 	for ctx.Err() == nil {
 		if response, err := client.Post(queue+"/take", "", nil); err != nil {
 			log.Print(err)
-		} else if _ = response.Body.Close(); response.StatusCode == http.StatusOK {
-			log.Print("working on a job")
+		} else {
+			_ = response.Body.Close()
+			if response.StatusCode == http.StatusOK {
+				log.Print("working on a job")
+			}
 		}
 		time.Sleep(time.Second)
 	}

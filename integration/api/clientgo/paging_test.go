@@ -35,7 +35,8 @@ func TestPager(t *testing.T) {
 		pages := 0
 		between := func() {}
 		list := pager.New(func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-			if pages++; pages == 3 {
+			pages++
+			if pages == 3 {
 				between()
 			}
 			return api.List(ctx, o)

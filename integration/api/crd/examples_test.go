@@ -70,7 +70,8 @@ func TestExamples(t *testing.T) {
 				}
 				method, path := x.method, "/apis/example.com/"+x.path
 				if x.method == "DEFINE" {
-					if method, path = http.MethodPost, definitionsPath; x.code == http.StatusOK {
+					method, path = http.MethodPost, definitionsPath
+					if x.code == http.StatusOK {
 						method, path = http.MethodPatch, definitionsPath+"/things.example.com?fieldManager=m&force=true"
 					}
 				}

@@ -143,7 +143,7 @@ type view struct {
 }
 
 func (v *view) see(name string, now moment) {
-	if all := v.history[name]; len(all) == 0 && now.n >= 0 || len(all) > 0 && all[len(all)-1] != now {
+	if all := v.history[name]; (len(all) == 0 && now.n >= 0) || (len(all) > 0 && all[len(all)-1] != now) {
 		v.history[name] = append(all, now)
 	}
 }
@@ -237,7 +237,7 @@ func (v *view) compare(name string, written []moment) error {
 			return fmt.Errorf("saw of %s %v and not %v; acknowledged was %v", name, seen, want, written)
 		}
 	}
-	if at != len(seen) || at > 0 && seen[at-1] != written[len(written)-1] {
+	if at != len(seen) || (at > 0 && seen[at-1] != written[len(written)-1]) {
 		return fmt.Errorf("saw of %s %v; acknowledged was %v", name, seen, written)
 	}
 	return nil

@@ -289,7 +289,8 @@ func (r *trial) change(def *apiextensionsv1.CustomResourceDefinition) {
 		}
 		how, meta := "create", content{"name": "a"}
 		if r.stored != nil {
-			if how = "update"; version.Subresources != nil && rapid.Bool().Draw(r.T, "status") {
+			how = "update"
+			if version.Subresources != nil && rapid.Bool().Draw(r.T, "status") {
 				how = "status"
 			}
 			there := parse(r.T, r.do(http.MethodGet, pathOf(version.Name)+"/a", nil).body)

@@ -63,7 +63,8 @@ func newReference(def *apiextensionsv1.CustomResourceDefinition, name string) (*
 		}
 		if v.Subresources != nil {
 			out.scale = v.Subresources.Scale
-			if out.hasStatus = v.Subresources.Status != nil; out.hasStatus {
+			out.hasStatus = v.Subresources.Status != nil
+			if out.hasStatus {
 				if of, ok := props.Properties["status"]; ok {
 					if out.status, _, err = validation.NewSchemaValidator(&of); err != nil {
 						return nil, err

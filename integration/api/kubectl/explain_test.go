@@ -55,7 +55,7 @@ func testExplain(t *testing.T, c *cluster) {
 // compareDoc says what explain does not tell of a type.
 func compareDoc(explained string, gvk schema.GroupVersionKind, obj any) string {
 	words := strings.Join(strings.Fields(explained), " ")
-	if !strings.Contains(words, "KIND: "+gvk.Kind+" ") || !strings.Contains(words, "VERSION: "+gvk.Version+" ") && !strings.Contains(words, "VERSION: "+gvk.GroupVersion().String()+" ") {
+	if !strings.Contains(words, "KIND: "+gvk.Kind+" ") || (!strings.Contains(words, "VERSION: "+gvk.Version+" ") && !strings.Contains(words, "VERSION: "+gvk.GroupVersion().String()+" ")) {
 		return "not " + gvk.String()
 	}
 	if d, ok := obj.(documented); ok { // Not all of Kubernetes' packages have the texts.

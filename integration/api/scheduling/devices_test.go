@@ -107,7 +107,8 @@ func TestDevicesOn500Nodes(t *testing.T) {
 	for i := range pods {
 		p, claim := pod(fmt.Sprint("p", i)), fmt.Sprint("c", min(i, pods-sharing))
 		p.Spec.ResourceClaims = []corev1.PodResourceClaim{{Name: "gpu", ResourceClaimName: &claim}}
-		if objects = append(objects, p); i <= pods-sharing {
+		objects = append(objects, p)
+		if i <= pods-sharing {
 			objects = append(objects, &resourcev1.ResourceClaim{ObjectMeta: named(claim), Spec: resourcev1.ResourceClaimSpec{Devices: resourcev1.DeviceClaim{
 				Requests: []resourcev1.DeviceRequest{{Name: "gpu", Exactly: &resourcev1.ExactDeviceRequest{DeviceClassName: "gpu"}}}}}})
 		}

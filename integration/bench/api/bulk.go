@@ -66,7 +66,8 @@ func decodeList(limit int64) lister {
 			if err != nil {
 				return err
 			}
-			if pods, next = pods-len(list.Items), list.Continue; next == "" && pods != 0 {
+			pods, next = pods-len(list.Items), list.Continue
+			if next == "" && pods != 0 {
 				return fmt.Errorf("the list lacks %d pods", pods)
 			}
 		}

@@ -45,7 +45,7 @@ type podStep struct {
 
 // late returns an error if the step has missed its objective.
 func (s podStep) late() error {
-	if took := time.Since(s.begin); took > startupSLO || took > apiSLO && s.name != "startup" {
+	if took := time.Since(s.begin); took > startupSLO || (took > apiSLO && s.name != "startup") {
 		return fmt.Errorf("a pod's %s took %v", s.name, took.Round(time.Millisecond))
 	}
 	return nil

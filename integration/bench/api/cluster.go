@@ -88,7 +88,8 @@ func (b *bed) stop() (err error) {
 	if b.agents != nil {
 		b.agents.Stop()
 	}
-	if b.plane.Stop(); b.fleet != nil {
+	b.plane.Stop()
+	if b.fleet != nil {
 		err = b.fleet.Stop()
 	}
 	if b.shape.ownDisk {

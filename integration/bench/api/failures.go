@@ -156,7 +156,7 @@ func nodeGone(ctx context.Context, b *bed) ([]Figure, error) {
 		defer func() { deleted = time.Since(begin) }()
 		return load.Until(ctx, 10*time.Minute, func() error {
 			p, err := pods.Get(ctx, "victim", metav1.GetOptions{})
-			if apierrors.IsNotFound(err) || err == nil && p.DeletionTimestamp != nil {
+			if apierrors.IsNotFound(err) || (err == nil && p.DeletionTimestamp != nil) {
 				return nil
 			}
 			return errors.New("the pod is there")

@@ -64,7 +64,8 @@ func (b *bed) steady(ctx context.Context, duration time.Duration, check func() e
 	var last error
 	err := load.Until(ctx, recoveryTimeout, func() error {
 		if err := check(); err != nil {
-			if failed, last = time.Now(), err; time.Since(reported) >= progressInterval {
+			failed, last = time.Now(), err
+			if time.Since(reported) >= progressInterval {
 				reported = failed
 				b.progress(strings.ReplaceAll(err.Error(), "\n", "; "))
 			}

@@ -110,7 +110,8 @@ func greedyClient(ctx context.Context, b *bed) error {
 			}
 		})
 	}
-	if callers.Wait(); served.Load() == 0 {
+	callers.Wait()
+	if served.Load() == 0 {
 		return errors.New("none of the greedy client's requests was served")
 	}
 	b.progress(fmt.Sprintf("the greedy client got %d responses", served.Load()))

@@ -64,7 +64,8 @@ func (c *ControlPlane) until(ctx context.Context, check func() error) error {
 	var exited error
 	err := load.Until(ctx, timeout, func() error {
 		for _, p := range c.Processes {
-			if exited = p.Exited(); exited != nil {
+			exited = p.Exited()
+			if exited != nil {
 				return nil
 			}
 		}

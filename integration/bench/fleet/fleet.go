@@ -174,7 +174,8 @@ func (f *Fleet) node(i int) *corev1.Node {
 func WaitReady(ctx context.Context, client kubernetes.Interface, nodes int) error {
 	ready := map[string]bool{}
 	err := load.Watch(ctx, client.CoreV1().Nodes().Watch, func(node *corev1.Node) bool {
-		if delete(ready, node.Name); usable(node) {
+		delete(ready, node.Name)
+		if usable(node) {
 			ready[node.Name] = true
 		}
 		return len(ready) >= nodes

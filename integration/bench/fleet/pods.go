@@ -76,7 +76,8 @@ func runPod(ctx context.Context, client *sdk.Client, pod *corev1.Pod) error {
 		pod.Status.PodIP = netip.AddrFrom4([4]byte{10, 244, byte(hash >> 8), byte(hash)}).String()
 		pod.Status.PodIPs = []corev1.PodIP{{IP: pod.Status.PodIP}}
 		ready := corev1.PodCondition{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()}
-		if pod.Status.Phase = next(pod); pod.Status.Phase == corev1.PodSucceeded {
+		pod.Status.Phase = next(pod)
+		if pod.Status.Phase == corev1.PodSucceeded {
 			ready.Status = corev1.ConditionFalse
 		}
 		pod.Status.Conditions = append(slices.DeleteFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == ready.Type }), ready)

@@ -27,7 +27,8 @@ func Watch[T any](ctx context.Context, open func(context.Context, metav1.ListOpt
 				return nil
 			}
 		}
-		if w.Stop(); err != nil && !apierrors.IsResourceExpired(err) {
+		w.Stop()
+		if err != nil && !apierrors.IsResourceExpired(err) {
 			return err
 		}
 	}

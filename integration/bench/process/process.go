@@ -122,7 +122,8 @@ func (p *Process) tail() []byte {
 	data, _ := os.ReadFile(p.Log)
 	at := len(data)
 	for range lines {
-		if at = bytes.LastIndexByte(data[:max(at-1, 0)], '\n'); at < 0 {
+		at = bytes.LastIndexByte(data[:max(at-1, 0)], '\n')
+		if at < 0 {
 			return data
 		}
 	}

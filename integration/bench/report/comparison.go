@@ -76,7 +76,8 @@ func (c *Comparison) Print(w io.Writer) error {
 		fmt.Fprintf(table, "%s\t%s\t", name, unit)
 		for _, system := range c.Systems {
 			value, ratio := cells(system)
-			if fmt.Fprint(table, value, "\t"); system != Muster {
+			fmt.Fprint(table, value, "\t")
+			if system != Muster {
 				fmt.Fprint(table, ratio, "\t")
 			}
 		}

@@ -47,7 +47,7 @@ func move(pid int, by time.Duration) error {
 			written, err = write(pid, code)
 			return err
 		})
-		if written || err != nil && !errors.Is(err, errUnmapped) {
+		if written || (err != nil && !errors.Is(err, errUnmapped)) {
 			return err
 		}
 		time.Sleep(pollTime)

@@ -38,7 +38,8 @@ func (d *disks) close() { failpoint.Intercept(appended, nil) }
 func (d *disks) kill(dir string, dead bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.dead[dir] = dead; dead {
+	d.dead[dir] = dead
+	if dead {
 		d.release(dir)
 	}
 }
@@ -47,7 +48,8 @@ func (d *disks) kill(dir string, dead bool) {
 func (d *disks) hang(dir string, hang bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.release(dir); hang {
+	d.release(dir)
+	if hang {
 		d.hung[dir] = make(chan struct{})
 	}
 }

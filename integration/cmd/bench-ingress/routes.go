@@ -71,7 +71,8 @@ func (b *bench) routes(ctx context.Context, l language) (rows []report.Row, err 
 			return nil, err
 		}
 		more, err := l.timeChanges(ctx, client, proxy, address, n)
-		if rows = append(rows, more...); err != nil {
+		rows = append(rows, more...)
+		if err != nil {
 			return nil, err
 		}
 	}

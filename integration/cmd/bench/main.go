@@ -96,7 +96,8 @@ func selectCases(suite, pattern string) (cases []api.Case, err error) {
 	}
 	var names []string
 	for _, c := range api.Suites()[suite] {
-		if names = append(names, c.Name); expression.MatchString(c.Name) {
+		names = append(names, c.Name)
+		if expression.MatchString(c.Name) {
 			cases = append(cases, c)
 		}
 	}

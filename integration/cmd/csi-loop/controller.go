@@ -120,7 +120,7 @@ func (c controller) ControllerUnpublishVolume(_ context.Context, r *csi.Controll
 	}
 	defer lock.Close()
 	node := c.pool.attachedTo(volume)
-	if node == "" || r.GetNodeId() != "" && r.GetNodeId() != node {
+	if node == "" || (r.GetNodeId() != "" && r.GetNodeId() != node) {
 		return &csi.ControllerUnpublishVolumeResponse{}, nil
 	}
 	if loop := c.pool.findLoop(volume); loop != "" {

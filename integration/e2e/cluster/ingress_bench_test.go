@@ -75,7 +75,8 @@ func untilRouted(ctx context.Context, address, host string) error {
 			return err
 		}
 		_, _ = io.Copy(io.Discard, response.Body)
-		if response.Body.Close(); response.StatusCode == http.StatusOK {
+		response.Body.Close()
+		if response.StatusCode == http.StatusOK {
 			return nil
 		}
 	}

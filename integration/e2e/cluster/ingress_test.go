@@ -103,7 +103,8 @@ func TestIngress(t *testing.T) {
 	kubectl(t, "-n", "site", "rollout", "status", "deployment/site")
 	var addresses []string
 	poll.NoError(t, func() error {
-		if addresses = strings.Fields(kubectl(t, "-n", "site", "get", "ingress", "site", "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}")); len(addresses) != 2 {
+		addresses = strings.Fields(kubectl(t, "-n", "site", "get", "ingress", "site", "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}"))
+		if len(addresses) != 2 {
 			return fmt.Errorf("the Ingress is at %v, and there are two nodes", addresses)
 		}
 		for _, address := range addresses {

@@ -57,7 +57,8 @@ func answers(t *testing.T, member, address string, pods []string) {
 		if !strings.Contains(" "+strings.Join(pods, " ")+" ", " "+name+" ") {
 			t.Fatalf("%s from %s: %s answered, which is none of %v", address, member, name, pods)
 		}
-		if delete(left, name); len(left) == 0 {
+		delete(left, name)
+		if len(left) == 0 {
 			return
 		}
 	}

@@ -55,7 +55,8 @@ func testDaemonSet(t *testing.T, s set) {
 		t.Helper()
 		poll.NoError(t, func() error {
 			nodes := strings.Fields(s.kubectl("get", "pods", "-l", "app=load", "--field-selector=status.phase=Running", "-o", "jsonpath={.items[*].spec.nodeName}"))
-			if slices.Sort(nodes); !slices.Equal(nodes, []string{"node1", "node2"}) {
+			slices.Sort(nodes)
+			if !slices.Equal(nodes, []string{"node1", "node2"}) {
 				return fmt.Errorf("pods run on %v", nodes)
 			}
 			return nil

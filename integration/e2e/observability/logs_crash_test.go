@@ -37,7 +37,8 @@ func TestLogsSurviveAKilledAgent(t *testing.T) {
 		before := len(followed)
 		poll.NoError(t, func() error {
 			content, err := os.ReadFile(path)
-			if followed = strings.Fields(string(content)); len(followed) < before+10 {
+			followed = strings.Fields(string(content))
+			if len(followed) < before+10 {
 				return fmt.Errorf("followed only %d lines", len(followed))
 			}
 			return err

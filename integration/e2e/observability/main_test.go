@@ -47,11 +47,13 @@ func sharedCluster(t testing.TB) (*harness.Cluster, harness.Kubectl) {
 	t.Helper()
 	shared.once.Do(func() {
 		var dir string // scripts/isolate removes it
-		if dir, shared.err = os.MkdirTemp("", "m"); shared.err != nil {
+		dir, shared.err = os.MkdirTemp("", "m")
+		if shared.err != nil {
 			return
 		}
 		ctx := context.Background()
-		if shared.cluster, shared.err = harness.Up(ctx, "shared", filepath.Join(dir, "c"), 1, 2); shared.err == nil {
+		shared.cluster, shared.err = harness.Up(ctx, "shared", filepath.Join(dir, "c"), 1, 2)
+		if shared.err == nil {
 			shared.err = shared.cluster.LoadImages(ctx)
 		}
 	})

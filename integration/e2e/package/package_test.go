@@ -133,7 +133,7 @@ func TestPackages(t *testing.T) {
 			t.Fatal(err)
 		}
 		page, err := io.ReadAll(packed)
-		if err != nil || !bytes.Contains(page, []byte("\\-\\-config")) && !bytes.Contains(page, []byte("--config")) {
+		if err != nil || (!bytes.Contains(page, []byte("\\-\\-config")) && !bytes.Contains(page, []byte("--config"))) {
 			t.Errorf("the page of muster start does not have its flags (%v):\n%s", err, page)
 		}
 		for _, shell := range []string{"bash-completion/completions/muster", "zsh/vendor-completions/_muster", "fish/vendor_completions.d/muster.fish"} {

@@ -86,7 +86,8 @@ func (m *machine) expectVersions(t *testing.T, want ...string) {
 	var got []string
 	for _, path := range found {
 		version := filepath.Base(filepath.Dir(path))
-		if got = append(got, version); filepath.Base(path) != "muster" || harness.ReadFile(t, path) != "new "+version {
+		got = append(got, version)
+		if filepath.Base(path) != "muster" || harness.ReadFile(t, path) != "new "+version {
 			t.Errorf("%s is not the program of its version", path)
 		}
 	}
@@ -166,7 +167,8 @@ func (m *machine) checkPurge(t *testing.T, dataDir string) {
 	said := m.dpkg(t, "--purge", "muster")
 	left := strings.Split(strings.TrimSpace(run(t, m.root, "find", "srv", "var/lib/muster", "!", "-type", "d", "-printf", `/%p\n`, "-delete")), "\n")
 	slices.Sort(left)
-	if slices.Sort(kept); !slices.Equal(left, kept) {
+	slices.Sort(kept)
+	if !slices.Equal(left, kept) {
 		t.Errorf("the purge left %q, want %q", left, kept)
 	}
 	for _, want := range []string{"kept in " + volumes + "\n", "kept in /var/lib/muster/images\n", "kept in /srv\n", "has deleted the cluster data"} {

@@ -69,7 +69,8 @@ func portForward(t *testing.T, c *cluster, server string) (stop func()) {
 		"port-forward", "deployment/whoami-deployment", ":8000")
 	var address string
 	kubectl.await(t, func() error {
-		if address = regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(kubectl.out.String()); address == "" {
+		address = regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(kubectl.out.String())
+		if address == "" {
 			return errors.New("port-forward has not printed its address")
 		}
 		return nil

@@ -126,7 +126,8 @@ func (c *cluster) load(config *rest.Config) (stop func()) {
 	for name, call := range calls {
 		all.Go(func() {
 			repeat(ctx, 200*time.Millisecond, call, func(err error) {
-				if c.calls.Add(1); err != nil {
+				c.calls.Add(1)
+				if err != nil {
 					c.Errorf("%s at %s: %v", name, time.Now().Format(time.TimeOnly), err)
 				}
 			})
@@ -145,7 +146,8 @@ func (c *cluster) checkPod(name string) {
 	c.Helper()
 	log := string(must(c.admin().CoreV1().Pods("default").GetLogs(name, &corev1.PodLogOptions{}).DoRaw(c.Context())))
 	good := strings.Count(log, "ok\n")
-	if c.calls.Add(int64(good)); good == 0 || strings.Contains(log, "failed") {
+	c.calls.Add(int64(good))
+	if good == 0 || strings.Contains(log, "failed") {
 		c.Errorf("pod %s, besides %d good calls: %s", name, good, strings.ReplaceAll(log, "ok\n", ""))
 	}
 }

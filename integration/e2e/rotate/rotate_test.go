@@ -206,7 +206,8 @@ func (c *cluster) readWith(token string) error {
 func (c *cluster) secretToken() (token string) {
 	c.eventually("the Secret is filled", func() error {
 		secret := must(c.admin().CoreV1().Secrets("default").Get(c.Context(), "token", metav1.GetOptions{}))
-		if token = string(secret.Data[corev1.ServiceAccountTokenKey]); token == "" {
+		token = string(secret.Data[corev1.ServiceAccountTokenKey])
+		if token == "" {
 			return errors.New("it has no token")
 		}
 		return nil

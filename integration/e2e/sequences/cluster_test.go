@@ -125,7 +125,8 @@ func newCluster(t *testing.T, seed uint64, nodes int) *cluster {
 }
 
 func (c *cluster) must(out string, err error) string {
-	if c.t.Helper(); err != nil {
+	c.t.Helper()
+	if err != nil {
 		c.t.Fatal(err)
 	}
 	return out
@@ -149,7 +150,8 @@ func (c *cluster) each(do func(*sequence)) {
 			continue
 		}
 		wg.Go(func() {
-			if do(s); s.err != nil {
+			do(s)
+			if s.err != nil {
 				_ = s.kubectl("get", "pods,pvc,events") // The log has the result.
 				c.t.Errorf("seed %d, sequence %s, class %s: %v\n%s", c.seed, s.namespace, s.class, s.err, strings.Join(s.log, "\n"))
 			}

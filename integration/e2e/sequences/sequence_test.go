@@ -148,7 +148,7 @@ func (s *sequence) settle() error {
 		if s.lost() && s.current().lostOn != volumebinding.LocalHost(o.pv) {
 			s.current().lostOn = ""
 		}
-		blocked := s.lost() || o.claim != nil && o.claim.Spec.VolumeName != "" && o.pv == nil
+		blocked := s.lost() || (o.claim != nil && o.claim.Spec.VolumeName != "" && o.pv == nil)
 		switch {
 		case o.namespace != nil && o.namespace.DeletionTimestamp != nil:
 			return errors.New("the namespace is still being deleted")
@@ -158,7 +158,7 @@ func (s *sequence) settle() error {
 			return errors.New("the PVC is still being deleted")
 		case o.awaitsTrash():
 			return errors.New("the volume does not get its data from the trash")
-		case o.replicas > 0 && (o.pod == nil || !blocked && !o.running()):
+		case o.replicas > 0 && (o.pod == nil || (!blocked && !o.running())):
 			return errors.New("the pod does not start")
 		case o.running() && (blocked || o.pv == nil):
 			return errors.New("the pod runs without its data")

@@ -54,7 +54,7 @@ func (s *sequence) randomStep() error {
 	offer(2, o.replicas > 0, s.stop)
 	offer(1, o.pod != nil, s.restart)
 	offer(3, o.claim != nil && !o.terminating(), s.deleteClaim)
-	offer(1, o.pv != nil && o.pv.DeletionTimestamp == nil || len(o.released) > 0, s.deleteVolume)
+	offer(1, (o.pv != nil && o.pv.DeletionTimestamp == nil) || len(o.released) > 0, s.deleteVolume)
 	offer(3, o.namespace != nil, s.deleteNamespace)
 	offer(6, o.claim != nil && o.pv == nil, s.replaceClaim)
 	offer(3, len(o.released) > 0, s.reserveVolume)
@@ -101,7 +101,7 @@ func (s *sequence) deleteClaim() error { return s.delete("pvc/"+claimName, !s.no
 func (s *sequence) deleteNamespace() error { return s.delete("namespace/"+s.namespace, true) }
 
 func (s *sequence) delete(object string, releases bool) error {
-	s.deleted, s.deletedData = object, len(s.promises) > 0 || s.current() != nil && s.current().data != 0
+	s.deleted, s.deletedData = object, len(s.promises) > 0 || (s.current() != nil && s.current().data != 0)
 	if releases {
 		s.release(s.now.handle())
 	}
@@ -258,7 +258,7 @@ func (s *sequence) restore() error {
 	if err != nil || !succeeded {
 		return err
 	}
-	if len(files) > 0 && (s.now.claim == nil || s.lost() && s.current().data == 0) {
+	if len(files) > 0 && (s.now.claim == nil || (s.lost() && s.current().data == 0)) {
 		return errors.New("the restore succeeded without the PVC's data, which a backup has")
 	}
 	return s.recordRestore(out, before)
@@ -276,7 +276,7 @@ func (s *sequence) recordRestore(out string, before objects) error {
 		return err
 	}
 	for _, r := range report.Results {
-		if r.Object != "PersistentVolumeClaim/"+claimName || r.State != "restored" && r.State != "waiting" {
+		if r.Object != "PersistentVolumeClaim/"+claimName || (r.State != "restored" && r.State != "waiting") {
 			continue
 		}
 		named, ok := s.snapshotAt(r.Taken)

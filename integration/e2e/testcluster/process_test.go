@@ -102,7 +102,8 @@ func startSixteen(t *testing.T) {
 	for range 8 {
 		sdktest.StartControlPlane(t, "--controllers=all", "--scheduler", "--nodes=1")
 	}
-	if starting.Wait(); !t.Failed() {
+	starting.Wait()
+	if !t.Failed() {
 		fmt.Println("ready")
 		_, _ = io.Copy(io.Discard, os.Stdin)
 	}

@@ -78,7 +78,8 @@ func (c *cluster) load(targets ...target) (end func()) {
 		group.Wait()
 		var found int64
 		for _, err := range sdk.All[*corev1.ConfigMap](t.Context(), client, sdk.ListOptions{Namespace: "default", LabelSelector: "load"}) {
-			if found++; err != nil {
+			found++
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

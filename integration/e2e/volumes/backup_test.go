@@ -51,7 +51,8 @@ func newBackupCluster(t *testing.T, serverFlags ...string) backupCluster {
 func (c backupCluster) backup(fails bool, want string, args ...string) {
 	c.t.Helper()
 	out, err := harness.Run(c.t.Context(), "", harness.Muster(), append([]string{"backup", "--kubeconfig", c.Kubeconfig()}, args...)...)
-	if c.t.Logf("muster backup %v\n%s", args, out); (err != nil) != fails || !regexp.MustCompile(want).MatchString(out) {
+	c.t.Logf("muster backup %v\n%s", args, out)
+	if (err != nil) != fails || !regexp.MustCompile(want).MatchString(out) {
 		c.t.Fatalf("want %q, got the error %v", want, err)
 	}
 }

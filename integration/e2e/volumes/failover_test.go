@@ -86,7 +86,7 @@ func (l *ledger) awaitWriteOn(node string) (number int) {
 	poll.NoError(l, func() error {
 		out, err := l.kubectl.Command(l.T, "logs", "ledger-0", "--tail=1", "--request-timeout=1s").CombinedOutput()
 		var writer string
-		if _, bad := fmt.Sscan(string(out), &number, &writer); err != nil || bad != nil || node != "" && writer != node {
+		if _, bad := fmt.Sscan(string(out), &number, &writer); err != nil || bad != nil || (node != "" && writer != node) {
 			return fmt.Errorf("no write on node %q: %s", node, out)
 		}
 		return nil
@@ -102,7 +102,8 @@ func (l *ledger) awaitPlacement(wanted func(localvolume.Placement) bool) (primar
 		if err := json.Unmarshal([]byte(l.kubectl.Output(l.T, "get", "pv", l.volume, "-o", "json")), &pv); err != nil {
 			return err
 		}
-		if primary, p = volumebinding.LocalHost(&pv), localvolume.PlacementOf(&pv); !wanted(p) {
+		primary, p = volumebinding.LocalHost(&pv), localvolume.PlacementOf(&pv)
+		if !wanted(p) {
 			return fmt.Errorf("the volume is on %s with %+v", primary, p)
 		}
 		return nil

@@ -77,7 +77,8 @@ func BenchmarkPostgres(b *testing.B) {
 				}
 			}
 			b.ReportMetric(float64(taken-len(pauses)), "failures")
-			if slices.Sort(pauses); len(pauses) > 0 {
+			slices.Sort(pauses)
+			if len(pauses) > 0 {
 				b.ReportMetric(pauses[len(pauses)/2].Seconds(), "median-pause-s")
 				b.ReportMetric(slices.Max(pauses).Seconds(), "max-pause-s")
 			}
@@ -110,7 +111,8 @@ func (c diskCluster) check(b *testing.B, prefix string, fill func(volume string)
 	for i, volume := range []string{"data", "wal"} {
 		filling.Go(func() { errs[i] = fill(volume) })
 	}
-	if filling.Wait(); errors.Join(errs[:]...) != nil {
+	filling.Wait()
+	if errors.Join(errs[:]...) != nil {
 		b.Fatal(errs)
 	}
 	c.awaitPod(b, "check", func(phase string) bool { return phase == "Succeeded" })
@@ -151,7 +153,8 @@ func (c diskCluster) checkBackup(b *testing.B) {
 		if err == nil {
 			break
 		}
-		if fmt.Println(err); attempt == 5 {
+		fmt.Println(err)
+		if attempt == 5 {
 			b.Fatal(err)
 		}
 	}

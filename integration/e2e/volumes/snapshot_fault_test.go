@@ -43,7 +43,8 @@ func TestSnapshotFaultsDoNotHarmThePod(t *testing.T) {
 	filler := filepath.Join(c.disk("node1"), ".filler")
 	c.MustExec(t, "node1", "sh", "-ec", `fallocate -l $(($(df -B1 --output=avail "${1%/*}" | tail -1) - 50000000)) "$1"`, "sh", filler)
 	err := c.try(t, "volume", "snapshot", "writer", "--set", "full")
-	if t.Log(err); err == nil || !strings.Contains(err.Error(), "Free or add disk space") {
+	t.Log(err)
+	if err == nil || !strings.Contains(err.Error(), "Free or add disk space") {
 		t.Fatal("the snapshot on a full disk did not fail with advice")
 	}
 	reported := func() bool {

@@ -71,7 +71,7 @@ func (k Kubectl) Try(t *testing.T, s Step) error {
 		return fmt.Errorf("kubectl %s: %w", s.Args, err)
 	}
 	attempt := func() error {
-		return k.attempt(t, names.Replace(s.Args), names.Replace(s.Stdin), want, s.Fails || k.Old && s.OldFails)
+		return k.attempt(t, names.Replace(s.Args), names.Replace(s.Stdin), want, s.Fails || (k.Old && s.OldFails))
 	}
 	if s.Poll {
 		err = poll.Until(t.Context(), attempt)

@@ -124,7 +124,7 @@ func judge(t *testing.T, h *linearizability.History, want string) *linearizabili
 		t.Fatal(err, report)
 	}
 	found := slices.ContainsFunc(report.Violations, func(v string) bool { return strings.Contains(v, want) })
-	if want == "" && len(report.Violations) > 0 || want != "" && !found {
+	if (want == "" && len(report.Violations) > 0) || (want != "" && !found) {
 		t.Errorf("want %q, got:\n%s", want, strings.Join(report.Violations, "\n"))
 	}
 	return report

@@ -67,7 +67,7 @@ func (p *part) step(w *world, request Request, response Response) bool {
 	at, reason := p.refusal(w, request.Steps)
 	switch response.Outcome {
 	case Refused:
-		return reason == response.Reason && at == response.At || p.mayConflict(w, request.Steps, response)
+		return (reason == response.Reason && at == response.At) || p.mayConflict(w, request.Steps, response)
 	case Unknown:
 		// It may never be carried out: then it stands at the end, or where it
 		// could not be.
@@ -82,7 +82,7 @@ func (p *part) step(w *world, request Request, response Response) bool {
 // holds says whether a cell is what was read. A write whose revision was not
 // known gets it here.
 func holds(c *cell, item Item) bool {
-	if c.value != item.Value || c.revision != 0 && c.revision != item.Revision {
+	if c.value != item.Value || (c.revision != 0 && c.revision != item.Revision) {
 		return false
 	}
 	c.revision = item.Revision
@@ -157,7 +157,8 @@ func (p *part) apply(w *world, steps []Step, revisions []uint64) bool {
 		next := cell{value: s.Value, revision: revision}
 		if s.Verb == Delete {
 			var seen bool
-			if revision, seen = p.evidence.removed[c.value]; !seen && p.evidence.watched[rangeOf(s.Key)] {
+			revision, seen = p.evidence.removed[c.value]
+			if !seen && p.evidence.watched[rangeOf(s.Key)] {
 				return false
 			}
 			next = cell{}

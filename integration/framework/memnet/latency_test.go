@@ -57,7 +57,8 @@ func TestGossipFollowsTheRoundTripTime(t *testing.T) {
 			}
 			n.Cut(members[member].Name)
 			time.Sleep(limit)
-			if members, _ = pool.Members(); members[member].State != gossip.Failed {
+			members, _ = pool.Members()
+			if members[member].State != gossip.Failed {
 				t.Errorf("after %v: %v", limit, members[member])
 			}
 		}

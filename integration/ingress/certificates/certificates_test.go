@@ -84,7 +84,7 @@ func TestRenewsWhenTheIssuerSays(t *testing.T) {
 	var recalled atomic.Pointer[string]
 	w.answer(func(out http.ResponseWriter, r *http.Request, _ acme.Order) bool {
 		_, id, asks := strings.Cut(r.URL.Path, "/renewalInfo/")
-		if !asks || !recalled.CompareAndSwap(nil, &id) && *recalled.Load() != id {
+		if !asks || (!recalled.CompareAndSwap(nil, &id) && *recalled.Load() != id) {
 			return false
 		}
 		out.Header().Set("Content-Type", "application/json")
@@ -190,7 +190,8 @@ func TestSecretsOfOthersStay(t *testing.T) {
 		return errors.New("no record tells of it")
 	})
 	for _, s := range list[*corev1.Secret](w, "shop") {
-		if w.told(s.Name, "CertificateRefused", "not written by Muster"); string(s.Data["tls.key"]) != "mine" {
+		w.told(s.Name, "CertificateRefused", "not written by Muster")
+		if string(s.Data["tls.key"]) != "mine" {
 			t.Errorf("Secret %s was overwritten", s.Name)
 		}
 	}

@@ -27,7 +27,8 @@ func TestAProviderWithOneValueValidatesHostsInTurn(t *testing.T) {
 	w, zone := newDNSWorld(t, "dns-provider=duckdns", "api-token="+strings.Repeat("0", 36), "-dns-server", "-tsig-key-name", "-tsig-secret")
 	duck.Lock()
 	duck.set = func(value string) {
-		if zone.Clear(); value != "" {
+		zone.Clear()
+		if value != "" {
 			zone.Add(t, `_acme-challenge.a.test. TXT "`+value+`"`)
 		}
 	}

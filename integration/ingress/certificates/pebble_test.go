@@ -150,7 +150,8 @@ func (p *pebble) serveDNS(t *testing.T) string {
 		_ = dns.ActivateAndServe(listener, nil, dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
 			answer, q := new(dns.Msg).SetReply(query), query.Question[0]
 			var txt dns.Handler
-			if p.with(func() { txt = p.txt }); txt != nil && q.Qtype == dns.TypeTXT {
+			p.with(func() { txt = p.txt })
+			if txt != nil && q.Qtype == dns.TypeTXT {
 				txt.ServeDNS(w, query)
 				return
 			}

@@ -85,7 +85,8 @@ func (w *world) run(run func(context.Context) error) (stop func()) {
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx) }()
 	stop = sync.OnceFunc(func() {
-		if cancel(); <-ended != nil {
+		cancel()
+		if <-ended != nil {
 			w.Error("a part of the cluster has failed")
 		}
 	})

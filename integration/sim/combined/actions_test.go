@@ -176,7 +176,7 @@ func (w *world) request(a rollout.Action) error {
 	case rollout.Retry:
 		applies = v.failed()
 	}
-	if !applies || v.paused && a != rollout.Abort || v.state.Stable == "" || v.state.Stable == v.revision {
+	if !applies || (v.paused && a != rollout.Abort) || v.state.Stable == "" || v.state.Stable == v.revision {
 		return errInapplicable
 	}
 	request := rollout.Request{Action: a, Position: v.state.Position(v.revision)}
@@ -229,7 +229,8 @@ func (w *world) undo(object string) error {
 	}
 	replaced := w.replaced
 	err := w.revert(object)
-	if w.replaced = ""; replaced != "" && !w.until(2*time.Second, func() bool { return w.now.version == replaced }) {
+	w.replaced = ""
+	if replaced != "" && !w.until(2*time.Second, func() bool { return w.now.version == replaced }) {
 		w.violate("undo", "the last change replaced %s, but the spec has %s (%v)", replaced, w.now.version, err)
 	}
 	return err
@@ -268,7 +269,7 @@ func (w *world) deleteAndRestore(how string) error {
 		return nil
 	}
 	w.wait(tick)
-	unproven := deleted.inProgress() && deleted.state.Phase != rollout.Promoting || deleted.failed()
+	unproven := (deleted.inProgress() && deleted.state.Phase != rollout.Promoting) || deleted.failed()
 	// A StatefulSet keeps the new version if only that version has used the volumes.
 	if unproven && !w.has("volume") && stable != "" && w.now.replicas > 0 && w.now.version != stable {
 		w.violate("undo", "the undo starts %s, but the stable version was %s", w.now.version, stable)

@@ -71,8 +71,8 @@ func (w *world) assist() {
 	}
 	ordered := w.has("statefulset") && !w.has("parallel")
 	for _, p := range now.pods {
-		stuck := p.misconfigured() && (!w.restartsOwed || ordered || p.ready && now.inProgress()) ||
-			ordered && !p.version.good() && p.version != now.version && (!now.checked() || !w.stable.good())
+		stuck := (p.misconfigured() && (!w.restartsOwed || ordered || (p.ready && now.inProgress()))) ||
+			(ordered && !p.version.good() && p.version != now.version && (!now.checked() || !w.stable.good()))
 		if w.lasts("stuck "+string(p.uid), p.live && stuck, 10*time.Second) {
 			w.log("> delete the stuck pod %s", p.name)
 			_ = w.remove(p)

@@ -164,7 +164,8 @@ func (w *world) suffer() (blind time.Duration) {
 		w.note(step)
 		w.mark("fault")
 		verb, argument, _ := strings.Cut(step, " ")
-		switch w.reach(verb, w.now.state.Phase); verb {
+		w.reach(verb, w.now.state.Phase)
+		switch verb {
 		case "cordon":
 			w.cordoned = argument == "on"
 		case "drain":
@@ -206,10 +207,12 @@ func (w *world) evict(node string) {
 		if p.node != node || w.has("daemonset") || sdk.Evict(w.ctx, w.client, w.namespace, p.name, sdk.DeleteOptions{UID: p.uid}) != nil {
 			continue
 		}
-		if w.disturbed[p.uid] = true; !p.ready {
+		w.disturbed[p.uid] = true
+		if !p.ready {
 			continue
 		}
-		if ready--; w.has("budget") && ready < min(now.replicas, w.now.replicas)-1 && !w.recently("scaled") {
+		ready--
+		if w.has("budget") && ready < min(now.replicas, w.now.replicas)-1 && !w.recently("scaled") {
 			w.violate("budget", "the eviction of %s leaves %d ready pods", p.name, ready)
 		}
 	}

@@ -81,11 +81,11 @@ func (w *world) checkVersion(created podView) {
 // checkAvailability: no controller deletes a healthy pod beyond maxUnavailable.
 func (w *world) checkAvailability(deleted podView) {
 	// As in Kubernetes, a StatefulSet scales down by ordinal, and a Deployment without checks scales in proportion.
-	if w.has("recreate") || w.recently("scaled") && !w.now.checked() || w.has("statefulset") && ordinal(deleted) >= w.now.replicas {
+	if w.has("recreate") || (w.recently("scaled") && !w.now.checked()) || (w.has("statefulset") && ordinal(deleted) >= w.now.replicas) {
 		return
 	}
 	// A pod is not available while a rollout has withdrawn it, or before minReadySeconds.
-	if !deleted.serves && !(deleted.completed && deleted.version == w.stable) && w.has("canary", "blue-green") || w.unproven(deleted) {
+	if (!deleted.serves && !(deleted.completed && deleted.version == w.stable) && w.has("canary", "blue-green")) || w.unproven(deleted) {
 		return
 	}
 	stable := func(p podView) bool { return p.serves && p.version == w.stable }
@@ -108,7 +108,7 @@ func (w *world) checkAvailability(deleted podView) {
 		now := w.now.pod(p.uid)
 		// A pod can be ready for a moment before its deletion, or before its node is Ready again.
 		flaps := p.live && w.disturbed[p.uid] && (!now.live || w.recently("fault"))
-		if !now.ready && (flaps || p.ready && (now.live || w.disturbed[p.uid] || p.version.is("late"))) {
+		if !now.ready && (flaps || (p.ready && (now.live || w.disturbed[p.uid] || p.version.is("late")))) {
 			ready++
 		}
 	}
@@ -145,7 +145,7 @@ func (w *world) checkVerdict(stable release) {
 	now := w.now
 	promoted := w.requested[rollout.Promote] || w.requested[rollout.PromoteFull]
 	passed := now.state.Phase == rollout.Succeeded && !promoted && !w.empty && stable.good() && stable != now.version && !w.proven[now.version]
-	hidden := now.version.is("late") && (w.slept || w.stale || w.has("keep-completed") && !w.outlived) || now.version.is("errors") && w.unmeasured
+	hidden := (now.version.is("late") && (w.slept || w.stale || (w.has("keep-completed") && !w.outlived))) || (now.version.is("errors") && w.unmeasured)
 	switch {
 	case now.failed() && now.version.good() && !w.requested[rollout.Abort] && !w.misconfigured && !w.staleUnready:
 		w.violate("good-rejected", "%s", now.state.Message)

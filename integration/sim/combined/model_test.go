@@ -108,8 +108,8 @@ func (w *world) learn() {
 			w.staleUnready = w.staleUnready || !p.ready
 		}
 	}
-	w.outlived = w.outlived || now.count(func(p podView) bool { return p.completed && p.version == now.version }) > 0 &&
-		now.count(func(p podView) bool { return p.ready && !p.completed && p.version == w.stable }) > 0
+	w.outlived = w.outlived || (now.count(func(p podView) bool { return p.completed && p.version == now.version }) > 0 &&
+		now.count(func(p podView) bool { return p.ready && !p.completed && p.version == w.stable }) > 0)
 	w.slept = w.slept || now.count(func(p podView) bool { return p.asleep && p.version == now.version }) > 0
 	w.unmeasured = w.unmeasured || !w.has("ingress") || w.has("rolling") || w.load == 0 || w.broken == proxyNode
 	switch {
@@ -119,12 +119,12 @@ func (w *world) learn() {
 		w.suspect = now.config
 	}
 	w.restartsOwed = now.annotated(restartAnnotation) && !now.failed() &&
-		(w.restartsOwed || now.config != before.config && before.workload != nil)
+		(w.restartsOwed || (now.config != before.config && before.workload != nil))
 
 	switch {
 	case now.state.Phase == rollout.Promoting && now.state.Weight() == 100:
 		w.switched, w.previous = now.version, w.stable
-	case !now.checked() || now.version == w.previous || now.version == w.switched && now.failed():
+	case !now.checked() || now.version == w.previous || (now.version == w.switched && now.failed()):
 		w.switched = ""
 	}
 
@@ -145,7 +145,7 @@ func (w *world) learnStable() {
 		w.stable = ""
 	}
 	switch {
-	case w.stable == "" || !now.checked() || now.version == w.former && now.failed():
+	case w.stable == "" || !now.checked() || (now.version == w.former && now.failed()):
 		w.former = ""
 	case w.stable != was:
 		w.former = when(now.state.Phase == rollout.Succeeded, was, "")

@@ -39,7 +39,8 @@ func TestRealProcesses(t *testing.T) {
 			scripts[i].features = slices.DeleteFunc(scripts[i].features, func(f string) bool { return f == "autoscaler" })
 		}
 		steps := slices.DeleteFunc(faults.steps, func(step string) bool { return strings.HasPrefix(step, "fill-disk") })
-		if t.Run(fmt.Sprint(seeds[0]), func(t *testing.T) { playOnProcesses(t, steps, scripts...) }); time.Now().After(end) {
+		t.Run(fmt.Sprint(seeds[0]), func(t *testing.T) { playOnProcesses(t, steps, scripts...) })
+		if time.Now().After(end) {
 			return
 		}
 	}
@@ -100,7 +101,8 @@ func (p *processes) must(_ string, err error) {
 func (p *processes) settle(o *observer) {
 	for range 10 {
 		changes := o.changes.Load()
-		if time.Sleep(150 * time.Millisecond); o.changes.Load() == changes {
+		time.Sleep(150 * time.Millisecond)
+		if o.changes.Load() == changes {
 			return
 		}
 	}

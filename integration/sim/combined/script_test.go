@@ -39,7 +39,7 @@ func generate(seed uint64) script {
 	s := script{features: generateFeatures(r)}
 	enabled := []action{actionNamed("apply"), actionNamed("apply")}
 	for _, a := range actions() {
-		if a.needs == nil && r.IntN(3) == 0 || s.has(a.needs...) && r.IntN(3) > 0 {
+		if (a.needs == nil && r.IntN(3) == 0) || (s.has(a.needs...) && r.IntN(3) > 0) {
 			enabled = append(enabled, a)
 		}
 	}
@@ -55,7 +55,7 @@ func generateFaults(seed uint64) (s script) {
 	}
 	enabled := []action{{name: "repair"}}
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
-		if name == "partition-server" && s.has("three-servers") || name != "partition-server" && r.IntN(4) == 0 {
+		if (name == "partition-server" && s.has("three-servers")) || (name != "partition-server" && r.IntN(4) == 0) {
 			enabled = append(enabled, action{name: name, arguments: faults[name]})
 		}
 	}

@@ -86,7 +86,7 @@ func (v *visitor) serve(w *world) {
 	defer v.mu.Unlock()
 	for _, r := range v.results {
 		// A container loses its own files in a crash or a reboot, but not in its sleep.
-		kept := w.has("volume") || !w.disturbed[types.UID(r.store)] && w.now.pod(types.UID(r.store)).healthy()
+		kept := w.has("volume") || (!w.disturbed[types.UID(r.store)] && w.now.pod(types.UID(r.store)).healthy())
 		switch {
 		case r.lost > 0 && kept:
 			w.violate("records", "%s has lost %d records", r.store, r.lost)
@@ -104,7 +104,8 @@ func (v *visitor) write(host, url string) {
 	v.mu.Unlock()
 	var records int
 	body, err := get(host, url)
-	if result.err = err; err == nil {
+	result.err = err
+	if err == nil {
 		_, result.err = fmt.Sscan(body, &result.store, &records)
 	}
 	v.mu.Lock()

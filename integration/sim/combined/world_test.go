@@ -146,7 +146,8 @@ func (w *world) note(step string) {
 	if pause := int(time.Since(w.noted).Seconds()); pause > 0 {
 		w.replay.steps = append(w.replay.steps, fmt.Sprint("wait ", pause))
 	}
-	if w.noted = time.Now(); step != "" {
+	w.noted = time.Now()
+	if step != "" {
 		w.replay.steps = append(w.replay.steps, step)
 	}
 }

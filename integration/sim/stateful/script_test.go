@@ -97,7 +97,7 @@ func generateSteps(r *rand.Rand, s script, backup bool) (steps []string) {
 	}
 	for left := pick(r, 2, 2, 3, 3, 4, 7); left > 0; {
 		step := pick(r, pick(r, weighted...).steps()...)
-		if needsBackup(step) && !backup || strings.HasSuffix(step, task) && s.TaskKind() == "" {
+		if (needsBackup(step) && !backup) || (strings.HasSuffix(step, task) && s.TaskKind() == "") {
 			continue
 		}
 		left--

@@ -12,7 +12,8 @@ const errorsPage = "docs/reference/errors.md"
 func matches(text, phrase string) bool {
 	for part := range strings.SplitSeq(phrase, "…") {
 		var found bool
-		if _, text, found = strings.Cut(text, strings.TrimSpace(part)); !found {
+		_, text, found = strings.Cut(text, strings.TrimSpace(part))
+		if !found {
 			return false
 		}
 	}

@@ -98,7 +98,7 @@ func keepOwner(file *os.File, old fs.FileInfo) error {
 		return err
 	}
 	uid, gid, ok := Owner(old)
-	if newUID, newGID, _ := Owner(made); !ok || uid == newUID && gid == newGID {
+	if newUID, newGID, _ := Owner(made); !ok || (uid == newUID && gid == newGID) {
 		return nil
 	}
 	return file.Chown(uid, gid)

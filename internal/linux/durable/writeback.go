@@ -22,7 +22,8 @@ type SyncWriter struct {
 // Write implements io.Writer.
 func (w *SyncWriter) Write(p []byte) (int, error) {
 	n, err := w.File.Write(p)
-	if w.unsynced += n; err != nil || w.unsynced < syncInterval {
+	w.unsynced += n
+	if err != nil || w.unsynced < syncInterval {
 		return n, err
 	}
 	w.unsynced = 0

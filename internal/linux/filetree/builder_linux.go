@@ -180,7 +180,7 @@ func (b *Builder) leave(depth int) error {
 
 func (b *Builder) enter(p place, old *Entry, e Entry) (err error) {
 	f := frame{entry: e}
-	exists := e.Path == Root || old != nil && old.Mode.IsDir()
+	exists := e.Path == Root || (old != nil && old.Mode.IsDir())
 	if !exists {
 		if err := p.vacate(old); err != nil {
 			return err
@@ -212,7 +212,7 @@ func (b *Builder) link(p place, old *Entry, e Entry) error {
 	}
 	defer parent.close()
 	first, err := parent.stat(name)
-	if err != nil || old != nil && old.id() == first.id() {
+	if err != nil || (old != nil && old.id() == first.id()) {
 		return err
 	}
 	if err := p.vacate(old); err != nil {

@@ -123,7 +123,7 @@ type Extent struct {
 
 // IsZero reports whether p holds only zeros.
 func IsZero(p []byte) bool {
-	return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1])
+	return len(p) == 0 || (p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]))
 }
 
 // ValidName reports whether name can be one component of a path. Check untrusted
@@ -224,7 +224,8 @@ func (o *Order) Next(e Entry) (depth int, err error) {
 	default:
 		return 0, wrap("check", e.Path, errors.New("entry is repeated, out of order or outside a directory"))
 	}
-	if o.entries++; o.entries > MaxEntries+1 { // The root does not count.
+	o.entries++
+	if o.entries > MaxEntries+1 { // The root does not count.
 		return 0, ErrEntries
 	}
 	if !e.Mode.IsDir() {

@@ -21,7 +21,7 @@ func ExtentsFrom(f *os.File, offset, size int64) iter.Seq[Extent] {
 		for at := offset; at < size; {
 			start, end := nextData(f, at, size)
 			start = max(start, at)
-			if start > at && !yield(Extent{at, start - at, true}) || end > start && !yield(Extent{start, end - start, false}) {
+			if (start > at && !yield(Extent{at, start - at, true})) || (end > start && !yield(Extent{start, end - start, false})) {
 				return
 			}
 			at = end
@@ -32,7 +32,7 @@ func ExtentsFrom(f *os.File, offset, size int64) iter.Seq[Extent] {
 // nextData treats the rest as data if a seek fails. Reading then reports any real error.
 func nextData(f *os.File, at, size int64) (start, end int64) {
 	start, err := f.Seek(at, unix.SEEK_DATA)
-	if errors.Is(err, unix.ENXIO) || err == nil && start >= size {
+	if errors.Is(err, unix.ENXIO) || (err == nil && start >= size) {
 		return size, size
 	} else if err != nil {
 		return at, size
@@ -111,7 +111,7 @@ func (f *File) Punch(offset, length int64) error {
 	}
 	f.sums.forget(Extent{Offset: offset, Length: length})
 	start, err := f.file.Seek(offset, unix.SEEK_DATA)
-	if errors.Is(err, unix.ENXIO) || err == nil && start >= offset+length {
+	if errors.Is(err, unix.ENXIO) || (err == nil && start >= offset+length) {
 		return nil
 	}
 	f.change.abandon()

@@ -136,7 +136,8 @@ func (d directory) procPath(name string) string {
 func (d directory) names() ([]string, error) {
 	size := 0
 	return d.list(func(bytes int) error {
-		if size += bytes; size > MaxNameBytes {
+		size += bytes
+		if size > MaxNameBytes {
 			return errNames
 		}
 		return nil
@@ -186,7 +187,7 @@ func (d directory) stat(name string) (Entry, error) {
 	// A nested btrfs subvolume has another device number, but belongs to the tree.
 	// Kernels before 5.8 cannot tell it from a mount.
 	if s.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 ||
-		s.Attributes_mask&unix.STATX_ATTR_MOUNT_ROOT == 0 && e.Mode.IsDir() && e.FileSystem != d.fileSystem {
+		(s.Attributes_mask&unix.STATX_ATTR_MOUNT_ROOT == 0 && e.Mode.IsDir() && e.FileSystem != d.fileSystem) {
 		return e, errMount
 	}
 	return e, nil

@@ -67,7 +67,8 @@ func (p place) xattrs() ([]Xattr, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if size += len(name) + len(value); size > MaxXattrBytes {
+		size += len(name) + len(value)
+		if size > MaxXattrBytes {
 			return nil, errXattrs
 		}
 		xattrs = append(xattrs, Xattr{name, value})
@@ -87,10 +88,12 @@ func (p place) setXattrs(want []Xattr) (changed bool, err error) {
 		wanted[x.Name] = true
 	}
 	for _, x := range have {
-		if values[x.Name] = x.Value; x.Name == selinux || wanted[x.Name] {
+		values[x.Name] = x.Value
+		if x.Name == selinux || wanted[x.Name] {
 			continue
 		}
-		if changed = true; p.name == "" {
+		changed = true
+		if p.name == "" {
 			err = unix.Fremovexattr(p.fd, x.Name)
 		} else {
 			err = unix.Lremovexattr(p.procPath(p.name), x.Name)
@@ -100,10 +103,11 @@ func (p place) setXattrs(want []Xattr) (changed bool, err error) {
 		}
 	}
 	for _, x := range want {
-		if value, ok := values[x.Name]; ok && bytes.Equal(value, x.Value) || strings.HasPrefix(x.Name, ownXattrs) {
+		if value, ok := values[x.Name]; (ok && bytes.Equal(value, x.Value)) || strings.HasPrefix(x.Name, ownXattrs) {
 			continue
 		}
-		if changed = true; p.name == "" {
+		changed = true
+		if p.name == "" {
 			err = unix.Fsetxattr(p.fd, x.Name, x.Value, 0)
 		} else {
 			err = unix.Lsetxattr(p.procPath(p.name), x.Name, x.Value, 0)

@@ -38,12 +38,14 @@ func unchanged(t testing.TB, m *filetree.Mirror) bool {
 func settle(t testing.TB, m *filetree.Mirror) bool {
 	t.Helper()
 	for range 10 {
-		if sync(t, m); unchanged(t, m) {
+		sync(t, m)
+		if unchanged(t, m) {
 			return true
 		}
 	}
 	var s unix.Statfs_t
-	if treetest.Must(t, unix.Statfs(m.Source, &s)); s.Type != unix.TMPFS_MAGIC {
+	treetest.Must(t, unix.Statfs(m.Source, &s))
+	if s.Type != unix.TMPFS_MAGIC {
 		t.Fatal("an idle tree is reported as changed")
 	}
 	return false
@@ -98,12 +100,12 @@ func TestMirrorCopiesOnlyChanges(t *testing.T) {
 	treetest.Must(t, os.WriteFile(m.Source+"/a", data, 0o600))
 	var before, after unix.Stat_t
 	treetest.Must(t, unix.Stat(m.Copy+"/b", &before))
-	if s := sync(t, m); s.Written > 4096 || reliable && s.Files != 1 {
+	if s := sync(t, m); s.Written > 4096 || (reliable && s.Files != 1) {
 		t.Errorf("after a change of one byte: %+v", s)
 	}
 	s := sync(t, &filetree.Mirror{Source: m.Source, Copy: m.Copy})
 	treetest.Must(t, unix.Stat(m.Copy+"/b", &after))
-	if s.Written != 0 || s.Cloned == 0 && before.Ctim != after.Ctim {
+	if s.Written != 0 || (s.Cloned == 0 && before.Ctim != after.Ctim) {
 		t.Errorf("a new Mirror changed an equal copy: %+v", s)
 	}
 	treetest.Equal(t, m.Copy, m.Source)

@@ -111,7 +111,8 @@ func (w *walker) count(e Entry) error {
 	if e.ChangeTime.After(w.started) && !e.ChangeTime.After(time.Now()) {
 		w.changed++
 	}
-	switch w.entries++; {
+	w.entries++
+	switch {
 	case w.entries > MaxEntries:
 		return ErrEntries
 	case w.changed > MaxChanged:

@@ -11,7 +11,8 @@ func TestInterruptedDumpIsRetried(t *testing.T) {
 	for interruptions, want := range map[int]error{0: nil, tries - 1: nil, tries: netlink.ErrDumpInterrupted} {
 		asked := 0
 		_, err := Whole(func() ([]int, error) {
-			if asked++; asked <= interruptions {
+			asked++
+			if asked <= interruptions {
 				return nil, netlink.ErrDumpInterrupted
 			}
 			return nil, nil

@@ -107,7 +107,7 @@ func (c *groupChange) file(fd int, mode uint32) error {
 		c.rejected = cmp.Or(c.rejected, unix.Fchownat(fd, "", -1, c.group, unix.AT_EMPTY_PATH))
 	}
 	// A symlink has no mode.
-	if st.Mode&unix.S_IFMT == unix.S_IFLNK || st.Mode&mode == mode && int(st.Gid) == c.group {
+	if st.Mode&unix.S_IFMT == unix.S_IFLNK || (st.Mode&mode == mode && int(st.Gid) == c.group) {
 		return nil
 	}
 	c.rejected = cmp.Or(c.rejected, unix.Fchmodat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", fd), st.Mode&0o7777|mode, 0))

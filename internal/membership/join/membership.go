@@ -109,7 +109,7 @@ func LoadMembership(dataDir string) (Membership, error) {
 	if err := json.Unmarshal(content, &m); err != nil {
 		return Membership{}, fmt.Errorf("load membership %s: %w: the file is damaged; %s", path, err, damagedRemedy)
 	}
-	if m.Name == "" || m.ClusterID == "" || len(m.GossipKey) == 0 && m.Service == "" {
+	if m.Name == "" || m.ClusterID == "" || (len(m.GossipKey) == 0 && m.Service == "") {
 		return Membership{}, fmt.Errorf("load membership %s: incomplete; %s", path, damagedRemedy)
 	}
 	m.Networking = m.Networking.OrDefault()

@@ -60,7 +60,8 @@ func TestClockJumpCausesNoRenewal(t *testing.T) {
 	_, pair := newSigner(t, 0)
 	var skew time.Duration
 	clock := retention.New(func() time.Time { return time.Now().Add(skew) })
-	if skew = 300 * 24 * time.Hour; untilRenewal(pair, clock) <= 0 {
+	skew = 300 * 24 * time.Hour
+	if untilRenewal(pair, clock) <= 0 {
 		t.Error("the certificate is due")
 	}
 }

@@ -83,7 +83,7 @@ func TestKeepServersPutsAddressesBack(t *testing.T) {
 		}
 		err := join.KeepServers(ctx, slog.New(slog.DiscardHandler), dir, "", m, lister, func(join.Membership) {})
 		cancel()
-		if want == "" != (err == nil) || err != nil && !strings.Contains(err.Error(), want) {
+		if want == "" != (err == nil) || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%v, not %q", err, want)
 		}
 		if m, err = join.LoadMembership(dir); err != nil || m.Networking != plan {

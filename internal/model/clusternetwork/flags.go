@@ -184,7 +184,7 @@ func (c Choice) Extend(has Plan) (Plan, error) {
 	has = has.OrDefault()
 	pods, secondPods, _ := strings.Cut(canonicalCIDRs(c.PodCIDR), ",")
 	services, secondServices, _ := strings.Cut(canonicalCIDRs(c.ServiceCIDR), ",")
-	if has.Second != (Ranges{}) || secondPods == "" && secondServices == "" {
+	if has.Second != (Ranges{}) || (secondPods == "" && secondServices == "") {
 		return has, c.Check(has)
 	}
 	if own := familyOf(has.PodCIDR); c.first().name != own.name {

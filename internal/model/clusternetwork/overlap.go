@@ -45,7 +45,8 @@ func (p Plan) Clashes(machine []Network) []Clash {
 			if found == nil {
 				continue
 			}
-			if found.Flag, found.Free = f.flag, free(r, taken); found.Free.IsValid() {
+			found.Flag, found.Free = f.flag, free(r, taken)
+			if found.Free.IsValid() {
 				taken = append(taken, found.Free)
 				found.whole = slices.Clone(f.ranges)
 				found.whole[i] = found.Free
@@ -60,7 +61,7 @@ func (p Plan) Clashes(machine []Network) []Clash {
 func clashOf(r netip.Prefix, machine []Network) (found *Clash) {
 	for _, n := range machine {
 		wide := n.Prefix.Bits() < r.Bits()
-		if r.Overlaps(n.Prefix) && (found == nil || found.Wide && !wide) {
+		if r.Overlaps(n.Prefix) && (found == nil || (found.Wide && !wide)) {
 			found = &Clash{Range: r, Network: n, Wide: wide}
 		}
 	}

@@ -43,7 +43,7 @@ func (s Selection) Enabled() bool { return s.All || len(s.Listed) > 0 }
 
 // Has reports whether the source is selected. All omits the cluster's CA bundle, which admission adds to every pod.
 func (s Selection) Has(source Source) bool {
-	return s.All && source != Source{ConfigMap, "kube-root-ca.crt"} || slices.Contains(s.Listed, source)
+	return (s.All && source != Source{ConfigMap, "kube-root-ca.crt"}) || slices.Contains(s.Listed, source)
 }
 
 // Parse parses a value of Annotation. The empty string, like an invalid value, selects nothing.
@@ -53,7 +53,7 @@ func Parse(value string) (s Selection, valid bool) {
 	}
 	for item := range strings.SplitSeq(value, ",") {
 		kind, name, _ := strings.Cut(strings.TrimSpace(item), "/")
-		if kind != ConfigMap && kind != Secret || len(validation.IsDNS1123Subdomain(name)) > 0 {
+		if (kind != ConfigMap && kind != Secret) || len(validation.IsDNS1123Subdomain(name)) > 0 {
 			return Selection{}, false
 		}
 		s.Listed = append(s.Listed, Source{kind, name})

@@ -72,7 +72,8 @@ func (e *Error) Error() string {
 func Read(data map[string]string) (Config, error) {
 	c, size := Config{Zones: map[string]*Zone{}}, 0
 	for _, key := range slices.Sorted(maps.Keys(data)) {
-		if size += len(data[key]); size > maxBytes {
+		size += len(data[key])
+		if size > maxBytes {
 			return Config{}, &Error{Key: key, Reason: fmt.Sprintf("the total size of all keys must not exceed %d bytes", maxBytes)}
 		}
 		if err := c.readKey(key, data[key]); err != nil {

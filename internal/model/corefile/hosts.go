@@ -67,7 +67,8 @@ func (z *Zone) readHost(words []string, fallthroughs *bool) error {
 
 // HostsOf returns the addresses of a name. An unlisted name matches its domain's wildcard.
 func (z *Zone) HostsOf(name string) (addrs []netip.Addr, found bool) {
-	if addrs, found = z.Hosts[name]; found {
+	addrs, found = z.Hosts[name]
+	if found {
 		return addrs, true
 	}
 	_, domain, _ := strings.Cut(name, ".")

@@ -38,7 +38,7 @@ type data struct {
 
 // readTemplate parses "template IN A example.com {" and its block.
 func (z *Zone) readTemplate(args []string, d directive) error {
-	if len(args) < 2 || args[0] != "IN" && args[0] != "ANY" || !d.isBlock {
+	if len(args) < 2 || (args[0] != "IN" && args[0] != "ANY") || !d.isBlock {
 		return errors.New("template takes a class, a type and a block that defines the answer, such as: template IN A example.com {")
 	}
 	t := Template{qtype: dns.StringToType[args[1]]}
@@ -58,7 +58,8 @@ func (z *Zone) readTemplate(args []string, d directive) error {
 		}
 	}
 	if len(t.domains) == 0 {
-		if t.domains = []string{z.Name}; z.Name == "." && len(t.patterns) > 0 && !t.through {
+		t.domains = []string{z.Name}
+		if z.Name == "." && len(t.patterns) > 0 && !t.through {
 			return errors.New("template needs fallthrough here, or names that do not match would not resolve")
 		}
 	}
@@ -147,7 +148,7 @@ var (
 // SERVFAIL.
 func (t *Template) Answer(name string, qtype uint16) (reply *dns.Msg, ok bool) {
 	i := slices.IndexFunc(t.domains, func(domain string) bool { return within(name, domain) })
-	if i < 0 || t.qtype != dns.TypeANY && t.qtype != qtype {
+	if i < 0 || (t.qtype != dns.TypeANY && t.qtype != qtype) {
 		return nil, false
 	}
 	pattern, found := everything, []string{name}

@@ -45,7 +45,7 @@ func (z *Zone) readPlugin(d directive) error {
 	case "template":
 		return z.readTemplate(args, d)
 	case "log":
-		if len(args) > 1 || len(args) == 1 && args[0] != "." {
+		if len(args) > 1 || (len(args) == 1 && args[0] != ".") {
 			return errors.New("log takes no arguments in this version of Muster: it logs all queries of the block")
 		}
 		z.Log = true

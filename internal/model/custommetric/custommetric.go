@@ -82,7 +82,8 @@ func portsOf(pod *corev1.Pod, name string) (named, first uint16) {
 				if cmp.Or(p.Protocol, corev1.ProtocolTCP) != corev1.ProtocolTCP {
 					continue
 				}
-				if first = cmp.Or(first, uint16(p.ContainerPort)); p.Name == name {
+				first = cmp.Or(first, uint16(p.ContainerPort))
+				if p.Name == name {
 					return uint16(p.ContainerPort), first
 				}
 			}

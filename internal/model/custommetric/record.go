@@ -28,7 +28,8 @@ func Recorded(value string) (names []string, problem string) {
 	if i := slices.IndexFunc(names, invalid); i >= 0 {
 		problem = fmt.Sprintf("%.60q is not recorded: list exact metric names, separated by commas", names[i])
 	}
-	if names = slices.DeleteFunc(names, invalid); len(names) > maxRecorded {
+	names = slices.DeleteFunc(names, invalid)
+	if len(names) > maxRecorded {
 		return names[:maxRecorded], fmt.Sprintf("only the first %d metrics are recorded", maxRecorded)
 	}
 	return names, problem

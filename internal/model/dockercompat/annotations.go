@@ -56,7 +56,8 @@ func Names(annotations map[string]string, key string) (names []string) {
 		if len(names) == MaxNames {
 			break
 		}
-		if name = strings.TrimSpace(name); key == DNSAliases {
+		name = strings.TrimSpace(name)
+		if key == DNSAliases {
 			name = strings.ToLower(name)
 		}
 		if name != "" && CheckName(name) == nil && !slices.Contains(names, name) {

@@ -41,7 +41,7 @@ func podSpec() *corev1.PodSpec {
 func expect(t *testing.T, input string, errs field.ErrorList, want string) {
 	t.Helper()
 	got := fmt.Sprint(errs)
-	if want == "" && len(errs) > 0 || want != "" && (len(errs) != 1 || !strings.Contains(got, want)) || len(got) > 500 {
+	if (want == "" && len(errs) > 0) || (want != "" && (len(errs) != 1 || !strings.Contains(got, want))) || len(got) > 500 {
 		t.Errorf("%.80s: got %.600s, want %q", input, got, want)
 	}
 }

@@ -73,7 +73,7 @@ func fileOwners(all map[string]Options, spec *corev1.PodSpec, at *field.Path) (o
 }
 
 func addOwner(owners map[string]Owner, v *corev1.Volume, value string) (problem string) {
-	if v == nil || v.Secret == nil && v.ConfigMap == nil && v.Projected == nil {
+	if v == nil || (v.Secret == nil && v.ConfigMap == nil && v.Projected == nil) {
 		return "the key must be the container's mountPath of a secret, configMap or projected volume"
 	}
 	user, group, _ := strings.Cut(value, ":")

@@ -145,7 +145,7 @@ func Handovers(pod *corev1.Pod) (handovers []Handover, err error) {
 		return nil, fmt.Errorf("read the annotation %s: %w", HandoverAnnotation, err)
 	}
 	for _, h := range handovers {
-		if h.Claim == "" || h.SubPath != "" && !filepath.IsLocal(h.SubPath) {
+		if h.Claim == "" || (h.SubPath != "" && !filepath.IsLocal(h.SubPath)) {
 			return nil, fmt.Errorf("the annotation %s needs the name of a PVC, and a subPath within that PVC", HandoverAnnotation)
 		}
 	}

@@ -42,14 +42,14 @@ func Ours(ing *networkingv1.Ingress, classes []*networkingv1.IngressClass) bool 
 			return ours
 		}
 		isDefault := class.Annotations[networkingv1.AnnotationIsDefaultIngressClass] == "true"
-		ourDefault = ourDefault || ours && isDefault
+		ourDefault = ourDefault || (ours && isDefault)
 		if !ours && (isDefault || !cameLater(class, classes)) {
 			other, otherNginx = true, otherNginx || strings.Contains(class.Spec.Controller, "nginx")
 		}
 	}
 	switch name {
 	case "":
-		return ourDefault || !other && !AddressedByAnother(ing)
+		return ourDefault || (!other && !AddressedByAnother(ing))
 	case Nginx:
 		return !otherNginx && !AddressedByAnother(ing)
 	}

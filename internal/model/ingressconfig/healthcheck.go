@@ -93,7 +93,7 @@ func ReadChecks(service *corev1.Service) Checks {
 // Of is CheckOf for one of the Service's ports. The caller must not modify the result.
 func (all Checks) Of(port corev1.ServicePort) (*Check, error) {
 	c := all.config
-	if c == nil || c.ports != nil && !slices.ContainsFunc(c.ports, func(name string) bool { return isPort(port, name) }) {
+	if c == nil || (c.ports != nil && !slices.ContainsFunc(c.ports, func(name string) bool { return isPort(port, name) })) {
 		return nil, all.err
 	}
 	return &c.Check, nil

@@ -127,7 +127,8 @@ func ParseTemplate(text string) (*Template, error) {
 		if family, rest, _ := strings.Cut(name, "_"); variables[name] == nil && (prefixedVariables[family] == nil || rest == "") {
 			return nil, fmt.Errorf("unknown variable $%s: supported variables include $host, $request_uri, $remote_addr, $http_NAME and $cookie_NAME", name)
 		}
-		if count++; count > maxVariables {
+		count++
+		if count > maxVariables {
 			return nil, fmt.Errorf("more than %d variables", maxVariables)
 		}
 		t.Parts, text = append(t.Parts, Part{Variable: name}), text[len(found[0]):]

@@ -82,7 +82,7 @@ func TestCheckTaken(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := p.CheckTaken(taken); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err := p.CheckTaken(taken); (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", entry, err, want)
 		}
 	}

@@ -65,7 +65,7 @@ func check(q *logsv1.Query) error {
 		return errors.New("a workload needs both a kind and a name")
 	case q.GetTail() < 0 || q.GetTail() > MaxTail:
 		return fmt.Errorf("tail must be between 0 and the limit of %d lines", MaxTail)
-	case since != nil && !since.IsValid() || until != nil && !until.IsValid():
+	case (since != nil && !since.IsValid()) || (until != nil && !until.IsValid()):
 		return errors.New("since or until is not a valid time")
 	case until != nil && q.GetFollow():
 		return errors.New("until cannot be combined with follow")

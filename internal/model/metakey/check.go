@@ -80,7 +80,7 @@ func CheckValue(kind, path, value string) string {
 // find returns the annotation or label with a name, preferably of the given form.
 func find(name string, form Form) (found Key, ok bool) {
 	for _, key := range Keys() {
-		if key.Name == name && (key.Form == form || !ok && key.isMetadata()) {
+		if key.Name == name && (key.Form == form || (!ok && key.isMetadata())) {
 			found, ok = key, true
 		}
 	}
@@ -91,8 +91,8 @@ func (k Key) isMetadata() bool { return k.Form == Annotation || k.Form == Label 
 
 // appliesTo also accepts the copies that controllers and `kubectl rollout undo` make between a workload and its revisions.
 func (k Key) appliesTo(kind string) bool {
-	copied := slices.Contains(revisions, kind) && slices.Contains(workloads, k.home()) ||
-		slices.Contains(workloads, kind) && slices.Contains(revisions, k.home())
+	copied := (slices.Contains(revisions, kind) && slices.Contains(workloads, k.home())) ||
+		(slices.Contains(workloads, kind) && slices.Contains(revisions, k.home()))
 	return k.On == nil || copied || slices.Contains(k.On, kind)
 }
 

@@ -59,7 +59,7 @@ func TestEveryKeyIsAcceptedOnlyInItsPlace(t *testing.T) {
 			if warning := metakey.Check(key.Name, key.Form, at, nil); warning != "" {
 				t.Errorf("on a %s: %s", kind, warning)
 			}
-			if warning := metakey.Check(strings.ToUpper(key.Name), key.Form, at, nil); warning == "" || !key.Internal && !strings.HasSuffix(warning, key.Name+"?") {
+			if warning := metakey.Check(strings.ToUpper(key.Name), key.Form, at, nil); warning == "" || (!key.Internal && !strings.HasSuffix(warning, key.Name+"?")) {
 				t.Errorf("%s in upper case: %q", key.Name, warning)
 			}
 		}
@@ -75,7 +75,7 @@ func TestTypoInTheDomain(t *testing.T) {
 		"cluster.io/rollout": false, "master.io/owner": false, "k8s.io/rollout": false,
 	} {
 		warning := metakey.Check(name, metakey.Annotation, metakey.Place{Kind: "Deployment.apps"}, nil)
-		if (warning != "") != warns || warns && !strings.HasSuffix(warning, "did you mean muster.io/rollout?") {
+		if (warning != "") != warns || (warns && !strings.HasSuffix(warning, "did you mean muster.io/rollout?")) {
 			t.Errorf("%s: %q", name, warning)
 		}
 	}

@@ -98,7 +98,7 @@ func lacksWord(short, long string) bool {
 		same++
 	}
 	rest := short[same:]
-	return strings.HasSuffix(long, short) || strings.HasSuffix(long, rest) && (rest == "" || len(rest) > 3)
+	return strings.HasSuffix(long, short) || (strings.HasSuffix(long, rest) && (rest == "" || len(rest) > 3))
 }
 
 // EditDistance returns the Levenshtein distance. Validation has limited keys to 317 bytes.

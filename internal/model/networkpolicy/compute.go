@@ -70,7 +70,8 @@ func (c *classes) allowed(parts []*part, own []corev1.ContainerPort) *Allowed {
 		}
 	}
 	for class, ports := range out.Ports {
-		if out.Ports[class] = union(ports); len(ports) == 0 {
+		out.Ports[class] = union(ports)
+		if len(ports) == 0 {
 			delete(out.Ports, class)
 		}
 	}
@@ -109,6 +110,6 @@ func (r *Rules) classOf(a netip.Addr) int {
 
 func (a *Allowed) has(class int, protocol corev1.Protocol, port uint16) bool {
 	return slices.ContainsFunc(a.Ports[class], func(p Ports) bool {
-		return p == everything || p.Protocol == protocol && p.First <= port && port <= p.Last
+		return p == everything || (p.Protocol == protocol && p.First <= port && port <= p.Last)
 	})
 }

@@ -109,7 +109,7 @@ func (p *plan) read(policy *networkingv1.NetworkPolicy) (ingress, egress *part) 
 			ingress.rules = append(ingress.rules, p.rule(groupsOf(policy.Namespace, r.From), portsOf(r.Ports), false))
 		}
 	}
-	if len(spec.PolicyTypes) == 0 && len(spec.Egress) > 0 || slices.Contains(spec.PolicyTypes, networkingv1.PolicyTypeEgress) {
+	if (len(spec.PolicyTypes) == 0 && len(spec.Egress) > 0) || slices.Contains(spec.PolicyTypes, networkingv1.PolicyTypeEgress) {
 		egress = &part{policy: policy.Name}
 		for _, r := range spec.Egress {
 			egress.rules = append(egress.rules, p.rule(groupsOf(policy.Namespace, r.To), portsOf(r.Ports), true))

@@ -115,7 +115,8 @@ func split(path Path, versions ...any) ([]container, bool) {
 	parts := make([]container, len(versions))
 	for i, v := range versions {
 		var ok bool
-		if parts[i].values, ok = v.(Object); !ok && (v != nil || !independent) {
+		parts[i].values, ok = v.(Object)
+		if !ok && (v != nil || !independent) {
 			return nil, false
 		}
 	}

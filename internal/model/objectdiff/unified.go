@@ -95,7 +95,8 @@ func align(a, b []string) (out []string) {
 	for i := len(a) - 1; i >= 0; i-- {
 		for j := len(b) - 1; j >= 0; j-- {
 			at := i*width + j
-			if common[at] = max(common[at+width], common[at+1]); a[i] == b[j] {
+			common[at] = max(common[at+width], common[at+1])
+			if a[i] == b[j] {
 				common[at] = common[at+width+1] + 1
 			}
 		}

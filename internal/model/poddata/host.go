@@ -28,7 +28,7 @@ const (
 
 func listed(list, file string) bool {
 	for entry := range strings.FieldsSeq(list) {
-		if entry == file || entry != "/" && strings.HasSuffix(entry, "/") && Within(file, path.Clean(entry)) {
+		if entry == file || (entry != "/" && strings.HasSuffix(entry, "/") && Within(file, path.Clean(entry))) {
 			return true
 		}
 	}
@@ -69,7 +69,7 @@ func Mounts(spec *corev1.PodSpec) []Location {
 // Written returns the Mounts in which a second instance of a workload could damage the files of the first.
 func Written(spec *corev1.PodSpec) []Location {
 	return slices.DeleteFunc(Mounts(spec), func(l Location) bool {
-		return !l.Writable || l.Kind == HostPath && isInterface(spec, l)
+		return !l.Writable || (l.Kind == HostPath && isInterface(spec, l))
 	})
 }
 

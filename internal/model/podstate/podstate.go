@@ -61,9 +61,9 @@ func Terminal(pod *corev1.Pod) bool {
 // no running container. The containers of a waking pod run while their status is still waiting.
 func Stopped(pod *corev1.Pod) bool {
 	s := &pod.Status
-	return Terminal(pod) || pod.DeletionTimestamp != nil && !podsleep.Sleeping(pod) &&
+	return Terminal(pod) || (pod.DeletionTimestamp != nil && !podsleep.Sleeping(pod) &&
 		!slices.ContainsFunc(slices.Concat(s.InitContainerStatuses, s.ContainerStatuses, s.EphemeralContainerStatuses),
-			func(c corev1.ContainerStatus) bool { return c.State.Terminated == nil && c.State.Waiting == nil })
+			func(c corev1.ContainerStatus) bool { return c.State.Terminated == nil && c.State.Waiting == nil }))
 }
 
 // Active reports whether the pod is neither terminated nor terminating.

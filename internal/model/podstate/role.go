@@ -22,7 +22,7 @@ type Role struct {
 }
 
 // Withdrawn reports whether the rollout gives the pods no share of the traffic.
-func (r Role) Withdrawn() bool { return r.Replaced || r.Side.Revision != "" && r.Side.Share() == 0 }
+func (r Role) Withdrawn() bool { return r.Replaced || (r.Side.Revision != "" && r.Side.Share() == 0) }
 
 // Roles has the roles of a Deployment's ReplicaSets, by their UIDs.
 type Roles map[types.UID]Role

@@ -90,7 +90,8 @@ func Charge(q *corev1.ResourceQuota, c Change) (corev1.ResourceList, error) {
 		now := used[name].DeepCopy()
 		now.Add(by)
 		hard := q.Status.Hard[name].DeepCopy()
-		if hard.Add(allowance[name]); c.Enforced && by.Sign() > 0 && now.Cmp(hard) > 0 {
+		hard.Add(allowance[name])
+		if c.Enforced && by.Sign() > 0 && now.Cmp(hard) > 0 {
 			exceeded = append(exceeded, name)
 		}
 		if now.Sign() < 0 {

@@ -179,7 +179,8 @@ func TestMeasure(t *testing.T) {
 	if quota.Current(q) {
 		t.Error("a quota without a status is current")
 	}
-	if q.Status = (corev1.ResourceQuotaStatus{Hard: q.Spec.Hard, Used: used}); !quota.Current(q) {
+	q.Status = (corev1.ResourceQuotaStatus{Hard: q.Spec.Hard, Used: used})
+	if !quota.Current(q) {
 		t.Error("a quota that was measured is not current")
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // scoped reports whether the quota has scopes.
 func scoped(q *corev1.ResourceQuota) bool {
-	return len(q.Spec.Scopes) > 0 || q.Spec.ScopeSelector != nil && len(q.Spec.ScopeSelector.MatchExpressions) > 0
+	return len(q.Spec.Scopes) > 0 || (q.Spec.ScopeSelector != nil && len(q.Spec.ScopeSelector.MatchExpressions) > 0)
 }
 
 // inScope reports whether the object matches the quota's scopes.

@@ -112,8 +112,8 @@ func otherSizes(list []corev1.Container, statuses []corev1.ContainerStatus) bool
 }
 
 func otherSize(asked *corev1.ResourceRequirements, s *corev1.ContainerStatus) bool {
-	return s.AllocatedResources != nil && !sameList(s.AllocatedResources, asked.Requests) ||
-		s.Resources != nil && !(sameList(s.Resources.Requests, asked.Requests) && sameList(s.Resources.Limits, asked.Limits))
+	return (s.AllocatedResources != nil && !sameList(s.AllocatedResources, asked.Requests)) ||
+		(s.Resources != nil && !(sameList(s.Resources.Requests, asked.Requests) && sameList(s.Resources.Limits, asked.Limits)))
 }
 
 func sameList(a, b corev1.ResourceList) bool {
@@ -152,7 +152,7 @@ func computeUsage(requests, limits corev1.ResourceList) corev1.ResourceList {
 func extended(name corev1.ResourceName) bool {
 	s := string(name)
 	return strings.HasPrefix(s, resourcev1.ResourceDeviceClassPrefix) ||
-		strings.Contains(s, "/") && !strings.Contains(s, "kubernetes.io/") && !strings.HasPrefix(s, corev1.DefaultResourceRequestsPrefix)
+		(strings.Contains(s, "/") && !strings.Contains(s, "kubernetes.io/") && !strings.HasPrefix(s, corev1.DefaultResourceRequestsPrefix))
 }
 
 // serviceUsage counts a Service's node ports and load balancers.

@@ -33,7 +33,7 @@ func On(spec *corev1.PodSpec, c *corev1.Container, code int32) Action {
 		}
 		return Container
 	}
-	if policy := Policy(spec, c); policy == corev1.RestartPolicyNever || policy == corev1.RestartPolicyOnFailure && code == 0 {
+	if policy := Policy(spec, c); policy == corev1.RestartPolicyNever || (policy == corev1.RestartPolicyOnFailure && code == 0) {
 		return None
 	}
 	return Container
@@ -69,7 +69,7 @@ func AllPossible(spec *corev1.PodSpec) bool {
 func Customized(spec *corev1.PodSpec) bool {
 	for i := range spec.InitContainers {
 		c := &spec.InitContainers[i]
-		if len(c.RestartPolicyRules) > 0 || c.RestartPolicy != nil && !Sidecar(c) {
+		if len(c.RestartPolicyRules) > 0 || (c.RestartPolicy != nil && !Sidecar(c)) {
 			return true
 		}
 	}

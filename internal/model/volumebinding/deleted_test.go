@@ -45,7 +45,7 @@ func TestHeldBy(t *testing.T) {
 		tt.change(&w)
 		claim := func(string) *corev1.PersistentVolumeClaim { return w.claim }
 		held := volumebinding.HeldBy(w.pod, claim, func(string) *corev1.PersistentVolume { return w.volume })
-		if (len(held) == 1) != tt.held || tt.held && held[0].Destroys() != tt.destroys {
+		if (len(held) == 1) != tt.held || (tt.held && held[0].Destroys() != tt.destroys) {
 			t.Errorf("%s: got %v", name, held)
 		} else if tt.held && strings.Contains(held[0].String(), "kubectl patch pv pv ") != tt.destroys {
 			t.Errorf("%s: wrong rescue: %s", name, held[0])

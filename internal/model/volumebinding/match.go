@@ -112,7 +112,7 @@ func BestMatch(claim *corev1.PersistentVolumeClaim, volumes []*corev1.Persistent
 	}
 	class := ClaimClass(claim)
 	for _, v := range volumes {
-		if v.Spec.ClaimRef != nil || v.Status.Phase != corev1.VolumeAvailable || best != nil && !smaller(v.Spec.Capacity, best.Spec.Capacity) {
+		if v.Spec.ClaimRef != nil || v.Status.Phase != corev1.VolumeAvailable || (best != nil && !smaller(v.Spec.Capacity, best.Spec.Capacity)) {
 			continue
 		}
 		if VolumeClass(v) == class && satisfies(v, claim) && AccessModesMatch(claim, v) && selector.Matches(labels.Set(v.Labels)) && usable(v) {

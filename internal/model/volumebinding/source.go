@@ -74,7 +74,7 @@ func Copies(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass) 
 // NeedsData reports whether a PVC's local volume must start with data. Such a PVC binds to an existing volume
 // only if the volume is reserved for it, and CanBind allows that.
 func NeedsData(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass) bool {
-	return Copies(claim, class) || class != nil && class.Provisioner == LocalProvisioner && Restores(claim)
+	return Copies(claim, class) || (class != nil && class.Provisioner == LocalProvisioner && Restores(claim))
 }
 
 // WantsStandby reports whether a local StorageClass gives its volumes a standby.

@@ -56,7 +56,8 @@ func (b *Budget) repay() {
 	for i, tenant := range tenants {
 		part := min(b.debts[tenant], funds/float64(len(tenants)-i))
 		funds -= part
-		if b.debts[tenant] -= part; b.debts[tenant] <= 0 {
+		b.debts[tenant] -= part
+		if b.debts[tenant] <= 0 {
 			delete(b.debts, tenant)
 		}
 	}

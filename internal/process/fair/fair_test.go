@@ -79,7 +79,8 @@ func TestQuota(t *testing.T) {
 	if !capped.Take("a") || capped.Take("a") {
 		t.Error("the limit of a tenant is not 1")
 	}
-	if capped.Return("a"); !capped.Take("a") {
+	capped.Return("a")
+	if !capped.Take("a") {
 		t.Error("a returned unit is not free")
 	}
 }

@@ -20,7 +20,7 @@ func (q *Quota) Take(tenant string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	held := q.held[tenant]
-	if held >= q.Size-q.total || q.PerTenant > 0 && held >= q.PerTenant {
+	if held >= q.Size-q.total || (q.PerTenant > 0 && held >= q.PerTenant) {
 		return false
 	}
 	if q.held == nil {
@@ -36,7 +36,8 @@ func (q *Quota) Return(tenant string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.total--
-	if q.held[tenant]--; q.held[tenant] == 0 {
+	q.held[tenant]--
+	if q.held[tenant] == 0 {
 		delete(q.held, tenant)
 	}
 }

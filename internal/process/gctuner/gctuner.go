@@ -163,7 +163,8 @@ func (k *tuner) adjust(now sample) {
 		k.loading = loading(k.collected, now, k.loading)
 		k.collected = now
 	}
-	if k.rate = now.allocRate(k.before); transfers.Load() > 0 {
+	k.rate = now.allocRate(k.before)
+	if transfers.Load() > 0 {
 		k.rate = 0
 	}
 	k.loading = k.loading && k.rate > minLoadRate
@@ -194,7 +195,8 @@ func (k *tuner) setPercent(live uint64) {
 	if k.loading {
 		p = max(p, loadingPercent)
 	}
-	if p = k.fit(p, live); k.tuned && differs(p, k.percent) {
+	p = k.fit(p, live)
+	if k.tuned && differs(p, k.percent) {
 		k.percent = p
 		debug.SetGCPercent(p) // stops the world for a moment
 	}

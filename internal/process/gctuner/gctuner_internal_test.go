@@ -110,7 +110,8 @@ func TestTransferKeepsTheHeadroom(t *testing.T) {
 	}
 	done := Transfer()
 	during := adjusted()
-	if done(); during != 100 || adjusted() != 150 {
+	done()
+	if during != 100 || adjusted() != 150 {
 		t.Errorf("GOGC is %d during a transfer, and %d after it", during, adjusted())
 	}
 }
@@ -133,7 +134,8 @@ func TestLoadingRaisesTheHeadroom(t *testing.T) {
 	} {
 		now.at, now.collections = now.at.Add(time.Second), now.collections+second.collections
 		now.allocated, now.live = now.allocated+second.allocated*mib, now.live+second.grown*mib
-		if k.adjust(now); k.percent != second.want {
+		k.adjust(now)
+		if k.percent != second.want {
 			t.Errorf("%s: GOGC is %d, want %d", second.name, k.percent, second.want)
 		}
 	}
@@ -148,7 +150,8 @@ func TestHeadroomFitsTheMachine(t *testing.T) {
 		})
 		now := time.Now()
 		k := tuner{tuned: true, memory: memory, cost: 1, before: sample{at: now.Add(-time.Second)}, nextRelease: now.Add(time.Hour)}
-		if k.adjust(sample{at: now, live: 20 * mib, allocated: 1024 * mib}); k.percent != want {
+		k.adjust(sample{at: now, live: 20 * mib, allocated: 1024 * mib})
+		if k.percent != want {
 			t.Errorf("GOGC is %d with the limit %s, want %d", k.percent, limit, want)
 		}
 	}
@@ -195,7 +198,8 @@ func TestAnIdleProcessCollectsOnceForEachRelease(t *testing.T) {
 func TestWaitingForACPUDoesNotDelayTheNextRelease(t *testing.T) {
 	stalled := time.Now().Add(-24 * time.Hour)
 	k := tuner{before: sample{at: stalled.Add(-time.Second)}}
-	if k.adjust(sample{at: stalled, free: 64 * mib}); k.nextRelease.IsZero() || k.nextRelease.After(time.Now()) {
+	k.adjust(sample{at: stalled, free: 64 * mib})
+	if k.nextRelease.IsZero() || k.nextRelease.After(time.Now()) {
 		t.Errorf("the next release is at %v", k.nextRelease)
 	}
 }

@@ -30,7 +30,8 @@ func TestRecentIsBoundedAndKeepsWarnings(t *testing.T) {
 	rest := got
 	for _, want := range []string{`msg="the cause" node=n1` + "\n", "xxx\ntime=", "the effect", "newest"} {
 		var found bool
-		if _, rest, found = strings.Cut(rest, want); !found {
+		_, rest, found = strings.Cut(rest, want)
+		if !found {
 			t.Fatalf("%q is missing, or out of order", want)
 		}
 	}

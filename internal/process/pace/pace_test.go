@@ -34,7 +34,8 @@ func TestCrowdDoesNotDelayOtherWork(t *testing.T) {
 		if n := passed.Load(); n > crowd/10 {
 			t.Errorf("%d goroutines ran before the urgent task had finished", n)
 		}
-		if all.Wait(); passed.Load() != crowd || gate.Waiting() != 0 {
+		all.Wait()
+		if passed.Load() != crowd || gate.Waiting() != 0 {
 			t.Errorf("%d goroutines have passed, and %d are waiting", passed.Load(), gate.Waiting())
 		}
 	})

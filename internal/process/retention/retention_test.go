@@ -80,7 +80,8 @@ func TestManySteps(t *testing.T) {
 		c := start(&skew)
 		for range 1000 {
 			skew += day
-			if time.Sleep(time.Second); !c.Now(week).Equal(time.Now()) {
+			time.Sleep(time.Second)
+			if !c.Now(week).Equal(time.Now()) {
 				t.Fatalf("%v ahead, the time is %v", skew, c.Now(week))
 			}
 		}
@@ -96,7 +97,8 @@ func TestSettled(t *testing.T) {
 			want       bool
 		}{{0, 0, false}, {0, time.Hour, true}, {year, 0, false}, {0, 0, true}, {-year, 0, false}, {-year, time.Hour, true}} {
 			skew = step.skew
-			if time.Sleep(step.wait); c.Settled() != step.want {
+			time.Sleep(step.wait)
+			if c.Settled() != step.want {
 				t.Errorf("step %d: settled is not %t", i, step.want)
 			}
 		}

@@ -76,7 +76,7 @@ func (t *transfer) admit(op *volumev1.TransferOperation) (weight int64, err erro
 		t.files++
 	case volumev1.TransferVerb_TRANSFER_VERB_SAVE:
 		// An index file is loaded without a length, and must fit the smallest weight.
-		if path.Dir(op.GetName()) == "index" && weight > minWeight || int64(len(op.GetData())) > op.GetLength() {
+		if (path.Dir(op.GetName()) == "index" && weight > minWeight) || int64(len(op.GetData())) > op.GetLength() {
 			return 0, errProtocol
 		}
 		t.files++
@@ -235,7 +235,7 @@ func (t *transfer) perform(ctx context.Context, op *volumev1.TransferOperation) 
 	isPack, isIndex := err == nil && name == restic.FileName("data", id), err == nil && name == restic.FileName("index", id)
 	switch op.GetVerb() {
 	case volumev1.TransferVerb_TRANSFER_VERB_LOAD:
-		if name == "config" || isIndex || isPack && op.GetLength() > 0 {
+		if name == "config" || isIndex || (isPack && op.GetLength() > 0) {
 			return t.backend.Load(ctx, name, op.GetOffset(), op.GetLength())
 		}
 	case volumev1.TransferVerb_TRANSFER_VERB_LIST:

@@ -115,7 +115,8 @@ func (b *groupBackup) run(ctx context.Context) {
 		transfers = append(transfers, &transfer{
 			backend: v.Repository.Backend(), writable: true,
 			progress: func(p restic.Progress) {
-				if result.Total = p; b.progress != nil {
+				result.Total = p
+				if b.progress != nil {
 					b.progress(v.Handle, p)
 				}
 			},

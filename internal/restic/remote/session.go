@@ -78,7 +78,8 @@ func (s *Session) deliver(reply *volumev1.TransferReply) {
 		if c.data == nil {
 			c.data = make([]byte, 0, reply.GetLength())
 		}
-		if c.data = append(c.data, reply.GetData()...); int64(len(c.data)) < reply.GetLength() {
+		c.data = append(c.data, reply.GetData()...)
+		if int64(len(c.data)) < reply.GetLength() {
 			return
 		}
 		c.done <- nil

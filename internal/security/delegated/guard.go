@@ -125,7 +125,8 @@ func (g *guard) authenticate(r *http.Request) (access.User, error) {
 		g.Logger.Debug("client certificate rejected", "cause", err) // A token may still be valid.
 	}
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	if token = strings.TrimSpace(token); !strings.EqualFold(scheme, "Bearer") || token == "" {
+	token = strings.TrimSpace(token)
+	if !strings.EqualFold(scheme, "Bearer") || token == "" {
 		return access.User{}, errUnauthenticated
 	}
 	return g.bearer(r.Context(), token)

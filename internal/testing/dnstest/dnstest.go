@@ -58,7 +58,8 @@ func listen(t testing.TB) (net.Listener, net.PacketConn) {
 		if err == nil {
 			return tcp, udp
 		}
-		if tcp.Close(); attempt == 20 {
+		tcp.Close()
+		if attempt == 20 {
 			t.Fatal(err)
 		}
 	}
@@ -143,7 +144,8 @@ func (s *Server) update(request *dns.Msg) (rcode int) {
 	for _, rr := range request.Ns {
 		add := rr.Header().Class == dns.ClassINET
 		rr.Header().Class = dns.ClassINET
-		if s.records = slices.DeleteFunc(s.records, func(have dns.RR) bool { return dns.IsDuplicate(have, rr) }); add {
+		s.records = slices.DeleteFunc(s.records, func(have dns.RR) bool { return dns.IsDuplicate(have, rr) })
+		if add {
 			s.records = append(s.records, rr)
 		}
 	}

@@ -40,7 +40,8 @@ func play(t *testing.T, file string, command func(words []string) string) {
 			}
 		}
 		out = append(out, head+"\n----\n"+got)
-		if want = strings.TrimPrefix(want, "\n"); !*rewrite && strings.TrimSpace(got) != strings.TrimSpace(want) {
+		want = strings.TrimPrefix(want, "\n")
+		if !*rewrite && strings.TrimSpace(got) != strings.TrimSpace(want) {
 			t.Errorf("%s:\n%s\nprinted:\n%s\nwanted:\n%s", file, head, got, want)
 		}
 	}

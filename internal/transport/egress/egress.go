@@ -87,7 +87,7 @@ func Proxy(request *http.Request) (*url.URL, error) {
 		address = "http://" + address
 	}
 	proxy, err := url.Parse(address)
-	if err != nil || proxy.Hostname() == "" || proxy.User == nil && strings.Contains(address, "@") ||
+	if err != nil || proxy.Hostname() == "" || (proxy.User == nil && strings.Contains(address, "@")) ||
 		!slices.Contains([]string{"http", "https", "socks5", "socks5h"}, proxy.Scheme) {
 		return nil, fmt.Errorf("%s is not a URL such as http://proxy.example:3128; percent-encode special characters in its password", name)
 	}
@@ -114,7 +114,7 @@ func (c Cluster) suffixes() []string {
 // It omits the hosts, because those of a large cluster exceed the size limit of a variable.
 func Environ() []string {
 	config := httpproxy.FromEnvironment()
-	if config.HTTPSProxy == "" && config.HTTPProxy == "" || config.NoProxy == "*" {
+	if (config.HTTPSProxy == "" && config.HTTPProxy == "") || config.NoProxy == "*" {
 		return os.Environ()
 	}
 	entries := []string{config.NoProxy}

@@ -167,7 +167,7 @@ func TestCallsWithoutResponse(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			with(t, func(ctx context.Context, _ string) (*agentv1.PingResponse, error) { return test.answer(ctx) }, func(t *testing.T, b bed) {
 				err := test.call(t, b)
-				if err == nil || test.want != nil && !errors.Is(err, test.want) {
+				if err == nil || (test.want != nil && !errors.Is(err, test.want)) {
 					t.Errorf("%v, want %v", err, test.want)
 				}
 				if _, err := b.ping(t); err == nil {

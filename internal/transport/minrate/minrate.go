@@ -74,7 +74,8 @@ func (b *body) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	timer.Stop()
 	b.left -= time.Since(begin)
-	if b.received += int64(n); b.received >= b.quota {
+	b.received += int64(n)
+	if b.received >= b.quota {
 		b.left, b.received = b.wait, 0
 	}
 	if err != nil {

@@ -71,7 +71,7 @@ func TestTransport(t *testing.T) {
 					_, err = io.Copy(io.Discard, response.Body)
 					_ = response.Body.Close()
 				}
-				if errors.Is(err, minrate.ErrSlow) != test.slow || !test.slow && err != nil {
+				if errors.Is(err, minrate.ErrSlow) != test.slow || (!test.slow && err != nil) {
 					t.Errorf("ended with %v", err)
 				}
 				if took := time.Since(begin); took != test.after {

@@ -29,7 +29,8 @@ func (b *backlog) Accept() (net.Conn, error) {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return conn, err
 	}
-	if b.late++; b.late <= maxBacklog {
+	b.late++
+	if b.late <= maxBacklog {
 		if conn, err := b.waiting(); err == nil {
 			return conn, nil
 		}
@@ -50,7 +51,8 @@ func (b *backlog) waiting() (net.Conn, error) {
 	fd, accepting := -1, error(syscall.EINTR)
 	for err == nil && (errors.Is(accepting, syscall.EINTR) || errors.Is(accepting, syscall.ECONNABORTED)) {
 		err = raw.Control(func(listening uintptr) {
-			if fd, _, accepting = syscall.Accept(int(listening)); accepting == nil {
+			fd, _, accepting = syscall.Accept(int(listening))
+			if accepting == nil {
 				syscall.CloseOnExec(fd)
 			}
 		})

@@ -62,7 +62,7 @@ func TestPacedHandshakes(t *testing.T) {
 				go func() { _ = tls.Server(far, config).Handshake() }()
 				start := time.Now()
 				err = tls.Client(near, client.PeerTLS(pki.IsServer, test.protocols...)).Handshake()
-				if (err != nil) != test.rejected || err != nil && !strings.Contains(err.Error(), "internal error") || time.Since(start) != test.took {
+				if (err != nil) != test.rejected || (err != nil && !strings.Contains(err.Error(), "internal error")) || time.Since(start) != test.took {
 					t.Errorf("after %v: %v", time.Since(start), err)
 				}
 			})

@@ -273,7 +273,7 @@ func TestHTTPEndsInTime(t *testing.T) {
 				if err := <-served; err != nil {
 					t.Errorf("serve: %v", err)
 				}
-				if took := time.Since(began); took > tt.ends || took < tt.takes && tt.answered {
+				if took := time.Since(began); took > tt.ends || (took < tt.takes && tt.answered) {
 					t.Errorf("it ended after %v", took)
 				}
 				if got := <-answered; got != tt.answered {

@@ -56,7 +56,8 @@ func (j *joiner) Read(p []byte) (int, error) {
 		if !errors.Is(err, io.EOF) {
 			return n, err
 		}
-		if j.ready = nil; n > 0 {
+		j.ready = nil
+		if n > 0 {
 			return n, nil
 		}
 	}
@@ -70,11 +71,11 @@ func (j *joiner) readFrame() error {
 	}
 	opcode, final := h.first&opcodeBits, h.first&finalBit != 0
 	control, continues, started := opcode&controlBit != 0, opcode == 0, j.opcode != 0
-	if h.length > uint64(maxMessage-len(j.message)) || !control && continues != started {
+	if h.length > uint64(maxMessage-len(j.message)) || (!control && continues != started) {
 		return errBadFrame
 	}
 	payload := io.LimitReader(j.in, int64(h.length))
-	if control || final && !started {
+	if control || (final && !started) {
 		j.ready = io.MultiReader(h.encode(), payload)
 		return nil
 	}

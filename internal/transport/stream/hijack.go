@@ -166,7 +166,8 @@ func halfCloser(conn net.Conn) closeWriter {
 // unwrap finds the outermost T among a connection and those that it wraps.
 func unwrap[T any](conn net.Conn) (found T, ok bool) {
 	for {
-		if found, ok = conn.(T); ok {
+		found, ok = conn.(T)
+		if ok {
 			return found, true
 		}
 		inner, wraps := conn.(interface{ NetConn() net.Conn })

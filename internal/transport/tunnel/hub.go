@@ -196,7 +196,8 @@ func (h *Hub) handle(conn net.Conn, caller pki.Identity, request frame) error {
 func (h *Hub) count(node string, delta int) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.open[node] += delta; h.open[node] == 0 {
+	h.open[node] += delta
+	if h.open[node] == 0 {
 		delete(h.open, node)
 	}
 	return h.open[node]

@@ -126,7 +126,8 @@ func (w *Watcher) watch(ctx context.Context, r response) {
 			continue
 		}
 		w.locked(func() {
-			if v[f.Node] = (report{f.State, time.Now()}); f.Phase == Absent {
+			v[f.Node] = (report{f.State, time.Now()})
+			if f.Phase == Absent {
 				delete(v, f.Node)
 			}
 		})

@@ -46,7 +46,8 @@ func (t *templates[T, P]) decode(into P, raw []byte, own, skip fieldSet) error {
 		if err := P(template).Unmarshal(t.common); err != nil {
 			return err
 		}
-		if t.size += len(t.common); t.decoded == nil || t.size > maxTemplateBytes {
+		t.size += len(t.common)
+		if t.decoded == nil || t.size > maxTemplateBytes {
 			t.decoded, t.size = map[string]*T{}, len(t.common)
 		}
 		t.decoded[string(t.common)] = template

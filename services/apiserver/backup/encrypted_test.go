@@ -151,7 +151,7 @@ func TestRestoreKeepsTheIdentityOnlyIfAsked(t *testing.T) {
 			view.Count(cluster.BackupsTable, "") != 0 || view.Count("secrets", "") != 1 {
 			t.Errorf("keep %v: the state has %d entries", keep, len(slices.Collect(view.All())))
 		}
-		if (restored.Identity != nil) != keep || keep && (r.Epoch() != restored.Identity.Epoch || r.Epoch() < uint64(taken.Unix())) {
+		if (restored.Identity != nil) != keep || (keep && (r.Epoch() != restored.Identity.Epoch || r.Epoch() < uint64(taken.Unix()))) {
 			t.Errorf("keep %v: epoch %d", keep, r.Epoch())
 		}
 		stop()

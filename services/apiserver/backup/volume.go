@@ -88,7 +88,8 @@ func Volumes(view state.View, server string) map[string]Volume {
 		if places[v.Place] == nil {
 			places[v.Place] = map[string]Volume{}
 		}
-		if places[v.Place][v.Handle] = v; v.Taken.After(newest.Taken) {
+		places[v.Place][v.Handle] = v
+		if v.Taken.After(newest.Taken) {
 			newest = v
 		}
 	}

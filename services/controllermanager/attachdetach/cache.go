@@ -120,7 +120,7 @@ func (c cache) needs(pod *corev1.Pod) []Volume {
 func (c cache) claimed(pod *corev1.Pod, source *corev1.Volume) (Volume, bool) {
 	name, _ := volumebinding.ClaimName(pod, source)
 	claim, ok := c.Claims.Get(pod.Namespace, name)
-	if !ok || !volumebinding.Bound(claim) || source.Ephemeral != nil && ephemeral.VolumeIsForPod(pod, claim) != nil {
+	if !ok || !volumebinding.Bound(claim) || (source.Ephemeral != nil && ephemeral.VolumeIsForPod(pod, claim) != nil) {
 		return Volume{}, false
 	}
 	pv, ok := c.Volumes.Get("", claim.Spec.VolumeName)

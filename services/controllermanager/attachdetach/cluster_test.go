@@ -166,7 +166,8 @@ func (c *cluster) expect(want string) {
 		}
 		nodes = append(nodes, a.Spec.NodeName)
 	}
-	if slices.Sort(nodes); strings.Join(nodes, " ") != want {
+	slices.Sort(nodes)
+	if strings.Join(nodes, " ") != want {
 		c.Fatalf("attachments on %q, want %q", nodes, want)
 	}
 }

@@ -197,7 +197,8 @@ func (c *Controller) warn(node string, warnings []Event, now time.Time) {
 	current := map[string]time.Time{}
 	for _, e := range warnings {
 		key := string(e.Pod.UID) + e.Message
-		if current[key] = before[key]; now.Sub(before[key]) >= warningInterval {
+		current[key] = before[key]
+		if now.Sub(before[key]) >= warningInterval {
 			current[key] = now
 			c.events.Event(e.Pod, corev1.EventTypeWarning, "FailedAttachVolume", "%s", e.Message)
 		}

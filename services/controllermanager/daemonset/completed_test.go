@@ -22,7 +22,8 @@ func TestCompletedPodStaysUntilAnUpdate(t *testing.T) {
 			t.Errorf("surge %d: %+v", surge, plan)
 		}
 		s.change(t, map[string]string{"image": "v2"})
-		if s.settle(); len(s.pods) != 1 || s.pods[0].Labels[hashLabel] != "v2" {
+		s.settle()
+		if len(s.pods) != 1 || s.pods[0].Labels[hashLabel] != "v2" {
 			t.Errorf("surge %d: the rollout ends with %s", surge, s)
 		}
 	}

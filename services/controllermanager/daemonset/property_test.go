@@ -26,7 +26,7 @@ func (s *sim) tally(rt *rapid.T, surge bool) tally {
 		run, _ := placement.On(node)
 		var stay, old, serving int
 		for _, pod := range s.pods {
-			if pod.Spec.NodeName != node.Name && (pod.Spec.NodeName != "" || target(pod) != node.Name) || pod.DeletionTimestamp != nil {
+			if (pod.Spec.NodeName != node.Name && (pod.Spec.NodeName != "" || target(pod) != node.Name)) || pod.DeletionTimestamp != nil {
 				continue
 			}
 			stay++
@@ -37,7 +37,7 @@ func (s *sim) tally(rt *rapid.T, surge bool) tally {
 				}
 			}
 		}
-		if stay > 2 || stay > 1 && !surge {
+		if stay > 2 || (stay > 1 && !surge) {
 			rt.Fatalf("%d pods stay on %s: %s", stay, node.Name, s)
 		}
 		if stay == 2 && old == 1 && serving == 1 {
@@ -88,8 +88,8 @@ func TestRolloutIsSafe(t *testing.T) {
 			if err != nil {
 				rt.Fatal(err)
 			}
-			if surge && (after.unavailable > before.unavailable || after.surging > max(before.surging, allowed)) ||
-				!surge && after.unavailable > max(before.unavailable, allowed) {
+			if (surge && (after.unavailable > before.unavailable || after.surging > max(before.surging, allowed))) ||
+				(!surge && after.unavailable > max(before.unavailable, allowed)) {
 				rt.Fatalf("with a limit of %d, surge %t, %+v became %+v: %s", allowed, surge, before, after, s)
 			}
 		}

@@ -93,7 +93,7 @@ func (s *sim) change(t *testing.T, args map[string]string) {
 // happen changes what a pod on the node is, where the image does not matter or is the pod's.
 func (s *sim) happen(t *testing.T, what, node, image string) {
 	for i, pod := range s.pods {
-		if pod.Spec.NodeName != node || image != "" && pod.Labels[hashLabel] != image {
+		if pod.Spec.NodeName != node || (image != "" && pod.Labels[hashLabel] != image) {
 			continue
 		}
 		pod = pod.DeepCopy()

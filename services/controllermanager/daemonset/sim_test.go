@@ -122,7 +122,8 @@ func (s *sim) index(pod *corev1.Pod) int {
 // act lets scheduler and node do what is next for the pod: bind it, start it, end it.
 func (s *sim) act(pod *corev1.Pod) (changed bool) {
 	i := s.index(pod)
-	switch pod = pod.DeepCopy(); {
+	pod = pod.DeepCopy()
+	switch {
 	case s.dead[pod.Spec.NodeName]:
 		return false
 	case pod.DeletionTimestamp != nil:

@@ -98,7 +98,7 @@ func (h *history) act(rt *rapid.T, action string) {
 
 func (h *history) track(rt *rapid.T) {
 	image, state, revision := imageOf(h.newest()), h.state(), h.newest().Annotations["deployment.kubernetes.io/revision"]
-	if revision == h.revision && (state.Attempt != h.last.Attempt || state.Step < h.last.Step || h.last.Phase.Final() && state.Phase != h.last.Phase) {
+	if revision == h.revision && (state.Attempt != h.last.Attempt || state.Step < h.last.Step || (h.last.Phase.Final() && state.Phase != h.last.Phase)) {
 		rt.Fatalf("the rollout of one template went from %s to %s", &h.last, state)
 	}
 	// A promoted revision that serves becomes the stable revision when another template replaces it.

@@ -91,7 +91,8 @@ func TestReportedRolloutProblems(t *testing.T) {
 			c := newCluster(t, 10, intstr.FromString("25%"), intstr.FromString("25%"), annotations...)
 			for i, s := range tc.stages {
 				s.do(c)
-				if c.wait(s.seconds); c.String() != s.want {
+				c.wait(s.seconds)
+				if c.String() != s.want {
 					t.Fatalf("stage %d: %s, want %s\n%s", i, c, s.want, c.state())
 				}
 			}
@@ -111,11 +112,13 @@ func TestCheckedRolloutsDifferFromKubernetes(t *testing.T) {
 		t.Errorf("no condition has the phase: %v", c.d.Status.Conditions)
 	}
 	c.annotate(rollout.ReadyTimeoutAnnotation, "")
-	if c.wait(1); c.newest().Annotations[rollout.ReadyTimeoutAnnotation] != "" {
+	c.wait(1)
+	if c.newest().Annotations[rollout.ReadyTimeoutAnnotation] != "" {
 		t.Errorf("the ReplicaSet keeps a removed annotation: %v", c.newest().Annotations)
 	}
 	c.pause(true)
-	if c.wait(130); c.String() != "v1=10(10) unready=0(0) RolledBack" {
+	c.wait(130)
+	if c.String() != "v1=10(10) unready=0(0) RolledBack" {
 		t.Errorf("a paused rollout that fails its checks: %s", c)
 	}
 }

@@ -62,7 +62,8 @@ func newCluster(t testing.TB, replicas int32, surge, unavailable intstr.IntOrStr
 
 func (c *cluster) annotate(key, value string) {
 	c.change(func(d *appsv1.Deployment) {
-		if metav1.SetMetaDataAnnotation(&d.ObjectMeta, key, value); value == "" {
+		metav1.SetMetaDataAnnotation(&d.ObjectMeta, key, value)
+		if value == "" {
 			delete(d.Annotations, key)
 		}
 	})
@@ -193,8 +194,8 @@ func (c *cluster) conflicts(o deployment.Observed, plan deployment.Plan) bool {
 	}
 	stale := func(rs *appsv1.ReplicaSet) bool { return find(c.sets, rs.Name) != find(o.Sets, rs.Name) }
 	return slices.ContainsFunc(slices.Concat(plan.Update, plan.Verify, plan.Delete), stale) ||
-		plan.Create != nil && find(c.sets, plan.Create.Name) != nil ||
-		(plan.Status != nil || plan.Revision != "") && !equality.Semantic.DeepEqual(o.Deployment, c.d)
+		(plan.Create != nil && find(c.sets, plan.Create.Name) != nil) ||
+		((plan.Status != nil || plan.Revision != "") && !equality.Semantic.DeepEqual(o.Deployment, c.d))
 }
 
 // secured counts the available pods that have traffic and are not about to be deleted.

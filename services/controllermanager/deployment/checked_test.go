@@ -42,7 +42,8 @@ func (c *cluster) play(stages []stage) {
 			c.wait(2)
 			c.now = c.now.Add(18 * time.Second)
 		}
-		if c.wait(left); c.String() != s.want {
+		c.wait(left)
+		if c.String() != s.want {
 			c.t.Fatalf("stage %d: %s, want %s\n%s", i, c, s.want, c.state())
 		}
 	}
@@ -145,7 +146,8 @@ func TestMeasurementsAreStoredAtIntervals(t *testing.T) {
 	c.image("v2")
 	c.wait(10)
 	c.writes = 0
-	if c.wait(40); c.writes != 8 {
+	c.wait(40)
+	if c.writes != 8 {
 		t.Errorf("%d writes in 40 seconds, want 8", c.writes)
 	}
 }
@@ -172,13 +174,15 @@ func TestDefaultPreviewHeaderCannotBeGuessed(t *testing.T) {
 			c.image(name)
 			c.wait(1)
 			header := c.state().Traffic.Preview.Header
-			if c.wait(10); seen[header] || len(header) != len("Muster-Preview=")+20 || c.state().Traffic.Preview.Header != header {
+			c.wait(10)
+			if seen[header] || len(header) != len("Muster-Preview=")+20 || c.state().Traffic.Preview.Header != header {
 				t.Errorf("%s of %s: the header is %q, and later %q; others have %v", name, uid, header, c.state().Traffic.Preview.Header, seen)
 			}
 			seen[header] = true
 		}
 		c.annotate(rollout.CookieAnnotation, "a=b")
-		if c.wait(1); c.state().Traffic.Preview != (rollout.Preview{Cookie: "a=b"}) {
+		c.wait(1)
+		if c.state().Traffic.Preview != (rollout.Preview{Cookie: "a=b"}) {
 			t.Errorf("with a cookie, the preview is %+v", c.state().Traffic.Preview)
 		}
 	}

@@ -176,7 +176,8 @@ func (s *sim) settle() []string {
 			changed = s.become(imageOf(rs), rs.Status.Replicas) || changed
 		}
 		note()
-		if quiet++; changed {
+		quiet++
+		if changed {
 			quiet = 0
 		}
 		if len(states) > 500 {

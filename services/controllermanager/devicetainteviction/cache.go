@@ -96,7 +96,7 @@ func (c cache) eviction(pod *corev1.Pod, rules []*resourcev1.DeviceTaintRule) *E
 	var devices []Device
 	for name, generated := range dra.PodClaims(pod) {
 		claim, ok := c.claims.Get(pod.Namespace, name)
-		if !ok || generated && !metav1.IsControlledBy(claim, pod) || !dra.IsReservedForPod(pod, claim, false) {
+		if !ok || (generated && !metav1.IsControlledBy(claim, pod)) || !dra.IsReservedForPod(pod, claim, false) {
 			continue
 		}
 		for _, r := range allocated(claim) {

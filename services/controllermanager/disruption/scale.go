@@ -73,7 +73,7 @@ func (c *Controller) replicaSet(_ context.Context, namespace string, owner *meta
 func read[T sdk.Object](client *sdk.Client, replicas func(T) *int32) finder {
 	return func(ctx context.Context, namespace string, owner *metav1.OwnerReference) (types.UID, int32, bool, error) {
 		obj, err := sdk.Get[T](ctx, client, namespace, owner.Name)
-		if apierrors.IsNotFound(err) || err == nil && obj.GetUID() != owner.UID {
+		if apierrors.IsNotFound(err) || (err == nil && obj.GetUID() != owner.UID) {
 			return "", 0, false, nil
 		}
 		if err != nil {

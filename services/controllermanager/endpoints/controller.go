@@ -127,7 +127,7 @@ func (c *Controller) remove(ctx context.Context, req controller.Request, present
 // stay, because the Service may be next in the manifest. As in Kubernetes, leftovers from before this process
 // started are deleted, except for leader election locks.
 func (c *Controller) orphan(ctx context.Context, req controller.Request, ep *corev1.Endpoints) (bool, error) {
-	if _, elects := ep.Annotations[leaderAnnotation]; elects || !c.orphaned.Contains(req) && !ep.CreationTimestamp.Time.Before(c.begun) {
+	if _, elects := ep.Annotations[leaderAnnotation]; elects || (!c.orphaned.Contains(req) && !ep.CreationTimestamp.Time.Before(c.begun)) {
 		return false, nil
 	}
 	// The cache may not have a new service of that name yet.

@@ -61,7 +61,8 @@ func subsetsOf(svc *corev1.Service, backends []backend.Backend) ([]corev1.Endpoi
 		if address == "" || (b.Terminating && !svc.Spec.PublishNotReadyAddresses) || (len(b.Ports) == 0 && len(svc.Spec.Ports) > 0) {
 			continue
 		}
-		if count++; count > maxAddresses {
+		count++
+		if count > maxAddresses {
 			cut = true
 			break
 		}

@@ -23,7 +23,7 @@ func hints(distribution *string, e *discoveryv1.Endpoint) *discoveryv1.EndpointH
 	if e.Zone != nil {
 		out.ForZones = []discoveryv1.ForZone{{Name: *e.Zone}}
 	}
-	if !ptr.Deref(e.Conditions.Ready, false) || out.ForNodes == nil && out.ForZones == nil {
+	if !ptr.Deref(e.Conditions.Ready, false) || (out.ForNodes == nil && out.ForZones == nil) {
 		return nil
 	}
 	return &out

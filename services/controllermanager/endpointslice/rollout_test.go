@@ -105,13 +105,15 @@ func TestWatchersSeeNoGapDuringARollout(t *testing.T) {
 	for step, weight := range []int{noTraffic, 0, 100, 0, 10, 100, noTraffic} {
 		plan := divide(svc, all, replicaSets(noTraffic, weight), slices.Collect(maps.Values(cache)))
 		for i, s := range slices.Concat(plan.Create, plan.Update, plan.Delete) {
-			if cache[s.Name] = s; i >= len(plan.Create)+len(plan.Update) {
+			cache[s.Name] = s
+			if i >= len(plan.Create)+len(plan.Update) {
 				delete(cache, s.Name)
 			}
 			ready, listed := map[discoveryv1.AddressType]int{}, map[string]bool{}
 			for _, s := range cache {
 				for _, e := range s.Endpoints {
-					if listed[e.Addresses[0]] = true; *e.Conditions.Ready {
+					listed[e.Addresses[0]] = true
+					if *e.Conditions.Ready {
 						ready[s.AddressType]++
 					}
 				}

@@ -37,7 +37,8 @@ func (t traits) key() string {
 // mark records the traits in a slice. It overrides labels that were copied from the Service.
 func (t traits) mark(s *discoveryv1.EndpointSlice) {
 	t.side.Mark(&s.ObjectMeta)
-	if delete(s.Labels, podsleep.SliceLabel); t.maySleep {
+	delete(s.Labels, podsleep.SliceLabel)
+	if t.maySleep {
 		metav1.SetMetaDataLabel(&s.ObjectMeta, podsleep.SliceLabel, "true")
 	}
 }

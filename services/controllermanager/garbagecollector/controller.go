@@ -207,7 +207,7 @@ func (c *Controller) ownerState(ctx context.Context, dependent sdk.Kind, obj *me
 	if owner == nil {
 		got, err := sdk.MetadataOf(c.client, k.Type).Get(ctx, namespace, ref.Name)
 		switch {
-		case apierrors.IsNotFound(err) || err == nil && got.GetUID() != ref.UID:
+		case apierrors.IsNotFound(err) || (err == nil && got.GetUID() != ref.UID):
 			c.checkNamespace(dependent, obj, ref, k)
 			return Absent, nil
 		case err != nil:

@@ -130,7 +130,8 @@ func (c *Controller) evaluate(ctx context.Context, hpa *autoscalingv2.Horizontal
 		return Plan{}, context.Cause(ctx)
 	}
 	selection := noSelection()
-	if o.Scale, o.ScaleErr = scale, err; err == nil {
+	o.Scale, o.ScaleErr = scale, err
+	if err == nil {
 		selection = c.pods.selection(typ, scale)
 		o.Pods = c.pods.of(hpa.Namespace, selection)
 	}

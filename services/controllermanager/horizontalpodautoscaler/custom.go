@@ -60,7 +60,7 @@ func (d *decision) byCustom(index int) (proposal, error) {
 	default:
 		p, err = d.byExternal(m.External, reading, err)
 	}
-	if reading.Adapter || err == nil && p.multiplies && p.replicas != d.current {
+	if reading.Adapter || (err == nil && p.multiplies && p.replicas != d.current) {
 		if d.plan.History.held == nil {
 			d.plan.History.held = map[int]held{}
 		}
@@ -77,7 +77,7 @@ func (d *decision) byPods(m *autoscalingv2.PodsMetricSource, r Reading, err erro
 	c := replicaCalculator{decision: d, tolerance: d.tolerance(), value: m.Target.AverageValue.MilliValue()}
 	for _, v := range r.Values {
 		used[v.Object] = sample{min(max(v.Milli, 0), math.MaxInt64/int64(len(d.Pods)+1)), d.Now, v.Window} // The sum must not overflow.
-		c.rate = c.rate || v.Window > 0 && !r.Adapter
+		c.rate = c.rate || (v.Window > 0 && !r.Adapter)
 	}
 	if p.replicas, err = c.replicasFor(used); err != nil {
 		return p, err
@@ -138,7 +138,8 @@ func (d *decision) byTotal(target autoscalingv2.MetricTarget, r Reading) (p prop
 	if target.AverageValue != nil {
 		// Kubernetes compares with status.replicas, which includes surge pods and lags behind a scale-up.
 		needed := max(total, 0) / float64(target.AverageValue.MilliValue())
-		if p.replicas = whole(needed); d.current > 0 && d.tolerance().covers(needed/float64(d.current)) {
+		p.replicas = whole(needed)
+		if d.current > 0 && d.tolerance().covers(needed/float64(d.current)) {
 			p.replicas = d.current
 		}
 		now.AverageValue = quantity(total / float64(max(d.Scale.Status.Replicas, 1)))

@@ -95,12 +95,13 @@ func TestScaleFromZero(t *testing.T) {
 		o := observe(perReplica, "1", 1)
 		o.Read = reading(horizontalpodautoscaler.Reading{}, 0, 0)
 		disturb(&o, next(&o))
-		if next(&o); o.Scale.Spec.Replicas != 0 {
+		next(&o)
+		if o.Scale.Spec.Replicas != 0 {
 			t.Fatalf("%s: %d replicas, want 0", name, o.Scale.Spec.Replicas)
 		}
 		o.Read = reading(horizontalpodautoscaler.Reading{}, 0, 50)
 		for _, c := range next(&o).Status.Conditions {
-			if c.Type == autoscalingv2.ScaledToZero && c.Status != corev1.ConditionFalse || o.Scale.Spec.Replicas != 5 {
+			if (c.Type == autoscalingv2.ScaledToZero && c.Status != corev1.ConditionFalse) || o.Scale.Spec.Replicas != 5 {
 				t.Errorf("%s: %d replicas, %+v", name, o.Scale.Spec.Replicas, c)
 			}
 		}

@@ -147,7 +147,8 @@ func (d *decision) scaledToZero() bool {
 }
 
 func (d *decision) setScaledToZero(zero bool) {
-	if d.plan.History.scaledToZero = zero; zero {
+	d.plan.History.scaledToZero = zero
+	if zero {
 		d.set(autoscalingv2.ScaledToZero, true, "ScaledToZero", "the HPA controller scaled the workload to zero")
 	} else {
 		d.set(autoscalingv2.ScaledToZero, false, "NotScaledToZero", "the HPA controller did not scale the workload to zero")

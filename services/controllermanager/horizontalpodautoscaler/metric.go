@@ -47,11 +47,12 @@ func (d *decision) byMetrics() (replicas int32, metric string, statuses []autosc
 		if !measuresCPU(&d.spec.Metrics[i]) {
 			d.nonCPUReplicas = max(d.nonCPUReplicas, p.replicas)
 		}
-		if statuses[i] = p.status; metric == "" || p.replicas > replicas {
+		statuses[i] = p.status
+		if metric == "" || p.replicas > replicas {
 			replicas, metric = p.replicas, p.metric
 		}
 	}
-	if len(failures) == len(d.spec.Metrics) || len(failures) > 0 && replicas < d.current {
+	if len(failures) == len(d.spec.Metrics) || (len(failures) > 0 && replicas < d.current) {
 		d.set(autoscalingv2.ScalingActive, false, failed, "the HPA was unable to compute the replica count: %v", errors.Unwrap(failures[0]))
 		return 0, "", statuses, fmt.Errorf("invalid metrics (%d invalid out of %d), first error is: %w", len(failures), len(d.spec.Metrics), failures[0])
 	}
@@ -60,8 +61,8 @@ func (d *decision) byMetrics() (replicas int32, metric string, statuses []autosc
 }
 
 func measuresCPU(m *autoscalingv2.MetricSpec) bool {
-	return m.Resource != nil && m.Resource.Name == corev1.ResourceCPU ||
-		m.ContainerResource != nil && m.ContainerResource.Name == corev1.ResourceCPU
+	return (m.Resource != nil && m.Resource.Name == corev1.ResourceCPU) ||
+		(m.ContainerResource != nil && m.ContainerResource.Name == corev1.ResourceCPU)
 }
 
 // selects finds the target's active pods, and fails if another autoscaler selects any of them.

@@ -67,7 +67,8 @@ func TestPodsOfATarget(t *testing.T) {
 			for _, pod := range pods.of("default", pods.selection(tt.typ, &autoscalingv1.Scale{ObjectMeta: named(tt.target, "")})) {
 				got = append(got, pod.Name)
 			}
-			if slices.Sort(got); strings.Join(got, " ") != tt.want {
+			slices.Sort(got)
+			if strings.Join(got, " ") != tt.want {
 				t.Errorf("pods of %s: %v, want %s", tt.target, got, tt.want)
 			}
 		}
@@ -120,7 +121,8 @@ func TestWithdrawnPodsAreNotCounted(t *testing.T) {
 			for _, pod := range pods.of("default", pods.selection("k8s.io.api.apps.v1.Deployment", &autoscalingv1.Scale{UID: "web"})) {
 				got = append(got, pod.Name)
 			}
-			if slices.Sort(got); strings.Join(got, " ") != tt.want {
+			slices.Sort(got)
+			if strings.Join(got, " ") != tt.want {
 				t.Errorf("%+v: got %v", tt, got)
 			}
 		})

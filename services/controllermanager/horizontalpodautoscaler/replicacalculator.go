@@ -121,7 +121,7 @@ func (c *replicaCalculator) replicasFor(used map[string]sample) (_ int32, err er
 	if err != nil {
 		return 0, err
 	}
-	if ratio < 1 && again > 1 || ratio > 1 && again < 1 {
+	if (ratio < 1 && again > 1) || (ratio > 1 && again < 1) {
 		return c.current, nil
 	}
 	return c.change(again, len(values)), nil
@@ -131,7 +131,7 @@ func (c *replicaCalculator) replicasFor(used map[string]sample) (_ int32, err er
 // differs from the replicas during a rollout or after a scale-up, which alone must not cause scaling.
 func (c *replicaCalculator) change(ratio float64, pods int) int32 {
 	replicas := whole(ratio * float64(pods))
-	if c.tolerance.covers(ratio) || ratio < 1 && replicas > c.current || ratio > 1 && replicas < c.current {
+	if c.tolerance.covers(ratio) || (ratio < 1 && replicas > c.current) || (ratio > 1 && replicas < c.current) {
 		return c.current
 	}
 	return replicas
@@ -187,7 +187,7 @@ func (c *replicaCalculator) group(used map[string]sample) grouped {
 			g.unready = append(g.unready, pod.Name)
 		case !known:
 			g.missing = append(g.missing, pod.Name)
-		case (c.resource == corev1.ResourceCPU || c.rate && !c.starts(pod)) && c.isFresh(pod, s):
+		case (c.resource == corev1.ResourceCPU || (c.rate && !c.starts(pod))) && c.isFresh(pod, s):
 			g.fresh = append(g.fresh, pod.Name)
 		default:
 			g.values[pod.Name] = s.value

@@ -34,7 +34,8 @@ func Finished(job *batchv1.Job) *batchv1.JobCondition {
 // precedence over success.
 func (d *decision) evaluate() {
 	for _, t := range []batchv1.JobConditionType{batchv1.JobSuccessCriteriaMet, batchv1.JobFailureTarget} {
-		if d.outcome = Condition(&d.plan.Status, t); d.outcome != nil {
+		d.outcome = Condition(&d.plan.Status, t)
+		if d.outcome != nil {
 			return
 		}
 	}

@@ -27,7 +27,7 @@ func (d *decision) count() (left bool) {
 		}
 		released[pod.UID] = true
 		d.plan.Release = append(d.plan.Release, pod)
-		if slices.Contains(listed.Succeeded, pod.UID) || slices.Contains(listed.Failed, pod.UID) || d.indexed() && !d.valid(indexOf(pod)) {
+		if slices.Contains(listed.Succeeded, pod.UID) || slices.Contains(listed.Failed, pod.UID) || (d.indexed() && !d.valid(indexOf(pod))) {
 			continue
 		}
 		switch failing := d.outcome != nil && d.outcome.Type == batchv1.JobFailureTarget; {

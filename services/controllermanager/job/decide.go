@@ -105,10 +105,13 @@ func Decide(o Observed) Plan {
 	d.evaluate()
 	if d.outcome != nil {
 		d.delete(d.active, d.outcome.Type == batchv1.JobSuccessCriteriaMet)
-	} else if d.manage(); d.reached() {
-		d.outcome = d.condition(batchv1.JobSuccessCriteriaMet, batchv1.JobReasonCompletionsReached, "Reached expected number of succeeded pods")
 	} else {
-		d.suspend()
+		d.manage()
+		if d.reached() {
+			d.outcome = d.condition(batchv1.JobSuccessCriteriaMet, batchv1.JobReasonCompletionsReached, "Reached expected number of succeeded pods")
+		} else {
+			d.suspend()
+		}
 	}
 	left := d.count()
 	d.sum()
@@ -135,7 +138,7 @@ func (d *decision) replaceOnlyFailed() bool {
 // hasFailed reports whether a pod counts as failed. A terminating pod does, unless replaceOnlyFailed is true.
 func (d *decision) hasFailed(pod *corev1.Pod) bool {
 	return pod.Status.Phase == corev1.PodFailed ||
-		pod.DeletionTimestamp != nil && pod.Status.Phase != corev1.PodSucceeded && !d.replaceOnlyFailed()
+		(pod.DeletionTimestamp != nil && pod.Status.Phase != corev1.PodSucceeded && !d.replaceOnlyFailed())
 }
 
 // tracked reports whether a pod has the finalizer, and so was not counted yet.
@@ -163,7 +166,7 @@ func (d *decision) classifyPods() {
 			counted = append(counted, pod)
 		case known && pod.Status.Phase == corev1.PodFailed:
 			lost = append(lost, pod)
-		case known || d.indexed() && !d.valid(indexOf(pod)):
+		case known || (d.indexed() && !d.valid(indexOf(pod))):
 		case ok:
 			succeeded = append(succeeded, pod)
 		case d.hasFailed(pod):

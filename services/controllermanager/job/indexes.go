@@ -30,7 +30,8 @@ func parseIndexes(text string, completions int) indexes {
 		if err != nil {
 			continue
 		}
-		if last = min(last, completions-1); first <= last {
+		last = min(last, completions-1)
+		if first <= last {
 			list = append(list, interval{first, last})
 		}
 	}

@@ -35,7 +35,7 @@ func failureAction(policy *batchv1.PodFailurePolicy, pod *corev1.Pod) (action ba
 func exited(pod *corev1.Pod, want *batchv1.PodFailurePolicyOnExitCodesRequirement) *corev1.ContainerStatus {
 	for _, list := range [][]corev1.ContainerStatus{pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses} {
 		for i, c := range list {
-			if c.State.Terminated == nil || c.State.Terminated.ExitCode == 0 || want.ContainerName != nil && *want.ContainerName != c.Name {
+			if c.State.Terminated == nil || c.State.Terminated.ExitCode == 0 || (want.ContainerName != nil && *want.ContainerName != c.Name) {
 				continue
 			}
 			if slices.Contains(want.Values, c.State.Terminated.ExitCode) == (want.Operator == batchv1.PodFailurePolicyOnExitCodesOpIn) {

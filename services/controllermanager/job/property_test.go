@@ -61,7 +61,7 @@ func TestEachCompletionCountsOnce(t *testing.T) {
 			h.gone()
 		}
 		h.check(rt)
-		if s := h.job.Status; job.Finished(h.job).Type != batchv1.JobComplete || s.Succeeded < completions || indexed && s.Succeeded != completions {
+		if s := h.job.Status; job.Finished(h.job).Type != batchv1.JobComplete || s.Succeeded < completions || (indexed && s.Succeeded != completions) {
 			rt.Fatalf("ends with %s", h)
 		}
 	})
@@ -146,7 +146,7 @@ func (h *history) check(rt *rapid.T) {
 		rt.Fatalf("%d pods failed, %d are counted and %d are not: %s", len(h.failed), status.Failed, waiting, h)
 	}
 	// Nobody decided since a resize, perhaps; but it never was to be more than six.
-	if active > 6 || !indexed && active+len(h.succeeded) > int(*h.job.Spec.Completions) {
+	if active > 6 || (!indexed && active+len(h.succeeded) > int(*h.job.Spec.Completions)) {
 		rt.Fatalf("%d pods are active, %d succeeded: %s", active, len(h.succeeded), h)
 	}
 	for index, n := range indexes {

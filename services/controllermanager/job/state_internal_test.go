@@ -40,12 +40,14 @@ func TestCreationGrows(t *testing.T) {
 		t.Errorf("%d may follow those of another leader", n)
 	}
 	for _, want := range []int{16, 256, burst} {
-		if k.grow(1); k.maxCreate(1) != want {
+		k.grow(1)
+		if k.maxCreate(1) != want {
 			t.Errorf("%d may follow, want %d", k.maxCreate(1), want)
 		}
 	}
 	for _, want := range []int{burst / growth, 1, 1} {
-		if k.shrink(); k.maxCreate(1) != want {
+		k.shrink()
+		if k.maxCreate(1) != want {
 			t.Errorf("%d may follow a refusal, want %d", k.maxCreate(1), want)
 		}
 	}

@@ -54,7 +54,7 @@ func TestOnlyCIDRExhaustionIsReported(t *testing.T) {
 			return nil
 		})
 		_, err := c.Reconcile(ctx, controller.Request{Name: "first"})
-		if status.Code(err) != codes.PermissionDenied && !apierrors.IsForbidden(err) || len(events.reasons) != 0 {
+		if (status.Code(err) != codes.PermissionDenied && !apierrors.IsForbidden(err)) || len(events.reasons) != 0 {
 			t.Errorf("refused: %v, told %v", err, events.reasons)
 		}
 		cluster.Fail(nil)

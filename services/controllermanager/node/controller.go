@@ -167,7 +167,7 @@ func (c *Controller) assign(ctx context.Context, node *corev1.Node) (assigned bo
 		return false, ctx.Err()
 	}
 	defer func() { <-c.assigning }()
-	if now, ok := c.nodes.Get("", node.Name); ok && now.Spec.PodCIDR != "" || slices.Contains(c.lastBatch, node.UID) {
+	if now, ok := c.nodes.Get("", node.Name); (ok && now.Spec.PodCIDR != "") || slices.Contains(c.lastBatch, node.UID) {
 		return true, nil // in another node's batch
 	}
 	page, err := sdk.List[*corev1.Node](ctx, c.client, sdk.ListOptions{})

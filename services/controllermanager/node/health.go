@@ -51,7 +51,7 @@ type Report struct {
 // podsLikelyRunning reports that the node's pods are probably running, although the agent cannot
 // confirm it.
 func (r Report) podsLikelyRunning() bool {
-	return r.Outcome == Refused || r.Outcome == MachineUp || r.starting() || r.Outcome == Responded && r.Reason == "ContainerRuntimeNotReady"
+	return r.Outcome == Refused || r.Outcome == MachineUp || r.starting() || (r.Outcome == Responded && r.Reason == "ContainerRuntimeNotReady")
 }
 
 // starting reports whether the agent is starting, for example after an upgrade.

@@ -60,7 +60,7 @@ func (m *Monitor) checkHeartbeat(ctx context.Context, node *corev1.Node, h *hear
 	}
 	now, ready := time.Now(), readyCondition(node)
 	h.observe(lease, ready, now)
-	if !h.silent(ready, now) || m.stalls.grace(now) > 0 || ready != nil && ready.Status == corev1.ConditionUnknown {
+	if !h.silent(ready, now) || m.stalls.grace(now) > 0 || (ready != nil && ready.Status == corev1.ConditionUnknown) {
 		return silenceInterval
 	}
 	verdict := Verdict{corev1.ConditionUnknown, "NodeStatusUnknown", "Kubelet stopped posting node status."}

@@ -81,7 +81,7 @@ func (m *Monitor) confirmFailure(ctx context.Context, name string, report Report
 	}
 	lost := o.found.Outcome == NoResponse
 	outdated := now.Sub(o.at) >= indirectMaxAge || o.found == agentHung
-	if lost && o.rounds < indirectRounds || !lost && outdated {
+	if (lost && o.rounds < indirectRounds) || (!lost && outdated) {
 		o.rounds, o.at, o.found = o.rounds+1, now, m.probeIndirectly(ctx, name)
 	}
 	return o.found, true
@@ -124,14 +124,16 @@ func (m *Monitor) askPeers(ctx context.Context, name string) (reached, responded
 			continue
 		}
 		go func() { responses <- m.prober.reach(ctx, n, name, max(m.roundTrip(name), m.roundTrip(n.Name))) }()
-		if asked++; asked == indirectProbers {
+		asked++
+		if asked == indirectProbers {
 			break
 		}
 	}
 	for range asked {
 		r := <-responses
 		responded = responded || r != nil
-		if reached = reached || r.GetReached(); reached {
+		reached = reached || r.GetReached()
+		if reached {
 			cancel() // One is enough.
 		}
 	}

@@ -46,7 +46,7 @@ func (m *Monitor) isolated() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	silent, all := len(m.silent), len(m.targets)
-	return silent == all || silent >= disruptedNodes && silent*100 >= disruptedPercent*all
+	return silent == all || (silent >= disruptedNodes && silent*100 >= disruptedPercent*all)
 }
 
 // stepDown stops Run, so that another server can take over.

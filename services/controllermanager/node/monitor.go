@@ -152,11 +152,11 @@ func (m *Monitor) check(ctx context.Context, node *corev1.Node, t *target) time.
 	if ctx.Err() != nil {
 		return 0
 	}
-	if t.excused > excused || certain && m.excuse(t, report, begun) {
+	if t.excused > excused || (certain && m.excuse(t, report, begun)) {
 		return failingInterval
 	}
 	// Gossip may report a node alive that reaches other nodes but no server.
-	if certain || !t.tunnelled && !m.isolated() {
+	if certain || (!t.tunnelled && !m.isolated()) {
 		m.outages.probed(node.Name, report, time.Now())
 	}
 	if !certain {

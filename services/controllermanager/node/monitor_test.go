@@ -134,7 +134,8 @@ func TestOverloadedMonitorDoesNotBlameTheNode(t *testing.T) {
 		if c := ready(); c.Status != corev1.ConditionTrue {
 			t.Errorf("during the overload: %+v", c)
 		}
-		if time.Sleep(8 * time.Second); ready().Status != corev1.ConditionUnknown {
+		time.Sleep(8 * time.Second)
+		if ready().Status != corev1.ConditionUnknown {
 			t.Errorf("after the overload: %+v", ready())
 		}
 	})
@@ -193,10 +194,12 @@ func TestFirstProbesWhilePodsAreNotCached(t *testing.T) {
 		defer cancel()
 		running.Go(func() { _ = caches.Run(ctx) })
 		running.Go(func() { _ = m.Run(ctx) })
-		if time.Sleep(100 * time.Millisecond); len(dials) != 1 || <-dials != unreachable {
+		time.Sleep(100 * time.Millisecond)
+		if len(dials) != 1 || <-dials != unreachable {
 			t.Fatal("only the unreachable node must be probed immediately")
 		}
-		if time.Sleep(200 * time.Millisecond); len(dials) != nodes-1 {
+		time.Sleep(200 * time.Millisecond)
+		if len(dials) != nodes-1 {
 			t.Errorf("%d of %d ready nodes were probed after their delay", len(dials), nodes-1)
 		}
 	})

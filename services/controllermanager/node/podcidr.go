@@ -20,7 +20,8 @@ func newCIDRAllocator(cluster netip.Prefix, bits int, nodes []*corev1.Node) *cid
 	s := &cidrAllocator{cluster: cluster.Masked(), taken: map[netip.Prefix]bool{}}
 	s.next = netip.PrefixFrom(s.cluster.Addr(), bits)
 	for _, p := range takenCIDRs(nodes) {
-		if s.taken[p] = true; p.Bits() != bits {
+		s.taken[p] = true
+		if p.Bits() != bits {
 			s.others = append(s.others, p)
 		}
 	}

@@ -99,7 +99,8 @@ func (l *agentConn) probe(ctx context.Context, address string, suspected func() 
 		ctx, stop := ctx, func() {}
 		l.timeout = probeTimeout
 		if long := min(time.Duration(l.nodes)*timeoutPerNode, maxScaledTimeout); long > probeTimeout && !suspected() {
-			if l.timeout = long; l.conn != nil { // A new connection shows that the machine is up.
+			l.timeout = long
+			if l.conn != nil { // A new connection shows that the machine is up.
 				ctx, stop = until(ctx, suspected)
 			}
 		}
@@ -114,11 +115,13 @@ func (l *agentConn) probe(ctx context.Context, address string, suspected func() 
 		}
 		var r Report
 		r, err = l.ping(ctx, l.roundTrip.Timeout(dialTimeout), suspected)
-		if stop(); err == nil {
+		stop()
+		if err == nil {
 			l.failures = 0
 			return r
 		}
-		if l.close(); try == 0 {
+		l.close()
+		if try == 0 {
 			failed()
 		}
 	}

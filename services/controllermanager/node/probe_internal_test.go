@@ -83,13 +83,15 @@ func TestReconnectionsWaitButFailedMachinesDoNot(t *testing.T) {
 		hints, late := make(chan struct{}, 1), prober.agentConn("n")
 		hints <- struct{}{}
 		late.hints = hints
-		if _ = late.connectInTurn(t.Context(), probeTimeout, func() bool { return len(hints) == 0 }); time.Since(start) != 0 {
+		_ = late.connectInTurn(t.Context(), probeTimeout, func() bool { return len(hints) == 0 })
+		if time.Since(start) != 0 {
 			t.Errorf("a node that gossip reported meanwhile waited for %s", time.Since(start))
 		}
 		if r := prober.agentConn("n").probe(t.Context(), "failed", func() bool { return true }, func() {}); r.Outcome != NoResponse || time.Since(start) != 0 {
 			t.Errorf("the failed machine: %+v after %s", r, time.Since(start))
 		}
-		if probes.Wait(); time.Since(start).Round(time.Millisecond) != 2*time.Second {
+		probes.Wait()
+		if time.Since(start).Round(time.Millisecond) != 2*time.Second {
 			t.Errorf("the handshakes took %s, want 2s", time.Since(start))
 		}
 	})

@@ -37,7 +37,8 @@ type Stalls struct {
 // Run observes the process until ctx is canceled.
 func (s *Stalls) Run(ctx context.Context, log *slog.Logger) error {
 	for before := time.Now(); ; before = time.Now() {
-		if s.last(before); !tick.Wait(ctx, stallTick) {
+		s.last(before)
+		if !tick.Wait(ctx, stallTick) {
 			return nil
 		}
 		if gap := time.Since(before); gap >= minStall {
@@ -57,7 +58,8 @@ func (s *Stalls) last(now time.Time) time.Time {
 		if s.ran.Sub(s.latest) >= stallSeries {
 			s.series = 0
 		}
-		if s.series++; s.series <= maxStalls {
+		s.series++
+		if s.series <= maxStalls {
 			s.ended = now
 		}
 		s.latest, s.busy = now, now

@@ -60,7 +60,7 @@ func (o *tunnelOutage) record(reached, responded bool, now time.Time) {
 func (o *tunnelOutage) report(now time.Time) Report {
 	if o.phase == tunnel.Closed {
 		// If peers have never reached the machine, a firewall may be dropping their probes.
-		if o.misses < indirectRounds || !o.reached && now.Sub(o.since) < agentGrace {
+		if o.misses < indirectRounds || (!o.reached && now.Sub(o.since) < agentGrace) {
 			return Report{Outcome: Refused}
 		}
 	} else if o.reached && o.misses < indirectRounds {

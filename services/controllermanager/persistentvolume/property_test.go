@@ -49,7 +49,8 @@ func size(rt *rapid.T) corev1.ResourceList {
 func put[T metav1.Object](s *sim, all map[string]T, obj T) {
 	s.count++
 	obj.SetResourceVersion(fmt.Sprint(s.count))
-	if all[obj.GetName()] = obj; obj.GetDeletionTimestamp() != nil && len(obj.GetFinalizers()) == 0 {
+	all[obj.GetName()] = obj
+	if obj.GetDeletionTimestamp() != nil && len(obj.GetFinalizers()) == 0 {
 		delete(all, obj.GetName())
 	}
 }
@@ -127,7 +128,8 @@ func (s *sim) hear(name string) {
 func (s *sim) claim(c *corev1.PersistentVolumeClaim) {
 	o := persistentvolumeclaim.Observed{Claim: c, Disks: func() []persistentvolumeclaim.Disk { return nil }}
 	if c.Spec.VolumeName != "" {
-		if o.Volume = s.seenVolumes[c.Spec.VolumeName]; o.Volume == nil {
+		o.Volume = s.seenVolumes[c.Spec.VolumeName]
+		if o.Volume == nil {
 			o.Volume = s.volumes[c.Spec.VolumeName]
 		}
 	}
@@ -138,7 +140,7 @@ func (s *sim) claim(c *corev1.PersistentVolumeClaim) {
 	}
 	plan := persistentvolumeclaim.Decide(o)
 	now, v := s.claims[c.Name], plan.Volume
-	if now == nil || now.ResourceVersion != c.ResourceVersion || v != nil && (s.volumes[v.Name] == nil || s.volumes[v.Name].ResourceVersion != v.ResourceVersion) {
+	if now == nil || now.ResourceVersion != c.ResourceVersion || (v != nil && (s.volumes[v.Name] == nil || s.volumes[v.Name].ResourceVersion != v.ResourceVersion)) {
 		return // refused
 	}
 	write(s, s.claims, now, plan.Claim.DeepCopy())
@@ -151,8 +153,10 @@ func (s *sim) claim(c *corev1.PersistentVolumeClaim) {
 func (s *sim) volume(v *corev1.PersistentVolume) {
 	var claim *corev1.PersistentVolumeClaim
 	if ref := v.Spec.ClaimRef; ref != nil && ref.UID != "" {
-		if claim = s.seenClaims[ref.Name]; claim == nil || claim.UID != ref.UID {
-			if claim = s.claims[ref.Name]; claim != nil && claim.UID != ref.UID {
+		claim = s.seenClaims[ref.Name]
+		if claim == nil || claim.UID != ref.UID {
+			claim = s.claims[ref.Name]
+			if claim != nil && claim.UID != ref.UID {
 				claim = nil
 			}
 		}

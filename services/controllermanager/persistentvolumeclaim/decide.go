@@ -149,7 +149,7 @@ func Uses(pod *corev1.Pod, claim *corev1.PersistentVolumeClaim) bool {
 	if pod.Spec.NodeName == "" || !slices.Contains(volumebinding.ClaimNames(pod), claim.Name) {
 		return false
 	}
-	ended := podstate.Terminal(pod) || pod.DeletionTimestamp != nil && ptr.Deref(pod.DeletionGracePeriodSeconds, 1) == 0
+	ended := podstate.Terminal(pod) || (pod.DeletionTimestamp != nil && ptr.Deref(pod.DeletionGracePeriodSeconds, 1) == 0)
 	return !ended || !metav1.IsControlledBy(claim, pod)
 }
 

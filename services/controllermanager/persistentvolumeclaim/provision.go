@@ -76,7 +76,7 @@ func (d *decision) localOrigin() (volumes.Origin, error) {
 func (d *decision) chooseNode(host string) (*corev1.Node, error) {
 	size, needsFeature := volumebinding.Size(d.Claim.Spec.Resources.Requests), volumebinding.NeedsVolumeData(d.Claim, d.Class)
 	disks := slices.DeleteFunc(d.Disks(), func(disk Disk) bool {
-		return !volumebinding.Allowed(d.Class.AllowedTopologies, disk.Node) || needsFeature && !slices.Contains(disk.Node.Status.DeclaredFeatures, nodefeatures.VolumeData)
+		return !volumebinding.Allowed(d.Class.AllowedTopologies, disk.Node) || (needsFeature && !slices.Contains(disk.Node.Status.DeclaredFeatures, nodefeatures.VolumeData))
 	})
 	slices.SortFunc(disks, func(a, b Disk) int {
 		return cmp.Or(cmp.Compare(b.Available, a.Available), strings.Compare(a.Node.Name, b.Node.Name))

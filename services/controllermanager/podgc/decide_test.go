@@ -86,7 +86,7 @@ func TestExcess(t *testing.T) {
 				continue
 			}
 			for _, p := range gone {
-				if same := p.Status.Reason == stays.Status.Reason; same && stays.CreationTimestamp.Before(&p.CreationTimestamp) || !same && stays.Status.Reason == "Evicted" {
+				if same := p.Status.Reason == stays.Status.Reason; (same && stays.CreationTimestamp.Before(&p.CreationTimestamp)) || (!same && stays.Status.Reason == "Evicted") {
 					rt.Fatalf("%v %q stays, and %v %q goes", stays.CreationTimestamp, stays.Status.Reason, p.CreationTimestamp, p.Status.Reason)
 				}
 			}

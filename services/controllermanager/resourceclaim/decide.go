@@ -52,7 +52,7 @@ func Reserve(claim *resourcev1.ResourceClaim, pod *corev1.Pod) *resourcev1.Resou
 
 // finished reports whether a pod will not use its devices again.
 func finished(pod *corev1.Pod) bool {
-	return podstate.Terminal(pod) || pod.DeletionTimestamp != nil && pod.Spec.NodeName == ""
+	return podstate.Terminal(pod) || (pod.DeletionTimestamp != nil && pod.Spec.NodeName == "")
 }
 
 // podsOf returns the names, by UID, of the pods that reserve or own the claim.

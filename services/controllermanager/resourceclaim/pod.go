@@ -169,7 +169,7 @@ func (c *PodController) missing(ctx context.Context, pod *corev1.Pod, entry *cor
 func (c *PodController) reserve(ctx context.Context, pod *corev1.Pod) error {
 	for name, generated := range dra.PodClaims(pod) {
 		claim, ok := c.claims.Get(pod.Namespace, name)
-		if !ok || generated && !metav1.IsControlledBy(claim, pod) {
+		if !ok || (generated && !metav1.IsControlledBy(claim, pod)) {
 			continue
 		}
 		if reserved := Reserve(claim, pod); reserved != nil {

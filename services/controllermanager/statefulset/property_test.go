@@ -119,7 +119,7 @@ func (s *sim) checkOrder(before []*corev1.Pod, plan statefulset.Plan, first int,
 			prefix++
 		}
 	}
-	if len(plan.Create) > 1 || len(plan.Create) == 1 && ordinal(plan.Create[0]) != prefix {
+	if len(plan.Create) > 1 || (len(plan.Create) == 1 && ordinal(plan.Create[0]) != prefix) {
 		return fmt.Errorf("%d pods are made, and %d is next", len(plan.Create), prefix)
 	}
 	for _, gone := range plan.Delete {
@@ -130,7 +130,7 @@ func (s *sim) checkOrder(before []*corev1.Pod, plan statefulset.Plan, first int,
 			continue
 		}
 		for _, pod := range before {
-			if member(pod) && !ready(pod) || !member(pod) && ordinal(pod) > ordinal(gone) {
+			if (member(pod) && !ready(pod)) || (!member(pod) && ordinal(pod) > ordinal(gone)) {
 				return fmt.Errorf("%s goes before %s", gone.Name, pod.Name)
 			}
 		}

@@ -134,7 +134,8 @@ func (s *sim) happen(t *testing.T, what string, at int) {
 // disturb does to a claim what others do: delete it, end that, or own it.
 func (s *sim) disturb(t *testing.T, name string, args map[string]string) {
 	c := s.claims[name].DeepCopy()
-	switch s.claims[name] = c; {
+	s.claims[name] = c
+	switch {
 	case args["owner"] != "":
 		c.OwnerReferences = append(c.OwnerReferences, metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: args["owner"], UID: "other", Controller: new(args["controls"] != "")})
 	case args["is"] == "former": // set's

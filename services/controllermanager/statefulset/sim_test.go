@@ -108,7 +108,8 @@ func (s *sim) end(pod *corev1.Pod) {
 // "bad" do not start, and those that begin with "slow" never get ready.
 func (s *sim) act(pod *corev1.Pod) (changed bool) {
 	i, image := s.index(pod), pod.Spec.Containers[0].Image
-	switch pod = pod.DeepCopy(); {
+	pod = pod.DeepCopy()
+	switch {
 	case pod.DeletionTimestamp != nil:
 		s.pods = slices.Delete(s.pods, i, i+1)
 		s.collect(pod)

@@ -25,7 +25,8 @@ func wrap(t *testing.T, g *access.Guards, name string, a ingressconfig.Access) h
 // status is the answer to a client, with a name and a password if it has them.
 func status(h http.Handler, client string, credentials ...string) int {
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
-	if r.RemoteAddr = client; len(credentials) > 0 {
+	r.RemoteAddr = client
+	if len(credentials) > 0 {
 		r.SetBasicAuth(credentials[0], credentials[1])
 	}
 	h.ServeHTTP(w, r)

@@ -55,7 +55,7 @@ func (c *certificateCheck) check(_ http.Header, r *http.Request, _ netip.Addr) *
 	if len(chain) > 0 {
 		verdict, subject = c.verify(chain), chain[0].Subject.String()
 	}
-	switch taken := verdict == "SUCCESS" || c.Unverified || c.Optional && len(chain) == 0; {
+	switch taken := verdict == "SUCCESS" || c.Unverified || (c.Optional && len(chain) == 0); {
 	case !taken && c.ErrorPage != nil:
 		return redirect(c.ErrorPage, r)
 	case !taken:

@@ -41,7 +41,8 @@ func (h *hashing) count(namespace string, step int) *waitQueue {
 		l = &waitQueue{first: make(chan struct{}, 1)}
 		h.lines[namespace] = l
 	}
-	if l.length += step; l.length == 0 {
+	l.length += step
+	if l.length == 0 {
 		delete(h.lines, namespace)
 	}
 	return l

@@ -20,7 +20,8 @@ func TestBruteForceInOneNamespaceDelaysNoOther(t *testing.T) {
 		}
 		stop()
 		time.Sleep(time.Minute)
-		if synctest.Wait(); len(h.lines)+len(h.slots) > 0 {
+		synctest.Wait()
+		if len(h.lines)+len(h.slots) > 0 {
 			t.Errorf("%v and %d slots are left", h.lines, len(h.slots))
 		}
 	})

@@ -97,7 +97,8 @@ func (l *limiter) leave(client netip.Addr) {
 	who := caller{l.source, client}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open[who]--; l.open[who] == 0 {
+	l.open[who]--
+	if l.open[who] == 0 {
 		delete(l.open, who)
 	}
 }

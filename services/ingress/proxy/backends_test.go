@@ -61,7 +61,7 @@ func TestAHashMovesOnlyTheKeysOfAnEndpointThatLeaves(t *testing.T) {
 	endpoints(rig, "a", all[1], all[0])
 	after := places()
 	for i := range before {
-		if after[i] == '2' || before[i] != '2' && before[i] != after[i] || !strings.Contains(before, "2") {
+		if after[i] == '2' || (before[i] != '2' && before[i] != after[i]) || !strings.Contains(before, "2") {
 			t.Fatalf("before %s\nafter  %s", before, after)
 		}
 	}

@@ -77,7 +77,8 @@ func (c *client) Read(p []byte) (n int, err error) {
 		n, err = c.Conn.Read(p)
 	}
 	if c.readingHello {
-		if c.hello = append(c.hello, p[:n]...); len(c.hello) > maxHello {
+		c.hello = append(c.hello, p[:n]...)
+		if len(c.hello) > maxHello {
 			return 0, errors.New("the TLS ClientHello is too long")
 		}
 	}

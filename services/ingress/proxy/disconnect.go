@@ -27,7 +27,8 @@ type disconnectWatch struct {
 // watchLater schedules watchNow. The caller holds the lock.
 func (c *http1Conn) watchLater() {
 	w := &c.watch
-	if w.replaces, w.due = false, true; w.timer == nil {
+	w.replaces, w.due = false, true
+	if w.timer == nil {
 		w.timer = time.AfterFunc(watchDelay, c.watchNow)
 	} else {
 		w.timer.Reset(watchDelay)
@@ -49,7 +50,8 @@ func (c *http1Conn) watchNow() {
 	ahead := make([]byte, 1)
 	n, err := c.Conn.Read(ahead)
 	c.mu.Lock()
-	if w.ahead = ahead[:n]; err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+	w.ahead = ahead[:n]
+	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		w.cancel()
 	}
 }
@@ -60,7 +62,8 @@ func (c *http1Conn) stopWatch() {
 	if w.due {
 		w.timer.Stop()
 	}
-	if w.replaces, w.due = false, false; !w.started {
+	w.replaces, w.due = false, false
+	if !w.started {
 		return
 	}
 	w.started = false

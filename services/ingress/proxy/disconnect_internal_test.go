@@ -33,7 +33,8 @@ func TestDisconnectWatch(t *testing.T) {
 		if _, err := io.ReadFull(c, next); err != nil || string(next) != "GET" || ctx.Err() != nil {
 			t.Fatalf("a pipelined request begins with %q, %v; context: %v", next, err, ctx.Err())
 		}
-		if serve(func() { far.Close() }); ctx.Err() == nil {
+		serve(func() { far.Close() })
+		if ctx.Err() == nil {
 			t.Error("the disconnect was not detected")
 		}
 	})

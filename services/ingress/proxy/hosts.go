@@ -47,7 +47,8 @@ func (h hosts) add(s *vhost) {
 
 func (h hosts) remove(s *vhost) {
 	k := key(s.Host)
-	if h[k] = slices.DeleteFunc(h[k], func(other *vhost) bool { return other == s }); len(h[k]) == 0 {
+	h[k] = slices.DeleteFunc(h[k], func(other *vhost) bool { return other == s })
+	if len(h[k]) == 0 {
 		delete(h, k)
 	}
 }
@@ -85,7 +86,8 @@ func (ss scopes) add(s *vhost) {
 
 func (ss scopes) remove(s *vhost) {
 	k := key(s.Scope)
-	if ss[k].remove(s); len(ss[k]) == 0 {
+	ss[k].remove(s)
+	if len(ss[k]) == 0 {
 		delete(ss, k)
 	}
 }

@@ -124,7 +124,7 @@ func (l *tcpListener) report() {
 
 func (l *tcpListener) challenge(x *route.Exchange) (answered bool) {
 	token, is := strings.CutPrefix(x.Path(), challengePath)
-	if !is || l.frontendPort.Number != 80 && l.frontendPort.Number != 443 {
+	if !is || (l.frontendPort.Number != 80 && l.frontendPort.Number != 443) {
 		return false
 	}
 	answer, known := l.proxy.table.answer(challenge{l.frontendPort.frontend, x.Host, token})

@@ -107,7 +107,8 @@ func (c *http1Conn) end(x *route.Exchange) {
 	defer c.mu.Unlock()
 	c.stopWatch()
 	c.ended = true
-	if c.serving, c.unread = false, x.Unread(); cap(c.head) > maxIdleHead {
+	c.serving, c.unread = false, x.Unread()
+	if cap(c.head) > maxIdleHead {
 		c.head = nil
 	}
 }

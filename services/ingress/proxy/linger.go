@@ -11,7 +11,8 @@ const quietPeriod = time.Second
 func linger(limit time.Duration, accepted func() uint64) {
 	for ; limit > 0; limit -= quietPeriod {
 		before := accepted()
-		if <-time.After(min(limit, quietPeriod)); accepted() == before {
+		<-time.After(min(limit, quietPeriod))
+		if accepted() == before {
 			return
 		}
 	}

@@ -134,7 +134,8 @@ func TestRewrites(t *testing.T) {
 		{"^/a(.*)", ingressconfig.Captures, "/public/$1", "/a../secret", ""},
 	} {
 		rig.Set("p", plain(to(c.match, "a", func(r *ingressconfig.Route) {
-			if r.Filters.Path = (&ingressconfig.PathRewrite{Kind: c.kind, Value: c.value}); c.kind == ingressconfig.Captures {
+			r.Filters.Path = (&ingressconfig.PathRewrite{Kind: c.kind, Value: c.value})
+			if c.kind == ingressconfig.Captures {
 				r.Match.Path.Kind = ingressconfig.Regex
 			}
 		})))
@@ -226,7 +227,7 @@ func TestBodiesArePassedOnAndLimited(t *testing.T) {
 				text := strings.Repeat("x", size)
 				for _, body := range []io.Reader{strings.NewReader(text), unsized(text)} {
 					a := ask(t, client, "POST", url, body, "Expect: 100-continue")
-					if a.StatusCode != want || want == 200 && (a.seen.Body != text || (a.seen.Proto == "HTTP/2.0") != http2) {
+					if a.StatusCode != want || (want == 200 && (a.seen.Body != text || (a.seen.Proto == "HTTP/2.0") != http2)) {
 						t.Errorf("%s, HTTP/2 %v, %T of %d bytes: %d, and %d came by %s", url, http2, body, size, a.StatusCode, len(a.seen.Body), a.seen.Proto)
 					}
 				}

@@ -70,11 +70,13 @@ func (p *shard) newStream(spec *ingressconfig.Stream, shared *route.Shared) (s *
 	s, p.releases = &stream{spec: spec, meter: meter, backends: make([]*upstream.Backend, len(spec.Backends))}, append(p.releases, release)
 	for i := range spec.Backends {
 		b := &spec.Backends[i]
-		if s.shares.Add(b.Weight); b.Status != 0 {
+		s.shares.Add(b.Weight)
+		if b.Status != 0 {
 			continue
 		}
 		backend, release, err := shared.Registry.Use(b)
-		if errs = errors.Join(errs, err); err == nil {
+		errs = errors.Join(errs, err)
+		if err == nil {
 			s.backends[i], p.releases = backend, append(p.releases, release)
 		}
 	}

@@ -25,7 +25,8 @@ type link struct {
 func (s *stream) dial(ctx context.Context, network string, record *traffic.Record) (link, bool) {
 	i := s.shares.Next()
 	if i < 0 || s.backends[i] == nil {
-		if record.Fault = traffic.Invalid; i >= 0 {
+		record.Fault = traffic.Invalid
+		if i >= 0 {
 			record.Err = route.Unserved(&s.spec.Backends[i])
 		}
 		return link{}, false
@@ -35,7 +36,8 @@ func (s *stream) dial(ctx context.Context, network string, record *traffic.Recor
 	choice := upstream.Choice{Preview: b.Preview(func(p rollout.Preview) bool { return p.Host != "" && strings.EqualFold(p.Host, record.Host) })}
 	for e := b.Pick(choice); e != nil && len(choice.Not) < maxDials; e = b.Pick(choice) {
 		conn, err := b.Dial(ctx, network, e)
-		if record.Endpoint, record.Err = e.Address, err; err == nil {
+		record.Endpoint, record.Err = e.Address, err
+		if err == nil {
 			record.Fault = ""
 			return link{conn, e}, true
 		}

@@ -94,7 +94,8 @@ func (t *table) remove(p *shard) {
 		for _, i := range ps.indexes(s) {
 			i.remove(s)
 		}
-		if ps.count--; ps.count == 0 {
+		ps.count--
+		if ps.count == 0 {
 			delete(t.ports, p.portOf(s))
 		}
 	}
@@ -178,12 +179,13 @@ func (t *table) vhosts(all []*vhost, at frontendPort, c *client, host string) ([
 	}
 	if c.vhost != nil {
 		named, others := in.best(c.serverName)
-		if others != nil && named != scope || !c.clientCertRequested(handshakeHost) {
+		if (others != nil && named != scope) || !c.clientCertRequested(handshakeHost) {
 			return nil, http.StatusMisdirectedRequest
 		}
 	}
 	for s := range vhosts.matching(host) {
-		if all = append(all, s); s.Final {
+		all = append(all, s)
+		if s.Final {
 			break
 		}
 	}

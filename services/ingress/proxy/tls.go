@@ -41,7 +41,8 @@ func newServerTLS(spec *ingressconfig.VirtualHost) (*serverTLS, error) {
 		s.certificates = append(s.certificates, pair)
 	}
 	if spec.TLS.ClientCAs != "" {
-		if s.clientCAs = x509.NewCertPool(); !s.clientCAs.AppendCertsFromPEM([]byte(spec.TLS.ClientCAs)) {
+		s.clientCAs = x509.NewCertPool()
+		if !s.clientCAs.AppendCertsFromPEM([]byte(spec.TLS.ClientCAs)) {
 			return nil, errors.New("the client CAs contain no PEM-encoded certificate")
 		}
 	}
@@ -78,7 +79,7 @@ func (l *tcpListener) defaultCertificate(*tls.ClientHelloInfo) (*tls.Certificate
 // acceptsUnknownNames reports whether a handshake that matches no virtual host gets the default certificate.
 // A Gateway serves only the hostnames of its listeners, unless an administrator has set that certificate.
 func (l *tcpListener) acceptsUnknownNames() bool {
-	return l.frontendPort.frontend == ingressconfig.IngressFrontend || l.proxy.defaultCertificate.Load() != nil && l.proxy.table.hasHTTPS(l.frontendPort)
+	return l.frontendPort.frontend == ingressconfig.IngressFrontend || (l.proxy.defaultCertificate.Load() != nil && l.proxy.table.hasHTTPS(l.frontendPort))
 }
 
 // selfSigned is the built-in default certificate.
@@ -142,7 +143,7 @@ func (l *tcpListener) choose(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		c.vhost != nil && c.vhost.Protocol == ingressconfig.TLS && c.vhost.stream == nil && l.proxy.table.challenged(l.frontendPort.frontend, c.serverName):
 		c.vhost = defaultVirtualHost
 	}
-	if c.vhost == nil || c.vhost.tls == nil || c.vhost.Protocol == ingressconfig.TLS && c.vhost.stream == nil {
+	if c.vhost == nil || c.vhost.tls == nil || (c.vhost.Protocol == ingressconfig.TLS && c.vhost.stream == nil) {
 		c.mute = true
 		return nil, errNotOurs
 	}

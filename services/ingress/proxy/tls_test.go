@@ -157,7 +157,7 @@ func TestTLSToBackends(t *testing.T) {
 	} {
 		for _, http2 := range []bool{false, true} {
 			rig.Set("p", plain(to("/", "a", func(r *ingressconfig.Route) { r.Backends[0].TLS, r.Backends[0].HTTP2 = &c.tls, http2 })))
-			if a := get(t, client, "http://a/"); a.outcome() != c.want || c.want == "a" && (a.seen.Proto == "HTTP/2.0") != http2 {
+			if a := get(t, client, "http://a/"); a.outcome() != c.want || (c.want == "a" && (a.seen.Proto == "HTTP/2.0") != http2) {
 				t.Errorf("case %d, HTTP/2 %v: %s by %s", i, http2, a.outcome(), a.seen.Proto)
 			}
 		}

@@ -125,7 +125,8 @@ func (l *udpListener) reply(client netip.AddrPort, flow *link, record *traffic.R
 			if errors.Is(err, syscall.EAGAIN) {
 				return false
 			}
-			if record.Err = err; err == nil {
+			record.Err = err
+			if err == nil {
 				n, _ = l.WriteToUDPAddrPort(buffer[:n], client)
 				record.Sent += int64(n)
 				_ = flow.SetDeadline(time.Now().Add(flowIdle))

@@ -135,7 +135,7 @@ func TestAmbiguousRequestsAreRefusedOrPassedOnInOneForm(t *testing.T) {
 		"a head too large":      {post + "X-A: " + strings.Repeat("a", 40<<10) + "\r\n\r\n", 431, "", ""},
 	} {
 		a, _ := raw(t, rig, c.request)
-		if a.StatusCode != c.status || c.status == 200 && (!strings.Contains(a.text, c.has) || strings.Contains(a.text, c.lacks)) {
+		if a.StatusCode != c.status || (c.status == 200 && (!strings.Contains(a.text, c.has) || strings.Contains(a.text, c.lacks))) {
 			t.Errorf("%s: %d %q", name, a.StatusCode, a.text)
 		}
 	}

@@ -30,7 +30,8 @@ func (q *Quota) Take(namespace string, n, limit int64) bool {
 func (q *Quota) Release(namespace string, n int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.all -= n; q.byNamespace[namespace] == n {
+	q.all -= n
+	if q.byNamespace[namespace] == n {
 		delete(q.byNamespace, namespace)
 	} else {
 		q.byNamespace[namespace] -= n

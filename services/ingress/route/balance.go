@@ -34,7 +34,8 @@ func (r *Route) choose(x *Exchange) (b *backend, c choice) {
 			if b.Backend == nil || b.ID != backendID {
 				continue
 			}
-			if c.stuck = b.Find(c.stuckID, nil); c.stuck != nil || b.spec.Weight > 0 && !b.Empty() {
+			c.stuck = b.Find(c.stuckID, nil)
+			if c.stuck != nil || (b.spec.Weight > 0 && !b.Empty()) {
 				return b, c
 			}
 		}

@@ -129,7 +129,8 @@ func (b *body) end() {
 		b.mu.Lock()
 	}
 	defer b.mu.Unlock()
-	if b.err = errAbandoned; b.http1 {
+	b.err = errAbandoned
+	if b.http1 {
 		_ = b.control.SetReadDeadline(time.Now().Add(Linger))
 	}
 }

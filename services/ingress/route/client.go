@@ -61,14 +61,15 @@ func hostName(host string) (name string, ok bool) {
 		return strings.ToLower(host), err == nil && address.Is6() && address.Zone() == ""
 	}
 	name = strings.ToLower(strings.TrimSuffix(host, "."))
-	return name, host == "" || isName(name) && len(name) <= 253 && !strings.Contains(host, "..")
+	return name, host == "" || (isName(name) && len(name) <= 253 && !strings.Contains(host, ".."))
 }
 
 // dropHopByHop removes the hop-by-hop headers (RFC 9110, section 7.6.1).
 func dropHopByHop(h http.Header) {
 	for _, value := range h["Connection"] {
 		for name := range strings.SplitSeq(value, ",") {
-			if name = strings.TrimSpace(name); !strings.EqualFold(name, "keep-alive") {
+			name = strings.TrimSpace(name)
+			if !strings.EqualFold(name, "keep-alive") {
 				h.Del(name)
 			}
 		}
@@ -108,7 +109,7 @@ func withheld(name string) bool {
 		"X-Scheme", "Forwarded", "X-Original-Forwarded-For", "Proxy", "Expect":
 		return true
 	default:
-		return strings.HasPrefix(seen, "Ssl-Client-") || seen != name && upstream.Framing(seen)
+		return strings.HasPrefix(seen, "Ssl-Client-") || (seen != name && upstream.Framing(seen))
 	}
 }
 

@@ -47,7 +47,8 @@ func addCORS(h http.Header, c *ingressconfig.CORS, origin string, r *http.Reques
 	// With credentials, browsers treat * as a literal name, so the requested names are echoed.
 	set := func(name string, allowed []string, asked ...string) {
 		if slices.Contains(allowed, "*") {
-			if allowed = []string{"*"}; len(asked) > 0 {
+			allowed = []string{"*"}
+			if len(asked) > 0 {
 				allowed = asked
 			}
 		}

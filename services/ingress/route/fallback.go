@@ -18,7 +18,7 @@ const pageTimeout = 10 * time.Second
 // fallbackFor replaces a backend that has no endpoints with the fallback. gRPC clients could not read the
 // fallback's response, and get UNAVAILABLE instead.
 func (r *Route) fallbackFor(x *Exchange, b *backend) *backend {
-	if r.fallback == nil || r.fallback.Backend == nil || b == nil || b.Backend != nil && !b.Empty() || x.isGRPC() {
+	if r.fallback == nil || r.fallback.Backend == nil || b == nil || (b.Backend != nil && !b.Empty()) || x.isGRPC() {
 		return b
 	}
 	x.record.Fault = traffic.NoEndpoint
@@ -40,7 +40,7 @@ func (r *Route) setErrorHeaders(x *Exchange, h http.Header, status int) {
 // the status.
 func (r *Route) page(x *Exchange, status int, own bool) *http.Response {
 	spec := r.spec.Fallback
-	if spec == nil || r.fallback.Backend == nil || !slices.Contains(spec.Codes, status) || spec.OwnOnly && !own || x.isGRPC() {
+	if spec == nil || r.fallback.Backend == nil || !slices.Contains(spec.Codes, status) || (spec.OwnOnly && !own) || x.isGRPC() {
 		return nil
 	}
 	if x.backend == r.fallback && !own && status == http.StatusServiceUnavailable {

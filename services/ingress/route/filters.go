@@ -29,7 +29,7 @@ func validFilters(f *ingressconfig.Filters) (errs error) {
 			errs = errors.Join(errs, fmt.Errorf("%q is not a valid host", host))
 		}
 	}
-	if _, known := schemePorts[redirect.Scheme]; redirect.Status/100 != 3 || redirect.Scheme != "" && !known {
+	if _, known := schemePorts[redirect.Scheme]; redirect.Status/100 != 3 || (redirect.Scheme != "" && !known) {
 		errs = errors.Join(errs, errors.New("a redirect needs a 3xx status and the scheme http or https"))
 	}
 	for _, p := range []*ingressconfig.PathRewrite{f.Path, redirect.Path} {
@@ -109,7 +109,7 @@ func (r *Route) rewrite(x *Exchange, p *ingressconfig.PathRewrite) bool {
 // toQuery escapes the characters that are special in a query, except for the separators in meant.
 func toQuery(s, meant string) string {
 	return respell(s, unreserved, func(c byte) bool {
-		return bare(c) && strings.IndexByte("&=;+", c) < 0 || strings.IndexByte(meant, c) >= 0
+		return (bare(c) && strings.IndexByte("&=;+", c) < 0) || strings.IndexByte(meant, c) >= 0
 	}, false)
 }
 

@@ -33,7 +33,8 @@ func (r *Route) forward(x *Exchange, c choice) {
 		x.failed(err)
 		return
 	}
-	if c.Preview = x.backend.Preview(x.previews); c.Preview != nil {
+	c.Preview = x.backend.Preview(x.previews)
+	if c.Preview != nil {
 		c.stuck = x.backend.Find(c.stuckID, c.Preview)
 	}
 	e := c.stuck
@@ -104,13 +105,13 @@ func (a *attempts) next(last *upstream.Endpoint, response *http.Response, err er
 		return nil, 0
 	}
 	unseen := errors.Is(err, upstream.ErrUnreachable)
-	repeatable := unseen || x.out.Idempotent() || policy != nil && policy.Unsafe
-	if !repeatable || x.body != nil && x.body.long.Load() && x.spool == nil {
+	repeatable := unseen || x.out.Idempotent() || (policy != nil && policy.Unsafe)
+	if !repeatable || (x.body != nil && x.body.long.Load() && x.spool == nil) {
 		return nil, 0
 	}
 	a.choice.Not = append(a.choice.Not, last)
 	e := x.backend.Pick(a.choice.Choice)
-	spare := e != nil && unseen || errors.Is(err, upstream.ErrStale)
+	spare := (e != nil && unseen) || errors.Is(err, upstream.ErrStale)
 	if e == nil {
 		e = x.backend.Pick(upstream.Choice{Key: a.choice.Key, Preview: a.choice.Preview})
 	}
@@ -167,7 +168,8 @@ func (x *Exchange) failed(err error) {
 		panic(http.ErrAbortHandler)
 	case 0:
 		fault, status := faultOf(err)
-		if x.record.Err = err; !x.route.replaced(x, status, nil, fault) {
+		x.record.Err = err
+		if !x.route.replaced(x, status, nil, fault) {
 			x.fail(status, fault, err)
 		}
 	default:

@@ -58,7 +58,8 @@ type condition struct {
 
 // headerValue joins a repeated header into one list (RFC 9110, section 5.3).
 func headerValue(r *http.Request, name string) (string, bool) {
-	if name = http.CanonicalHeaderKey(name); name == "Host" {
+	name = http.CanonicalHeaderKey(name)
+	if name == "Host" {
 		return r.Host, true
 	}
 	values := r.Header[name]
@@ -104,7 +105,7 @@ func newMatch(spec *ingressconfig.Match) (match, error) {
 }
 
 func (m *match) matches(x *Exchange, path string, loosely bool) bool {
-	if loosely && !m.loose.matches(path) || !loosely && !m.path.matches(path) {
+	if (loosely && !m.loose.matches(path)) || (!loosely && !m.path.matches(path)) {
 		return false
 	}
 	if m.method != "" && m.method != x.request.Method {

@@ -20,7 +20,7 @@ type target struct {
 const upperHex = "0123456789ABCDEF"
 
 func unreserved(c byte) bool {
-	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '.' || c == '_' || c == '~'
+	return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~'
 }
 
 // bare reports whether a byte needs no escape in a path.
@@ -104,9 +104,11 @@ func parseTarget(raw string) (t target, ok bool) {
 	if !strings.HasPrefix(raw, "/") {
 		return t, false
 	}
-	if t.wire = toWire(raw); hasDots(t.wire) || strings.Contains(t.wire, "//") {
+	t.wire = toWire(raw)
+	if hasDots(t.wire) || strings.Contains(t.wire, "//") {
 		last := t.wire[strings.LastIndexByte(t.wire, '/')+1:]
-		if t.wire = path.Clean(t.wire); t.wire != "/" && (last == "" || last == "." || last == "..") {
+		t.wire = path.Clean(t.wire)
+		if t.wire != "/" && (last == "" || last == "." || last == "..") {
 			t.wire += "/"
 		}
 	}

@@ -45,7 +45,7 @@ type sample struct {
 // while they are the new side's only requests.
 func (a *attempts) beginSample(e *upstream.Endpoint) sample {
 	side := e.Side()
-	if side == nil || len(a.choice.Not) > 0 || a.x.backend == a.fallback || a.choice.Preview != nil && !side.Withdrawn() {
+	if side == nil || len(a.choice.Not) > 0 || a.x.backend == a.fallback || (a.choice.Preview != nil && !side.Withdrawn()) {
 		return sample{}
 	}
 	return sample{side: side, began: time.Now()}
@@ -66,7 +66,7 @@ func (a *attempts) settleSample(s *sample, e *upstream.Endpoint, response *http.
 		// The pod's node may have failed. If the pod itself has, the readiness and restart checks find that.
 	case err != nil:
 		// This includes upstream.ErrStale, which is also how a handler that crashes on a reused connection looks.
-		if status := a.x.clientsFault(); status == 0 || status == statusClientClosed && s.took >= abandonedAfter {
+		if status := a.x.clientsFault(); status == 0 || (status == statusClientClosed && s.took >= abandonedAfter) {
 			s.side.Count(true, s.took)
 		}
 	case response.StatusCode >= http.StatusInternalServerError, response.StatusCode == http.StatusSwitchingProtocols:

@@ -130,7 +130,8 @@ func (r *Route) use(spec *ingressconfig.Backend) *upstream.Backend {
 		return nil
 	}
 	b, release, err := r.shared.Registry.Use(spec)
-	if r.note(err); err == nil {
+	r.note(err)
+	if err == nil {
 		r.releases = append(r.releases, release)
 	}
 	return b
@@ -141,7 +142,8 @@ func (r *Route) useFilters(f *ingressconfig.Filters) (mirrors []*mirror) {
 	for i := range f.Mirrors {
 		spec := &f.Mirrors[i]
 		own := &spec.Backend.Filters
-		if r.note(validFilters(own)); own.Path != nil || own.Redirect != nil || len(own.Mirrors) > 0 {
+		r.note(validFilters(own))
+		if own.Path != nil || own.Redirect != nil || len(own.Mirrors) > 0 {
 			r.note(errors.New("a mirror's filters can change only its host and its headers"))
 		}
 		if b := r.use(&spec.Backend); b != nil {
@@ -169,11 +171,13 @@ func (r *Route) RedirectsToHTTPS() bool {
 
 // Serve responds to a request that the route has matched.
 func (r *Route) Serve(x *Exchange) {
-	if x.record.Meter = r.meter; r.broken != nil {
+	x.record.Meter = r.meter
+	if r.broken != nil {
 		x.fail(http.StatusInternalServerError, traffic.Invalid, r.broken)
 		return
 	}
-	if x.route = r; r.spec.Nginx {
+	x.route = r
+	if r.spec.Nginx {
 		r.keepSpellings(x)
 	}
 	if r.compresses {
@@ -227,7 +231,8 @@ func (r *Route) admitted(w http.ResponseWriter, request *http.Request) {
 		x.record.Meter = b.meter
 	}
 	b = r.fallbackFor(x, b)
-	if x.backend = b; b == nil {
+	x.backend = b
+	if b == nil {
 		x.fail(http.StatusInternalServerError, traffic.Invalid, errNoWeight)
 		return
 	}

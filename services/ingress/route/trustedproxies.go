@@ -47,7 +47,8 @@ func (t Trusted) origin(peer netip.Addr, h http.Header) netip.Addr {
 	for rest != "" && t.Has(address) {
 		comma := strings.LastIndexByte(rest, ',')
 		hop := strings.TrimSpace(rest[comma+1:])
-		if rest = rest[:max(comma, 0)]; hop == "" {
+		rest = rest[:max(comma, 0)]
+		if hop == "" {
 			continue // as in any list of HTTP (RFC 9110, section 5.6.1.2)
 		}
 		next, ok := parseHop(hop)

@@ -68,7 +68,8 @@ func (c *call) try(trap, fd, flags uintptr) bool {
 	if errno == syscall.EAGAIN {
 		return false
 	}
-	if c.errno = errno; errno == 0 {
+	c.errno = errno
+	if errno == 0 {
 		c.n += int(n)
 	}
 	return true

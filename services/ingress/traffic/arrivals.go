@@ -40,7 +40,8 @@ func (a *Arrivals) Use(of ingressconfig.Source) (count *atomic.Uint64, release f
 	return &c.count, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if c.users--; c.users == 0 {
+		c.users--
+		if c.users == 0 {
 			delete(all, of)
 			if len(all) == 0 {
 				delete(a.namespaces, of.Namespace)

@@ -92,7 +92,8 @@ func (ms *Meters) UseBackend(source ingressconfig.Source, service string) (m *Me
 	if ms.meters == nil {
 		ms.meters = map[subject]*Meter{}
 	}
-	if m = ms.meters[key]; m == nil {
+	m = ms.meters[key]
+	if m == nil {
 		m = &Meter{subject: key}
 		ms.meters[key] = m
 	}
@@ -100,7 +101,8 @@ func (ms *Meters) UseBackend(source ingressconfig.Source, service string) (m *Me
 	return m, func() {
 		ms.mu.Lock()
 		defer ms.mu.Unlock()
-		if m.users--; m.users == 0 {
+		m.users--
+		if m.users == 0 {
 			delete(ms.meters, key)
 		}
 	}

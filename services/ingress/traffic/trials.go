@@ -37,7 +37,8 @@ func (ts *Trials) Use(namespace, name string) (t *Trial, release func()) {
 	if ts.trials == nil {
 		ts.trials = map[trialKey]*Trial{}
 	}
-	if t = ts.trials[key]; t == nil {
+	t = ts.trials[key]
+	if t == nil {
 		t = &Trial{}
 		ts.trials[key] = t
 	}
@@ -45,7 +46,8 @@ func (ts *Trials) Use(namespace, name string) (t *Trial, release func()) {
 	return t, func() {
 		ts.mu.Lock()
 		defer ts.mu.Unlock()
-		if t.users--; t.users == 0 {
+		t.users--
+		if t.users == 0 {
 			delete(ts.trials, key)
 		}
 	}

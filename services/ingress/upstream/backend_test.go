@@ -57,10 +57,12 @@ func TestRequestInFlightKeepsItsEndpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := b.Pick(upstream.Choice{})
-	if e.Eject(); !b.Has(e) {
+	e.Eject()
+	if !b.Has(e) {
 		t.Error("a flow loses an endpoint that is shunned")
 	}
-	if release(); b.Pick(upstream.Choice{}) != e {
+	release()
+	if b.Pick(upstream.Choice{}) != e {
 		t.Error("a request loses the address when its route is removed")
 	}
 }

@@ -93,7 +93,7 @@ func (c *conn) abort() { c.tcp.Close() }
 // begin prepares for a request. Writing a small request cannot block, because the send buffer is empty.
 func (c *conn) begin(ctx context.Context, timeouts ingressconfig.Timeouts, small bool) {
 	c.ctx, c.timeouts, c.quota = ctx, timeouts, maxHeaderBytes
-	if _, limited := ctx.Deadline(); limited || !small || timeouts.Read > 0 && timeouts.Read < 10*fastResponseTime {
+	if _, limited := ctx.Deadline(); limited || !small || (timeouts.Read > 0 && timeouts.Read < 10*fastResponseTime) {
 		c.watch()
 	} else if time.Until(c.alarm) < fastResponseTime/2 {
 		c.alarm = time.Now().Add(fastResponseTime)
@@ -132,13 +132,15 @@ func (c *conn) Read(p []byte) (int, error) {
 		c.mu.Unlock()
 	}
 	n, err := c.Conn.Read(p)
-	if c.quota -= int64(n); c.recording {
+	c.quota -= int64(n)
+	if c.recording {
 		c.head = append(c.head, p[:n]...)
 	}
 	if err == nil || c.unwatch != nil || !errors.Is(err, os.ErrDeadlineExceeded) {
 		return n, err
 	}
-	if c.watch(); n > 0 {
+	c.watch()
+	if n > 0 {
 		return n, nil
 	}
 	return c.Read(p)

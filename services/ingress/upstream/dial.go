@@ -120,7 +120,8 @@ func clientTLS(backend *ingressconfig.Backend) (*tls.Config, profile, error) {
 	if !spec.Unverified {
 		var roots *x509.CertPool
 		if spec.CAs != "" {
-			if roots = x509.NewCertPool(); !roots.AppendCertsFromPEM([]byte(spec.CAs)) {
+			roots = x509.NewCertPool()
+			if !roots.AppendCertsFromPEM([]byte(spec.CAs)) {
 				return nil, profile{}, errors.New("the CAs contain no PEM-encoded certificate")
 			}
 		}

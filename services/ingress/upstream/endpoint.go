@@ -137,7 +137,8 @@ func (e *Endpoint) expire() {
 	e.sweep(time.Now().Add(-sleepIdleTimeout))
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.expiring = len(e.idle) > 0; e.expiring {
+	e.expiring = len(e.idle) > 0
+	if e.expiring {
 		time.AfterFunc(sleepIdleTimeout, e.expire)
 	}
 }
@@ -151,7 +152,8 @@ func (e *Endpoint) sweep(since time.Time) {
 		for ; old < len(idle) && idle[old].idleSince.Before(since); old++ {
 			idle[old].tcp.Close()
 		}
-		if e.idle[p] = slices.Delete(idle, 0, old); old == len(idle) {
+		e.idle[p] = slices.Delete(idle, 0, old)
+		if old == len(idle) {
 			delete(e.idle, p)
 		}
 	}

@@ -95,7 +95,8 @@ func (s *service) failures(t target) *map[*Endpoint]int {
 }
 
 func (s *service) releaseCheck(c *check) {
-	if c.users--; c.users == 0 {
+	c.users--
+	if c.users == 0 {
 		c.stop()
 		delete(s.checks, c.key)
 	}

@@ -64,7 +64,7 @@ func (c *conn) query(r *Request) (*http.Response, error) {
 			return nil, err
 		}
 		switched := response.StatusCode == http.StatusSwitchingProtocols
-		if response.StatusCode < 100 || switched && r.Upgrade == "" {
+		if response.StatusCode < 100 || (switched && r.Upgrade == "") {
 			return nil, fmt.Errorf("unexpected response status %d", response.StatusCode)
 		}
 		if response.StatusCode >= 200 || switched {
@@ -138,7 +138,8 @@ type body1 struct {
 
 func (b *body1) Read(p []byte) (int, error) {
 	n, err := b.content.Read(p)
-	if b.ended = errors.Is(err, io.EOF); err != nil && !b.ended && b.conn.ctx.Err() != nil {
+	b.ended = errors.Is(err, io.EOF)
+	if err != nil && !b.ended && b.conn.ctx.Err() != nil {
 		err = b.conn.ctx.Err()
 	}
 	return n, err

@@ -114,7 +114,7 @@ func (r *Request) appendHead(b []byte, e *Endpoint) []byte {
 		b = appendField(append(b, "Connection: Upgrade\r\n"...), "Upgrade", r.Upgrade)
 	case length < 0:
 		b = append(b, "Transfer-Encoding: chunked\r\n"...)
-	case length > 0 || r.Method != http.MethodGet && r.Method != http.MethodHead:
+	case length > 0 || (r.Method != http.MethodGet && r.Method != http.MethodHead):
 		b = appendField(b, "Content-Length", strconv.FormatInt(length, 10))
 	}
 	return append(b, "\r\n"...)

@@ -100,7 +100,8 @@ func divide(endpoints []*Endpoint, traits map[string]Traits, trial func(name str
 	assigned := make([]*Side, len(endpoints))
 	for i, e := range endpoints {
 		if spec := traits[e.Address].Side; spec.Revision != "" {
-			if assigned[i] = splits[spec.Revision].newSide; !spec.New {
+			assigned[i] = splits[spec.Revision].newSide
+			if !spec.New {
 				assigned[i] = assigned[i].other
 			}
 			assigned[i].endpoints = append(assigned[i].endpoints, e)

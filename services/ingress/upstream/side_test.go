@@ -25,7 +25,8 @@ func divide(r *upstream.Registry, weight int, counts ...byte) {
 	for group, count := range counts {
 		for i := range count {
 			a := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(group), i}), 80)
-			if all = append(all, a); group < 2 {
+			all = append(all, a)
+			if group < 2 {
 				traits[a] = upstream.Traits{Side: rollout.SliceSide{Revision: "a-2", New: group == 1, Traffic: rollout.Traffic{Weight: weight}}}
 			}
 		}

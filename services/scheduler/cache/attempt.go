@@ -69,7 +69,8 @@ func (a *attempt) reprieve() map[types.UID]bool {
 			}
 			n.Remove(p)
 			fits := core.Fits(p, n, a.sorted)
-			if n.Add(p); !fits {
+			n.Add(p)
+			if !fits {
 				a.uncount(v.pod.Object.UID)
 				return false
 			}

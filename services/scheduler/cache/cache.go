@@ -194,7 +194,7 @@ func (c *Cache) assume(p *core.Pod, res *core.Result) {
 	}
 	res.Volumes = c.volumeCache.Assume(p.Object.UID, p.Claims, res.Node.Object)
 	res.Devices = p.Devices.Assume(res.Node.Object)
-	res.Waits = p.Claims.Waits() || res.Devices != nil && res.Devices.Waits
+	res.Waits = p.Claims.Waits() || (res.Devices != nil && res.Devices.Waits)
 	c.count(p, res.Node.Name, true)
 }
 
@@ -208,7 +208,8 @@ func (c *Cache) place(p *core.Pod, first bool, nowhere func(*core.Pod, *core.Res
 		}
 	}()
 	p.SpreadByServices(c.services.selecting)
-	if c.resolve(p); p.Devices != nil && p.Devices.RetrySoon {
+	c.resolve(p)
+	if p.Devices != nil && p.Devices.RetrySoon {
 		return core.Result{RetrySoon: true}
 	}
 	// Placing a pod may clear its nomination.
@@ -221,7 +222,8 @@ func (c *Cache) place(p *core.Pod, first bool, nowhere func(*core.Pod, *core.Res
 	if n, ok := c.nodes[c.nominated[p.Object.UID].node]; ok && core.Fits(p, n, c.sorted) {
 		return core.Result{Total: len(c.sorted), Node: n}
 	}
-	if res = c.placer.Next(p, c.sorted); p.BlockOnDeviceError() != nil {
+	res = c.placer.Next(p, c.sorted)
+	if p.BlockOnDeviceError() != nil {
 		res = core.Result{Total: res.Total, Blocked: p.Blocked, Nominated: c.nominated[p.Object.UID].node}
 	}
 	if res.Node == nil && !interrupted(p) {
@@ -243,13 +245,14 @@ func (c *Cache) Helps(p *core.Pod, node string) bool {
 	if c.waiting[p.Object.UID] {
 		return false
 	}
-	if p.Namespaces = c.namespaces; storage.HasClaims(p.Object) || p.MayUseDevices() {
+	p.Namespaces = c.namespaces
+	if storage.HasClaims(p.Object) || p.MayUseDevices() {
 		now := *p
 		p = &now
 		c.resolve(p)
 	}
 	n, ok := c.nodes[node]
-	if ok && core.Fits(p, n, c.sorted) || interrupted(p) || len(p.Devices.Stale()) > 0 {
+	if (ok && core.Fits(p, n, c.sorted)) || interrupted(p) || len(p.Devices.Stale()) > 0 {
 		return true
 	}
 	if c.nominated[p.Object.UID].node != "" {

@@ -51,7 +51,8 @@ func interrupted(p *core.Pod) bool {
 // resolve updates what the pod's placement depends on other than nodes and pods.
 func (c *Cache) resolve(p *core.Pod) {
 	p.Namespaces = c.namespaces
-	if p.ResolveClaims(c.volumeCache); p.MayUseDevices() {
+	p.ResolveClaims(c.volumeCache)
+	if p.MayUseDevices() {
 		p.ResolveDevices(c.deviceCache, time.Now())
 	}
 }
@@ -87,7 +88,8 @@ func (c *Cache) SetNamespace(old, now *corev1.Namespace) bool {
 func (c *Cache) Wait(uid types.UID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.volumeCache.FinishBinding(uid); c.pods[uid].assumed {
+	c.volumeCache.FinishBinding(uid)
+	if c.pods[uid].assumed {
 		c.waiting[uid] = true
 	}
 }

@@ -25,7 +25,8 @@ func (c *Cache) PlaceGang(pods []*core.Pod, minCount int) []core.Result {
 		// The gang starts. Its remaining pods are scheduled independently.
 		for i, p := range pods {
 			if out[i].Node == nil && !out[i].RetrySoon {
-				if out[i] = c.place(p, true, c.preempt); out[i].Node != nil {
+				out[i] = c.place(p, true, c.preempt)
+				if out[i].Node != nil {
 					c.assume(p, &out[i])
 				}
 			}
@@ -41,7 +42,8 @@ func (c *Cache) PlaceGang(pods []*core.Pod, minCount int) []core.Result {
 	rejections := firstUnplaced(out).Rejections()
 	retries := false // The next attempt may succeed without preemption.
 	for i, res := range out {
-		if out[i] = (core.Result{Total: len(c.sorted), Backoff: res.Backoff}); res.Node == nil {
+		out[i] = (core.Result{Total: len(c.sorted), Backoff: res.Backoff})
+		if res.Node == nil {
 			out[i].Stale = pods[i].Devices.Stale()
 		}
 		retries = retries || res.Backoff || len(out[i].Stale) > 0
@@ -151,7 +153,8 @@ func (c *Cache) selectGangVictims(pods []*core.Pod, minCount int, out []core.Res
 			out[i].Displaced = append(out[i].Displaced, uid)
 		}
 		// Each pod waits for all victims, so the gang starts when the last one has terminated.
-		if c.nominate(p, nomination{node: node, victims: victims}); out[i].Freed == node {
+		c.nominate(p, nomination{node: node, victims: victims})
+		if out[i].Freed == node {
 			out[i].Freed = ""
 		}
 	}

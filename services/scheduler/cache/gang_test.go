@@ -198,7 +198,7 @@ func TestPlaceGang(t *testing.T) {
 		}
 		for _, v := range victims {
 			again, more := start()
-			if again > 0 && again < least || again == 0 && len(more) > 0 {
+			if (again > 0 && again < least) || (again == 0 && len(more) > 0) {
 				t.Fatalf("%d of %d started, and %d more are evicted while the victims end", again, least, len(more))
 			}
 			if again > 0 {

@@ -40,7 +40,8 @@ func (g *groups) add(pod *corev1.Pod) {
 
 func (g *groups) remove(pod *corev1.Pod) {
 	if name := GroupOf(pod); name != "" {
-		if delete(g.members[name], pod.UID); len(g.members[name]) == 0 {
+		delete(g.members[name], pod.UID)
+		if len(g.members[name]) == 0 {
 			delete(g.members, name)
 		}
 	}

@@ -83,11 +83,12 @@ func (s step) check(t *testing.T, pod string, verdicts []core.Verdict, res core.
 			}
 			totals[v.Node] += score
 		}
-		if best = max(best, totals[v.Node]); scored && v.Score != totals[v.Node]/12 {
+		best = max(best, totals[v.Node])
+		if scored && v.Score != totals[v.Node]/12 {
 			t.Errorf("%s on %s: the weighted mean is %d, want %d", pod, v.Node, v.Score, totals[v.Node]/12)
 		}
 	}
-	if (res.Node == nil) != (s.Node == "") || res.Node != nil && totals[res.Node.Name] != best {
+	if (res.Node == nil) != (s.Node == "") || (res.Node != nil && totals[res.Node.Name] != best) {
 		t.Fatalf("%s: %s, but the totals are %v", pod, outcome(res), totals)
 	}
 }

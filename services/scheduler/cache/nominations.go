@@ -21,13 +21,15 @@ type nomination struct {
 // preempt selects victims for an unschedulable pod and nominates their node, unless earlier victims are still
 // terminating. Giving up an idle ResourceClaim is preferred to preemption.
 func (c *Cache) preempt(p *core.Pod, res *core.Result) {
-	if res.Stale = p.Devices.Stale(); len(res.Stale) > 0 {
+	res.Stale = p.Devices.Stale()
+	if len(res.Stale) > 0 {
 		res.Freed, res.Nominated = c.clearNomination(p.Object.UID), ""
 		return
 	}
 	if !c.awaitsVictims(p) {
 		freed := c.clearNomination(p.Object.UID)
-		if res.Preemption = c.placer.Preempt(p, c.sorted, c.remainingBudgets()); res.Preemption != nil {
+		res.Preemption = c.placer.Preempt(p, c.sorted, c.remainingBudgets())
+		if res.Preemption != nil {
 			n := res.Preemption.Node
 			for _, uid := range n.LowerPriorityNominees(p) {
 				c.withdraw(uid)
@@ -50,10 +52,10 @@ func (c *Cache) awaitsVictims(p *core.Pod) bool {
 	if !ok || n.Object == nil {
 		return false
 	}
-	return c.placer.HasTerminatingVictims(n, p) || !c.placer.Unresolvable(n, p) && slices.ContainsFunc(kept.victims, func(v *core.Pod) bool {
+	return c.placer.HasTerminatingVictims(n, p) || (!c.placer.Unresolvable(n, p) && slices.ContainsFunc(kept.victims, func(v *core.Pod) bool {
 		_, there := c.pods[v.Object.UID]
 		return there
-	})
+	}))
 }
 
 func (c *Cache) nominate(p *core.Pod, to nomination) {

@@ -20,7 +20,8 @@ func (c *Cache) SetService(old, now *corev1.Service) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if at, ok := labelOf(old); ok {
-		if delete(c.services[at], old.Name); len(c.services[at]) == 0 {
+		delete(c.services[at], old.Name)
+		if len(c.services[at]) == 0 {
 			delete(c.services, at)
 		}
 	}

@@ -56,7 +56,7 @@ func (pl *Placer) Advise(p *Pod, nodes []*Node) []string {
 		if i := slices.IndexFunc(all, func(o obstacle) bool { return o.elsewhere }); i >= 0 {
 			all, count = all[i:i+1], otherNodeWeight
 		}
-		if count == 0 || fewest > 0 && count > fewest {
+		if count == 0 || (fewest > 0 && count > fewest) {
 			continue
 		}
 		if count < fewest || fewest == 0 {
@@ -196,7 +196,8 @@ func (p *Pod) resourceObstacles(n *Node) []obstacle {
 		}
 		if want > all {
 			o.kind, o.change = "more "+o.kind, fmt.Sprintf("add a node with %s allocatable %s", quantity(want), name)
-			if o.elsewhere = o.other == ""; !o.elsewhere {
+			o.elsewhere = o.other == ""
+			if !o.elsewhere {
 				o.change, o.other = o.other, o.change
 			}
 		}

@@ -29,7 +29,7 @@ type term struct {
 
 func (t term) selects(p *Pod) bool {
 	return (t.namespaces == nil || t.namespaces[p.Object.Namespace] ||
-		t.namespaceSelector != nil && t.namespaceSelector.Matches(p.Namespaces[p.Object.Namespace])) && t.selector.Matches(labels.Set(p.Object.Labels))
+		(t.namespaceSelector != nil && t.namespaceSelector.Matches(p.Namespaces[p.Object.Namespace]))) && t.selector.Matches(labels.Set(p.Object.Labels))
 }
 
 // maySelect is selects for any namespace labels.
@@ -129,7 +129,8 @@ func termsOf(pod *corev1.Pod, in []corev1.PodAffinityTerm) []term {
 		}
 		switch {
 		case a.NamespaceSelector != nil:
-			if t.namespaceSelector = selector(a.NamespaceSelector); t.namespaceSelector.Empty() {
+			t.namespaceSelector = selector(a.NamespaceSelector)
+			if t.namespaceSelector.Empty() {
 				t.namespaces, t.namespaceSelector = nil, nil
 			}
 		case len(a.Namespaces) == 0:

@@ -75,7 +75,8 @@ func (p *Pod) SpreadByServices(selecting func(*corev1.Pod) labels.Set) {
 // ResolveClaims updates the pod's volume requirements from the cache.
 func (p *Pod) ResolveClaims(volumeCache *storage.Cache) {
 	p.Blocked, p.remedy = "", ""
-	if p.Claims = volumeCache.ResolveClaims(p.Object); p.Claims != nil {
+	p.Claims = volumeCache.ResolveClaims(p.Object)
+	if p.Claims != nil {
 		p.Blocked, p.remedy = p.Claims.Blocked, p.Claims.Remedy
 	}
 }
@@ -87,7 +88,8 @@ func (p *Pod) MayUseDevices() bool {
 
 // ResolveDevices updates the pod's device requirements from the cache. Call it after ResolveClaims.
 func (p *Pod) ResolveDevices(deviceCache *devices.Cache, now time.Time) {
-	if p.Devices = deviceCache.ResolveClaims(p.Object, p.requests.Extended, now); p.Devices != nil && p.Blocked == "" {
+	p.Devices = deviceCache.ResolveClaims(p.Object, p.requests.Extended, now)
+	if p.Devices != nil && p.Blocked == "" {
 		p.Blocked, p.remedy = p.Devices.Blocked, p.Devices.Remedy
 	}
 }
@@ -115,7 +117,7 @@ func (p *Pod) HasPodConstraints() bool { return !p.constraints.none() }
 // p. It does not read Namespaces.
 func (p *Pod) AffectedBy(o *Pod) bool {
 	r := &p.constraints
-	return len(r.affinity) > 0 && !slices.ContainsFunc(r.affinity, func(t term) bool { return !t.maySelect(o) }) ||
+	return (len(r.affinity) > 0 && !slices.ContainsFunc(r.affinity, func(t term) bool { return !t.maySelect(o) })) ||
 		slices.ContainsFunc(r.anti, func(t term) bool { return t.maySelect(o) }) ||
 		slices.ContainsFunc(r.spread, func(rule spreadRule) bool { return rule.maySelect(o) }) ||
 		slices.ContainsFunc(o.constraints.anti, func(t term) bool { return t.maySelect(p) })
@@ -232,14 +234,16 @@ func (n *Node) account(p *Pod, sign int64) {
 		delete(n.pods, p.Object.UID)
 		n.withAffinity = withoutPod(n.withAffinity, p.Object.UID)
 	}
-	if n.priorities[p.priority] += int(sign); n.priorities[p.priority] == 0 {
+	n.priorities[p.priority] += int(sign)
+	if n.priorities[p.priority] == 0 {
 		delete(n.priorities, p.priority)
 	}
 	if p.owner != (owner{}) && p.Object.DeletionTimestamp == nil {
 		n.addReplicas(p.owner, int(sign))
 	}
 	for _, h := range p.ports {
-		if n.ports[h] += int(sign); n.ports[h] == 0 {
+		n.ports[h] += int(sign)
+		if n.ports[h] == 0 {
 			delete(n.ports, h)
 		}
 	}
@@ -254,7 +258,8 @@ func withPod(pods map[types.UID]*Pod, p *Pod) map[types.UID]*Pod {
 }
 
 func withoutPod(pods map[types.UID]*Pod, uid types.UID) map[types.UID]*Pod {
-	if delete(pods, uid); len(pods) == 0 {
+	delete(pods, uid)
+	if len(pods) == 0 {
 		return nil
 	}
 	return pods

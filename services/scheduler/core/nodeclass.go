@@ -29,7 +29,8 @@ const mergeWindow = 16
 func (a *area) add(r rank, rated rating, nodes int) {
 	for i := len(a.candidates) - 1; i >= max(0, len(a.candidates)-mergeWindow); i-- {
 		if c := &a.candidates[i]; c.rating == rated {
-			if c.nodes += nodes; r.before(c.rank) {
+			c.nodes += nodes
+			if r.before(c.rank) {
 				c.rank = r
 			}
 			return

@@ -44,7 +44,7 @@ func TestPinnedPods(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			res := core.NewPlacer().Place(tc.pod, nodes)
 			checkFindings(t, res)
-			if tc.node == "" && (res.Node != nil || res.Message() != tc.message) || tc.node != "" && (res.Node == nil || res.Node.Name != tc.node) {
+			if (tc.node == "" && (res.Node != nil || res.Message() != tc.message)) || (tc.node != "" && (res.Node == nil || res.Node.Name != tc.node)) {
 				t.Errorf("placed on %v: %s", res.Node, res.Message())
 			}
 		})

@@ -46,7 +46,8 @@ func (pl *Placer) Preempt(p *Pod, nodes []*Node, budgets []Budget) *Preemption {
 		if best == nil || found.compare(best) < 0 {
 			best = found
 		}
-		if tried++; tried >= maxCandidates && best.violations == 0 {
+		tried++
+		if tried >= maxCandidates && best.violations == 0 {
 			break
 		}
 	}
@@ -145,7 +146,8 @@ func (pl *Placer) selectVictims(p *Pod, n *Node, counts *topologyCounts, budgets
 			if u.violations > 0 != protected {
 				continue
 			}
-			if move(u, 1); fits() {
+			move(u, 1)
+			if fits() {
 				continue
 			}
 			move(u, -1)

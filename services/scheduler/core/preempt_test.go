@@ -181,7 +181,8 @@ func TestPreemptAnywhere(t *testing.T) {
 			t.Fatalf("the pod does not fit on %s without %d others", found.Node.Name, len(found.Victims))
 		}
 		for _, v := range found.Victims {
-			if found.Node.Add(v); core.Fits(p, found.Node, nodes) {
+			found.Node.Add(v)
+			if core.Fits(p, found.Node, nodes) {
 				t.Fatalf("%s is evicted in vain", v.Object.Name)
 			}
 			found.Node.Remove(v)

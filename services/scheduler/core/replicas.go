@@ -44,7 +44,8 @@ func (n *Node) addReplicas(o owner, pods int) {
 	if i < 0 {
 		i, n.replicas = len(n.replicas), append(n.replicas, replicas{of: o})
 	}
-	if n.replicas[i].pods += pods; n.replicas[i].pods == 0 {
+	n.replicas[i].pods += pods
+	if n.replicas[i].pods == 0 {
 		n.replicas = slices.Delete(n.replicas, i, i+1)
 	}
 }

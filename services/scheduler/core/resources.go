@@ -119,7 +119,7 @@ func resizing(pod *corev1.Pod) bool {
 		differs := func(list corev1.ResourceList) bool {
 			return list != nil && !maps.EqualFunc(list, pod.Spec.Containers[at].Resources.Requests, apiresource.Quantity.Equal)
 		}
-		if at < 0 || differs(status.AllocatedResources) || status.Resources != nil && differs(status.Resources.Requests) {
+		if at < 0 || differs(status.AllocatedResources) || (status.Resources != nil && differs(status.Resources.Requests)) {
 			return true
 		}
 	}

@@ -30,7 +30,8 @@ func TestSummedRequestsMatchKubernetes(t *testing.T) {
 			reported := func() corev1.ResourceList {
 				return []corev1.ResourceList{nil, c.Resources.Requests, list()}[random.IntN(3)]
 			}
-			if pod.Spec.Containers = append(pod.Spec.Containers, c); random.IntN(2) == 0 {
+			pod.Spec.Containers = append(pod.Spec.Containers, c)
+			if random.IntN(2) == 0 {
 				pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses, corev1.ContainerStatus{
 					Name: c.Name, AllocatedResources: reported(), Resources: &corev1.ResourceRequirements{Requests: reported()},
 				})

@@ -62,7 +62,8 @@ func (s *scorer) choose(all []candidate) int {
 	s.spreadScorer.weigh(all)
 	for i := range all {
 		r := &all[i].rating
-		if r.spreadCount = s.spreadScorer.spreadCount(all[i].node); i == 0 {
+		r.spreadCount = s.spreadScorer.spreadCount(all[i].node)
+		if i == 0 {
 			s.extremes = extremes{*r, *r}
 		}
 		s.extremes.add(*r)
@@ -75,7 +76,8 @@ func (s *scorer) choose(all []candidate) int {
 			s.extremes.normalize(c.rating, &normalized)
 		}
 		r := c.rank
-		if r.score += normalized.total(); i == 0 || r.before(best) {
+		r.score += normalized.total()
+		if i == 0 || r.before(best) {
 			best = r
 		}
 	}

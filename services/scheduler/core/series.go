@@ -63,8 +63,11 @@ func (pl *Placer) Next(p *Pod, nodes []*Node) Result {
 	var res Result
 	if s != nil {
 		res = s.next(pl)
-	} else if res = pl.Place(p, nodes); res.Node != nil && p.simple() {
-		s = pl.begin(p, nodes, res.Node)
+	} else {
+		res = pl.Place(p, nodes)
+		if res.Node != nil && p.simple() {
+			s = pl.begin(p, nodes, res.Node)
+		}
 	}
 	if res.Node != nil {
 		pl.series = slices.DeleteFunc(pl.series, func(s *series) bool { return !s.joined(res.Node, p) })

@@ -75,7 +75,7 @@ func TestSeries(t *testing.T) {
 				many.Changed(ended.together)
 			}
 			want, got := one.Place(p, alone), many.Next(p, together)
-			if want.Message() != got.Message() && want.Node == nil || (want.Node == nil) != (got.Node == nil) {
+			if (want.Message() != got.Message() && want.Node == nil) || (want.Node == nil) != (got.Node == nil) {
 				t.Fatalf("pod %d: %q, want %q", i, got.Message(), want.Message())
 			}
 			if want.Node == nil {

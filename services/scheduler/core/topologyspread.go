@@ -75,10 +75,12 @@ func (a *axis) cellOf(n *Node, ignored bool) (c cell) {
 		return cell{domain: -1}
 	}
 	value, ok := n.label(a.key)
-	if c.labelled = ok; a.perNode {
+	c.labelled = ok
+	if a.perNode {
 		return c
 	}
-	if c.domain, ok = a.domains[value]; !ok {
+	c.domain, ok = a.domains[value]
+	if !ok {
 		c.domain = int32(len(a.totals))
 		a.domains[value], a.totals, a.seen = c.domain, append(a.totals, 0), append(a.seen, false)
 	}

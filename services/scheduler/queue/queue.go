@@ -115,7 +115,7 @@ func (q *Queue) Update(pod *corev1.Pod) bool {
 		return false
 	}
 	helps := !equality.Semantic.DeepEqual(it.Pod.Object.Spec, pod.Spec) || !maps.Equal(it.Pod.Object.Labels, pod.Labels) ||
-		len(pod.Spec.ResourceClaims) > 0 && !equality.Semantic.DeepEqual(it.Pod.Object.Status.ResourceClaimStatuses, pod.Status.ResourceClaimStatuses)
+		(len(pod.Spec.ResourceClaims) > 0 && !equality.Semantic.DeepEqual(it.Pod.Object.Status.ResourceClaimStatuses, pod.Status.ResourceClaimStatuses))
 	switch {
 	case it.where == nil:
 		// The pod is in flight, and the current attempt keeps the old version.

@@ -260,7 +260,8 @@ func TestLatePeers(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 60 {
-			if time.Sleep(time.Second); !k.lets(remote, own) {
+			time.Sleep(time.Second)
+			if !k.lets(remote, own) {
 				t.Fatal("a friend is cut off")
 			}
 		}

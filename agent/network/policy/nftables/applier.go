@@ -59,7 +59,8 @@ func (a *Applier) Sync(rules networkpolicy.Rules) error {
 }
 
 func (t *table) sync(rules *networkpolicy.Rules, numbers []uint32) error {
-	if t.absent = !t.isolates(rules); t.absent {
+	t.absent = !t.isolates(rules)
+	if t.absent {
 		return t.Delete()
 	}
 	return t.Apply(nft.Content{Key: rules.DNS.String(), Chains: t.chains(t.Table, rules.DNS), Elements: t.elements(rules, numbers)})

@@ -41,7 +41,8 @@ func TestUntouchedTableCountsAsIntact(t *testing.T) {
 	const deny = `{` + ofWeb + `, policyTypes: [Egress]}`
 	r.enforce(deny)
 	r.node.Do(t, exec.CommandContext(t.Context(), "nft", "add table ip other").Run)
-	if r.enforce(deny); log.Len() > 0 {
+	r.enforce(deny)
+	if log.Len() > 0 {
 		t.Error(log.String())
 	}
 }

@@ -172,7 +172,8 @@ func (s stale) matches(flow *netlink.ConntrackFlow) bool {
 	protocol, port := flow.Forward.Protocol, flow.Reverse.SrcPort
 	targets, ours := s[frontend{protocol, netip.AddrPortFrom(to.Unmap(), flow.Forward.DstPort)}]
 	if !ours {
-		if port = 0; protocol != unix.IPPROTO_TCP {
+		port = 0
+		if protocol != unix.IPPROTO_TCP {
 			protocol = unix.IPPROTO_UDP
 		}
 		targets, ours = s[frontend{protocol, netip.AddrPortFrom(to.Unmap(), 0)}]

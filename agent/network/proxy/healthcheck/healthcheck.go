@@ -43,7 +43,7 @@ func Checks(services []*corev1.Service, endpointSlices []*discoveryv1.EndpointSl
 		}
 		for i := range slice.Endpoints {
 			e := &slice.Endpoints[i]
-			if e.NodeName == nil || *e.NodeName != node || e.Conditions.Ready != nil && !*e.Conditions.Ready || len(e.Addresses) == 0 {
+			if e.NodeName == nil || *e.NodeName != node || (e.Conditions.Ready != nil && !*e.Conditions.Ready) || len(e.Addresses) == 0 {
 				continue
 			}
 			if ready[name] == nil {

@@ -97,7 +97,7 @@ func (n *Node) respond(w http.ResponseWriter, eligible *bool) {
 	}{now, now, eligible, n.Healthy()}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	if !body.Healthy || eligible != nil && !*eligible {
+	if !body.Healthy || (eligible != nil && !*eligible) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 	text, _ := json.Marshal(&body) // never an error for these fields

@@ -226,7 +226,8 @@ func (p *peer) start(v *view, assumed netip.AddrPort) action {
 		if len(v.usable) == 0 && !(v.settled && assumed.IsValid()) {
 			return action{}
 		}
-		if endpoint = assumed; len(v.usable) > 0 {
+		endpoint = assumed
+		if len(v.usable) > 0 {
 			endpoint = v.pick(p.last.key, 0)
 		}
 	}
@@ -277,7 +278,7 @@ func (p *peer) nextProbe(v *view, addresses []netip.Addr) []netip.Addr {
 		silent = silent && p.sentTo.After(p.unanswered) && !p.reached.After(p.unanswered)
 	}
 	// A firewall in front of a tunnelled peer may drop probes although the path that the peer opened works.
-	p.suspected = !relayed && silent && ip.IsValid() && (ip == p.verified || rank >= 0 && !p.link.Tunnel)
+	p.suspected = !relayed && silent && ip.IsValid() && (ip == p.verified || (rank >= 0 && !p.link.Tunnel))
 	switch {
 	case p.suspected && since >= suspectAfter:
 		if rank < 0 {

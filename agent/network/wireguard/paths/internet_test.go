@@ -64,7 +64,7 @@ func (m *mapping) valid(s *site) bool {
 func (i *internet) send(from place, to netip.AddrPort, data []byte) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.random.Float64() < i.loss || i.blocked != nil && i.blocked(from.address, to) {
+	if i.random.Float64() < i.loss || (i.blocked != nil && i.blocked(from.address, to)) {
 		return
 	}
 	source, target, delay := from.address, i.sockets[place{from.site, to}], time.Millisecond

@@ -118,7 +118,7 @@ func (m *Manager) syncOwnPeers(v *view, configured map[wgwire.Key]*wgtypes.Peer,
 	// Probers share an identity, and WireGuard rejects a timestamp that is older than the last. Resetting the peer
 	// keeps one prober's wrong clock from locking out the others.
 	prober := wgwire.Prober(v.key).Public
-	if p := configured[prober]; p == nil || len(p.AllowedIPs) == 0 && p.ReceiveBytes > 0 {
+	if p := configured[prober]; p == nil || (len(p.AllowedIPs) == 0 && p.ReceiveBytes > 0) {
 		errs = append(errs, m.apply(&wgtypes.Peer{PublicKey: wgtypes.Key(prober)}, action{reset: true}))
 	}
 	keep := map[wgwire.Key]bool{prober: true}

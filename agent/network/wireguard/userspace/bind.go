@@ -14,7 +14,7 @@ type fragmentingBind struct{ conn.Bind }
 // Send implements conn.Bind. A peer discards the packets that it receives twice.
 func (b fragmentingBind) Send(packets [][]byte, to conn.Endpoint) error {
 	err := b.Bind.Send(packets, to)
-	if len(packets) == 1 || !errors.Is(err, unix.EMSGSIZE) && !errors.Is(err, unix.EINVAL) {
+	if len(packets) == 1 || (!errors.Is(err, unix.EMSGSIZE) && !errors.Is(err, unix.EINVAL)) {
 		return err
 	}
 	for i := range packets {

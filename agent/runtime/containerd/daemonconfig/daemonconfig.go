@@ -36,7 +36,8 @@ func Decode(path string, names []string, into any) (text []byte, err error) {
 		if i == 0 && errors.Is(err, fs.ErrNotExist) {
 			return nil, nil
 		}
-		if text = append(append(text, content...), '\n'); err != nil {
+		text = append(append(text, content...), '\n')
+		if err != nil {
 			return text, err
 		}
 		for _, name := range names {

@@ -95,7 +95,7 @@ func (s Set) Names() []string {
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
 		_, err := s.find(name)
-		return name == "" || err != nil && (name != runc || s.isSandbox(runc))
+		return name == "" || (err != nil && (name != runc || s.isSandbox(runc)))
 	})
 }
 

@@ -76,7 +76,7 @@ func TestGet(t *testing.T) {
 			got = err.Error()
 		}
 		got = strings.ReplaceAll(got, dir, "DIR")
-		if exact := err == nil && ignored == nil; exact && got != test.want || !strings.Contains(got, test.want) {
+		if exact := err == nil && ignored == nil; (exact && got != test.want) || !strings.Contains(got, test.want) {
 			t.Errorf("%s: got %q, want %q", test.what, got, test.want)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 func (p *pull) credentials(registry string, mirror *url.URL, share bool) func(host string) (user, password string, err error) {
 	return func(host string) (string, string, error) {
 		isRegistry := sameHost(host, registry)
-		if (isRegistry || share && p.route.endsAt(host)) && p.auth != nil {
+		if (isRegistry || (share && p.route.endsAt(host))) && p.auth != nil {
 			return p.auth.Username, p.auth.Password, nil
 		}
 		if mirror != nil && mirror.User != nil && sameHost(host, mirror.Host) {

@@ -59,7 +59,7 @@ func (*keyPairs) UnmarshalTOML(raw []byte) error {
 	return expect(raw, "a file, or an array of files or of [certificate, key]", func(value any) bool {
 		return isString(value) || all(value, func(value any) bool {
 			pair, _ := value.([]any)
-			return isString(value) || len(pair) == 2 && all(value, isString)
+			return isString(value) || (len(pair) == 2 && all(value, isString))
 		})
 	})
 }

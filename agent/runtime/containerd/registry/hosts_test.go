@@ -119,7 +119,7 @@ func TestHosts(t *testing.T) {
 					configure(t, c.CertsDir, dir, "ca.crt", encode("CERTIFICATE", r.own.Certificate().Raw))
 				}
 				asked, err := r.resolve(t, c, cmp.Or(test.image, "app:1"))
-				if test.fails == "" && err != nil || test.fails != "" && (err == nil || !strings.Contains(err.Error(), test.fails)) {
+				if (test.fails == "" && err != nil) || (test.fails != "" && (err == nil || !strings.Contains(err.Error(), test.fails))) {
 					t.Errorf("%s: ended with %v", dir, err)
 				}
 				if !slices.Equal(asked, test.want) {

@@ -44,7 +44,8 @@ func TestThreeDownloadsAtATime(t *testing.T) {
 			}()
 		}
 		for _, want := range []int{3, 3, 3, 2, 1} {
-			if synctest.Wait(); len(opened) != want {
+			synctest.Wait()
+			if len(opened) != want {
 				t.Fatalf("%d downloads, want %d", len(opened), want)
 			}
 			(<-opened).Close()

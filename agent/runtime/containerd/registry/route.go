@@ -102,7 +102,7 @@ func (r *route) roundTrip(index int, req *http.Request) (*http.Response, error) 
 		_ = response.Body.Close()
 		response, err = nil, errWebPage
 	}
-	if errors.Is(err, context.Canceled) || err == nil && response.StatusCode == http.StatusMethodNotAllowed {
+	if errors.Is(err, context.Canceled) || (err == nil && response.StatusCode == http.StatusMethodNotAllowed) {
 		return response, err // After 405, containerd repeats the request with GET.
 	}
 	if wrongLayout := r.end(index, response, err); wrongLayout && err == nil && response.StatusCode < http.StatusInternalServerError {
@@ -129,7 +129,8 @@ func (r *route) begin(index int) (wrongLayout bool, down error) {
 				"mirror", earlier.Host, "image", r.image, "next", e.Host, "error", earlier.last)
 		}
 	}
-	if down = r.down[e.Host]; down != nil && e.role == ordinary {
+	down = r.down[e.Host]
+	if down != nil && e.role == ordinary {
 		e.last = down
 		return false, down
 	}

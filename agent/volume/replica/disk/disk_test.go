@@ -92,7 +92,7 @@ func TestOnlyACopyWithinItsSizeBorrowsGrantedSpace(t *testing.T) {
 		d, v := newDisk(t, t.TempDir(), 8000*ki, map[string]int64{"other": test.other}), replica.Volume{Handle: "pvc-1", Size: test.size}
 		must(t, transfer(t, d, v, "small", true))
 		err := transfer(t, d, v, strings.Repeat("x", 1000*ki), false)
-		if (err == nil) != test.fits || err != nil && !errors.Is(err, replica.ErrFull) {
+		if (err == nil) != test.fits || (err != nil && !errors.Is(err, replica.ErrFull)) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if !test.fits {

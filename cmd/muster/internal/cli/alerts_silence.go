@@ -76,7 +76,7 @@ func selectAlerts(request *alertsv1.AddSilenceRequest, args []string, all bool) 
 		value = strings.Trim(value, `"`) // Prometheus and amtool quote values.
 		_, repeated := request.Labels[name]
 		switch {
-		case arg == "" || isLabel && (value == "" || strings.HasPrefix(value, "~")):
+		case arg == "" || (isLabel && (value == "" || strings.HasPrefix(value, "~"))):
 			return fmt.Errorf("%q is neither an ID, a name nor LABEL=VALUE; patterns are not supported", arg)
 		case isLabel && !repeated:
 			request.Labels[name] = value

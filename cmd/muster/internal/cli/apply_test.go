@@ -198,7 +198,7 @@ func TestApplyRejectsInvalidManifests(t *testing.T) {
 		"-f none --server-side=false": "always uses server-side apply",
 	} {
 		code, _, errs := run(append([]string{"apply"}, strings.Fields(args)...)...)
-		if code != 2 && want != "" || !strings.Contains(errs, want) {
+		if (code != 2 && want != "") || !strings.Contains(errs, want) {
 			t.Errorf("muster apply %s: code %d, %s; want %q", args, code, errs, want)
 		}
 	}

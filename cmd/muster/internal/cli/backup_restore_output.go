@@ -41,7 +41,8 @@ func (all *restoreResults) add(r *volumev1.RestoreNamespaceResponse) {
 	case r.GetState() == volumev1.RestoreNamespaceResponse_STATE_SELECTED:
 		all.Backup, all.Taken = result.Object, result.Taken
 	case known:
-		if result.Note = all.Results[at].Note; all.Results[at].State == "created" {
+		result.Note = all.Results[at].Note
+		if all.Results[at].State == "created" {
 			result.Note = all.Results[at].Message
 		}
 		all.Results[at] = result

@@ -44,7 +44,8 @@ func TestCompletion(t *testing.T) {
 		"explain pod --kubeconfig " + config + " --context nowhere |": ":4",
 	} {
 		got, _ := complete(t, strings.Split(strings.ReplaceAll(line, "|", ""), " ")...)
-		if got = strings.Join(strings.Fields(got), " "); got != want {
+		got = strings.Join(strings.Fields(got), " ")
+		if got != want {
 			t.Errorf("muster %s: %q, want %q", line, got, want)
 		}
 	}

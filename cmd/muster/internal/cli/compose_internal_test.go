@@ -48,7 +48,8 @@ func TestComposeAdvice(t *testing.T) {
 		"apply -f FILE":                    "this is a Compose file",
 	} {
 		var out bytes.Buffer
-		if Main(Command(), strings.Fields(strings.ReplaceAll(line, "FILE", file)), &out, &out); !strings.Contains(out.String(), want) {
+		Main(Command(), strings.Fields(strings.ReplaceAll(line, "FILE", file)), &out, &out)
+		if !strings.Contains(out.String(), want) {
 			t.Errorf("%s: %s", line, &out)
 		}
 	}

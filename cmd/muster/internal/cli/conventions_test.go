@@ -46,7 +46,7 @@ func TestCommandsThatListHaveJSONOutput(t *testing.T) {
 	lists := regexp.MustCompile(`^(List|Show|Search|Check|Verify) `)
 	for _, c := range listedCommands(Command()) {
 		isGroup := c.HasSubCommands() && !c.HasAvailableLocalFlags()
-		if isGroup || !lists.MatchString(c.Short) && c.Name() != "list" && c.Name() != "status" {
+		if isGroup || (!lists.MatchString(c.Short) && c.Name() != "list" && c.Name() != "status") {
 			continue
 		}
 		if f := c.Flags().ShorthandLookup("o"); f == nil || !strings.Contains(f.Usage, "json") {

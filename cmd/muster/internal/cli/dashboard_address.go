@@ -31,7 +31,7 @@ type dashboardAddress struct {
 // published one.
 func chooseDashboard(ctx context.Context, access kubeconfig.Access, urls []string, direct bool) dashboardAddress {
 	own, err := url.Parse(urls[len(urls)-1])
-	if err != nil || own.Port() == "" || len(urls) > 1 && !direct {
+	if err != nil || own.Port() == "" || (len(urls) > 1 && !direct) {
 		return dashboardAddress{url: urls[0]}
 	}
 	at := dashboardAddress{server: own.Host, port: own.Port()}

@@ -67,7 +67,7 @@ func newImagePack() *cobra.Command {
 		Example: `  muster image pack --image app:v1 --file ./app:/app --entrypoint /app --output app.tar`,
 		Args:    cmdline.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			if spec.Name == "" || len(spec.Files) == 0 && spec.Base == "" {
+			if spec.Name == "" || (len(spec.Files) == 0 && spec.Base == "") {
 				return cmdline.UsageError(errors.New("an image needs a name (--image) and content (--file or --base)"))
 			}
 			return image.Pack(spec, output)

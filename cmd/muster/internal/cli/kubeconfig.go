@@ -92,7 +92,7 @@ func checkServer(address string) error {
 		return nil
 	}
 	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "https" || u.Hostname() == "" || u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.User != nil {
+	if err != nil || u.Scheme != "https" || u.Hostname() == "" || (u.Path != "" && u.Path != "/") || u.RawQuery != "" || u.User != nil {
 		return cmdline.UsageError(fmt.Errorf("--server %q: must have the form https://HOST:PORT", address))
 	}
 	return nil

@@ -19,7 +19,8 @@ func TestStatusWatchReconnectsForAMinute(t *testing.T) {
 		var notices strings.Builder
 		start, calls := time.Now(), 0
 		err := (&statusFlags{watch: true}).follow(t.Context(), &notices, func(_ context.Context, received func()) error {
-			if calls++; calls <= 2 {
+			calls++
+			if calls <= 2 {
 				received()
 				time.Sleep(time.Hour)
 			}

@@ -64,7 +64,7 @@ func (c configMaps) expect(ref, color string) {
 	c.t.Helper()
 	namespace, name, _ := strings.Cut(ref, "/")
 	got, err := c.client.CoreV1().ConfigMaps(namespace).Get(c.t.Context(), name, metav1.GetOptions{})
-	if err != nil && !apierrors.IsNotFound(err) || got.Data["color"] != color {
+	if (err != nil && !apierrors.IsNotFound(err)) || got.Data["color"] != color {
 		c.t.Errorf("%s has %v (%v), want the color %q", ref, got.Data, err, color)
 	}
 }

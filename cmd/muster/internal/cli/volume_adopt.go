@@ -176,7 +176,7 @@ func printOrphans(out io.Writer, found []orphan) error {
 
 // adopt creates the PersistentVolume and the PVC in one transaction.
 func (a adoption) adopt(ctx context.Context, client *sdk.Client, found []orphan, handle string, size resource.Quantity) error {
-	found = slices.DeleteFunc(found, func(o orphan) bool { return o.Handle != handle || a.node != "" && o.Node != a.node })
+	found = slices.DeleteFunc(found, func(o orphan) bool { return o.Handle != handle || (a.node != "" && o.Node != a.node) })
 	if len(found) != 1 {
 		return errors.New("exactly one node must have reported it: check the name with `muster volume adopt`, and choose among several nodes with --node")
 	}

@@ -225,7 +225,8 @@ func TestVolumeSnapshots(t *testing.T) {
 		}
 	})
 	code, out, errs := run("volume", "snapshot", "db", "--set", "one", "--timeout", "1m")
-	if failing.Wait(); code != 0 || out != "volumesnapshot/data-one ready\nvolumesnapshot/wal-one ready\n" {
+	failing.Wait()
+	if code != 0 || out != "volumesnapshot/data-one ready\nvolumesnapshot/wal-one ready\n" {
 		t.Fatal(out, errs)
 	}
 	c.snapshotIsRestoredAndOutlivesItsReader()

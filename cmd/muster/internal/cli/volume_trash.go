@@ -220,7 +220,8 @@ func (f *trashRestoreFlags) restore(c *cobra.Command, client *sdk.Client, entrie
 		if err == nil {
 			err = volumeclient.RestoreFromTrash(c.Context(), client, r)
 		}
-		if errs = append(errs, err); err == nil {
+		errs = append(errs, err)
+		if err == nil {
 			restored = append(restored, restoredClaim{e.GetId(), r.GetNamespace(), r.GetClaim(), e.GetNode()})
 		}
 	}
@@ -275,7 +276,8 @@ func (f *trashFlags) purge(c *cobra.Command, client *sdk.Client, entries []*tras
 	var errs []error
 	for _, e := range entries {
 		err := volumeclient.PurgeFromTrash(c.Context(), client, e)
-		if errs = append(errs, err); err == nil {
+		errs = append(errs, err)
+		if err == nil {
 			purged = append(purged, e.GetId())
 		}
 	}

@@ -226,7 +226,7 @@ func TestRemovalSparesOthersFiles(t *testing.T) {
 		{"a", absent, ""},
 	} {
 		c, err := forRemoval(test.name, test.dir)
-		if test.err == "" && (err != nil || c.Name != test.name || c.dir != test.dir) || test.err != "" && (err == nil || !strings.Contains(err.Error(), test.err)) {
+		if (test.err == "" && (err != nil || c.Name != test.name || c.dir != test.dir)) || (test.err != "" && (err == nil || !strings.Contains(err.Error(), test.err))) {
 			t.Errorf("%s at %s: %v, %v, want %q", test.name, test.dir, c, err, test.err)
 		}
 	}
@@ -289,7 +289,8 @@ func TestPoolIsNamedAndCannotComeLater(t *testing.T) {
 	}
 	var out bytes.Buffer
 	c.Pool = true
-	if c.printNextSteps(&out); !strings.Contains(out.String(), "10.89.7.200-10.89.7.250") {
+	c.printNextSteps(&out)
+	if !strings.Contains(out.String(), "10.89.7.200-10.89.7.250") {
 		t.Errorf("the pool is not named in:%s", &out)
 	}
 }

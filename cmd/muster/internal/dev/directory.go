@@ -43,7 +43,7 @@ func (c *Cluster) removeDirectory() (left []string, err error) {
 	}
 	err = os.Remove(c.dir)
 	// It may be a disk's mount point.
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.EBUSY) || len(left) > 0 && errors.Is(err, unix.ENOTEMPTY) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.EBUSY) || (len(left) > 0 && errors.Is(err, unix.ENOTEMPTY)) {
 		err = nil
 	}
 	return left, err

@@ -88,7 +88,7 @@ func (c *Cluster) start(m *Member, only string) error {
 	}
 	for _, s := range c.specs(m, p) {
 		i := slices.IndexFunc(m.Processes, func(p Process) bool { return p.Name == s.name })
-		if only != "" && only != s.name || i >= 0 && m.Processes[i].state() != "dead" {
+		if (only != "" && only != s.name) || (i >= 0 && m.Processes[i].state() != "dead") {
 			continue
 		}
 		started, err := spawn(s)

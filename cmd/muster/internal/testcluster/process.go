@@ -19,7 +19,7 @@ import (
 // Run starts a cluster, writes its kubeconfig to path or else to a temporary directory, and calls use. The context of use also ends if
 // the cluster fails. Run then removes all files, and the caller must exit.
 func Run(ctx context.Context, o Options, path string, use func(ctx context.Context, kubeconfig, tempDir string) error) error {
-	if info, err := os.Lstat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > 0 && !slices.Equal(kubeconfig.Contexts(path), []string{name})) {
+	if info, err := os.Lstat(path); err == nil && (!info.Mode().IsRegular() || (info.Size() > 0 && !slices.Equal(kubeconfig.Contexts(path), []string{name}))) {
 		return fmt.Errorf("%s exists, and is not the kubeconfig of a test cluster: choose another path", path)
 	}
 	c := &cluster{Options: o}

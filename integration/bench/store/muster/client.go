@@ -75,7 +75,8 @@ func (c *client) List(ctx context.Context, namespace string, limit int) (n int, 
 		if err != nil {
 			return n, err
 		}
-		if n, next = n+len(page.Items), page.Continue; next == "" || n >= limit {
+		n, next = n+len(page.Items), page.Continue
+		if next == "" || n >= limit {
 			return n, nil
 		}
 	}

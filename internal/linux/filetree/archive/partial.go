@@ -58,7 +58,8 @@ func checkListing(dir string, listing io.Reader) error {
 			name := dir + strings.TrimSuffix(string(item[1:]), "\x00")
 			return fmt.Errorf("%w, because it is incremental and lacks %.200q: %s", ErrPartial, name, incrementAdvice)
 		}
-		switch atStart = err == nil; {
+		atStart = err == nil
+		switch {
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil && !errors.Is(err, bufio.ErrBufferFull):

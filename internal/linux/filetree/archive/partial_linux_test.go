@@ -73,7 +73,7 @@ func TestHeadersOfPartialArchives(t *testing.T) {
 	} {
 		key, value, _ := strings.Cut(record, "=")
 		_, _, err := unpack(t, build(t, tar.Header{Name: "file", PAXRecords: map[string]string{key: value}}), archive.Options{})
-		if partial && !errors.Is(err, archive.ErrPartial) || !partial && err != nil {
+		if (partial && !errors.Is(err, archive.ErrPartial)) || (!partial && err != nil) {
 			t.Errorf("%.40s: %v", record, err)
 		}
 	}

@@ -149,7 +149,8 @@ func (u *unpacker) admit(e *filetree.Entry) bool {
 		delete(u.omitted, e.Path)
 		return true
 	}
-	if u.omittedBytes += len(e.Path) + nameSize; u.omittedBytes <= maxOmittedBytes {
+	u.omittedBytes += len(e.Path) + nameSize
+	if u.omittedBytes <= maxOmittedBytes {
 		u.omitted[strings.Clone(e.Path)] = true
 	}
 	return false
@@ -266,7 +267,8 @@ func (c *counter) Read(p []byte) (int, error) {
 	}
 	n, err := c.Reader.Read(p)
 	c.left -= int64(n)
-	if c.zeros += int64(n); !filetree.IsZero(p[:n]) {
+	c.zeros += int64(n)
+	if !filetree.IsZero(p[:n]) {
 		c.zeros = 0
 	}
 	return n, err

@@ -48,7 +48,8 @@ func (c *checker) entry(e filetree.Entry) error {
 	if !c.started {
 		c.started, c.files = true, map[[16]byte]struct{}{}
 	}
-	if c.size, c.done, c.queried = 0, 0, 0; e.HasContent() {
+	c.size, c.done, c.queried = 0, 0, 0
+	if e.HasContent() {
 		c.size = e.Size
 	}
 	if e.LinkTo != "" {

@@ -39,7 +39,8 @@ type countdown struct {
 }
 
 func (c *countdown) Err() error {
-	if c.left--; c.left < 0 {
+	c.left--
+	if c.left < 0 {
 		return context.Canceled
 	}
 	return nil
@@ -128,7 +129,8 @@ func TestFailuresLeaveTheCopyIntact(t *testing.T) {
 	before, full := treetest.Describe(t, to.Dir), errors.New("disk is full")
 	limited, left := to, int64(500_000)
 	limited.Reserve = func(n int64) error {
-		if left -= n; left < 0 {
+		left -= n
+		if left < 0 {
 			return full
 		}
 		return nil

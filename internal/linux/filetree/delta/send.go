@@ -180,7 +180,8 @@ func (s *sender) sendWindow(f *os.File, offset, length int64, query bool) (more 
 		if err != nil {
 			return false, err
 		}
-		if theirs = r.data; len(theirs) != 0 && len(theirs) != len(ours) {
+		theirs = r.data
+		if len(theirs) != 0 && len(theirs) != len(ours) {
 			return false, unexpected(r)
 		}
 	}

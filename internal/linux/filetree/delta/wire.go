@@ -199,7 +199,8 @@ func (d *decoder) read() (r record, err error) {
 			return r, err
 		}
 	}
-	if r.kind = d.number(); isEntry(r.kind) {
+	r.kind = d.number()
+	if isEntry(r.kind) {
 		r.entry = filetree.Entry{
 			Path: string(d.bytes()), Target: string(d.bytes()), LinkTo: string(d.bytes()),
 			Mode: fs.FileMode(d.number()), UID: uint32(d.number()), GID: uint32(d.number()),
@@ -213,7 +214,7 @@ func (d *decoder) read() (r record, err error) {
 	} else {
 		r.offset, r.length, r.data = int64(d.number()), int64(d.number()), d.bytes()
 	}
-	if d.malformed || r.offset < 0 || r.length < 0 || r.kind == kindData && r.length != int64(len(r.data)) {
+	if d.malformed || r.offset < 0 || r.length < 0 || (r.kind == kindData && r.length != int64(len(r.data))) {
 		return r, fmt.Errorf("%w: malformed record", ErrCorrupt)
 	}
 	return r, nil

@@ -21,11 +21,11 @@ func (x *Command) Understood() bool {
 }
 
 func (x *Transaction) understood() bool {
-	if len(x.unknownFields) > 0 || x.Expire != nil && len(x.Expire.unknownFields) > 0 {
+	if len(x.unknownFields) > 0 || (x.Expire != nil && len(x.Expire.unknownFields) > 0) {
 		return false
 	}
 	for _, op := range x.Operations {
-		if len(op.unknownFields) > 0 || op.Key != nil && len(op.Key.unknownFields) > 0 ||
+		if len(op.unknownFields) > 0 || (op.Key != nil && len(op.Key.unknownFields) > 0) ||
 			op.Action >= unknownAction || op.Precondition >= unknownPrecondition {
 			return false
 		}

@@ -35,7 +35,8 @@ func newBucket(config Config) (*bucket, error) {
 	if err := s3utils.CheckValidBucketName(name); err != nil {
 		return nil, &Fault{Field: FieldLocation, Reason: err.Error(), Err: fmt.Errorf("the bucket in s3://BUCKET/PREFIX: %w", err)}
 	}
-	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+	prefix = strings.Trim(prefix, "/")
+	if prefix != "" {
 		prefix += "/"
 	}
 	return &bucket{config: config.S3, endpoint: endpoint, name: name, prefix: prefix}, nil

@@ -113,7 +113,7 @@ func (c S3Config) check() (*url.URL, error) {
 		return nil, badFlag(FieldAddressing, "backup-s3-addressing", "must be auto, path or virtual-host")
 	}
 	u, err := url.Parse(c.Endpoint)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
+	if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
 		return nil, badFlag(FieldEndpoint, "backup-s3-endpoint", "must be a URL without a user or a path, such as https://s3.eu-central-1.amazonaws.com")
 	}
 	if u.Scheme == "http" && c.CAFile+c.CA != "" {

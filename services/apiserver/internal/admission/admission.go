@@ -223,7 +223,7 @@ type Plugins []plugin
 func (l Plugins) named(names []string, templates bool) Plugins {
 	var out Plugins
 	for _, p := range l {
-		if slices.Contains(names, p.name) || templates && p.templates {
+		if slices.Contains(names, p.name) || (templates && p.templates) {
 			out = append(out, p)
 		}
 	}

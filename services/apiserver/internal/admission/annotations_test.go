@@ -48,7 +48,7 @@ func TestAnnotations(t *testing.T) {
 		{"pod", owned + `, annotations: {~sleep-after: x}`, "", ""},
 	} {
 		obj := annotated(t, c.kind, c.meta, c.spec)
-		if got := admit(t, v, obj, nil).err; !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := admit(t, v, obj, nil).err; !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%s {%s} {%s}: got %q, want %q", c.kind, c.meta, c.spec, got, c.want)
 		}
 		if got := admit(t, v, obj, obj).err; got != "" {
@@ -65,7 +65,7 @@ func TestCombinationsThatWeakenARolloutWarn(t *testing.T) {
 		"template: {metadata: {annotations: {~sleep-after: 2m}}}":   "",
 	} {
 		result := admit(t, v, annotated(t, "deployment", "annotations: {~rollout: canary}", spec), nil)
-		if got := strings.Join(result.warnings, "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := strings.Join(result.warnings, "\n"); !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%s: got %q, want %q", spec, got, want)
 		}
 	}
@@ -128,7 +128,7 @@ func TestKeysWithoutAnEffectWarn(t *testing.T) {
 		obj := annotated(t, c.kind, c.meta, c.spec)
 		kind, _ := kinds.Of(obj)
 		got := admission.KeyWarnings(kind, obj)
-		if c.want == "" && got != nil || c.want != "" && (len(got) != 1 || !strings.Contains(got[0], c.want)) {
+		if (c.want == "" && got != nil) || (c.want != "" && (len(got) != 1 || !strings.Contains(got[0], c.want))) {
 			t.Errorf("%s {%s} {%s}: got %q, want %q", c.kind, c.meta, c.spec, got, c.want)
 		}
 	}

@@ -117,7 +117,7 @@ func (r *Request) as(k *registry.Kind, obj registry.Object) registry.Object {
 // whole reports whether the request holds objects of the kind, and not of a subresource's type.
 func (r *Request) whole() bool {
 	sub, ok := r.Kind.Subresource(r.Subresource)
-	return r.Subresource == "" || ok && sub.NewObject == nil && !sub.Stream
+	return r.Subresource == "" || (ok && sub.NewObject == nil && !sub.Stream)
 }
 
 // Convertible returns an ExternalCall if the objects still need a webhook to convert them to k. Call it

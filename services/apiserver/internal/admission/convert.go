@@ -138,7 +138,8 @@ func (c conversions) Do(ctx context.Context) {
 		}
 		done, err := ConvertAll(ctx, some[0].to, objects)
 		for i, one := range some {
-			if one.err = err; err == nil {
+			one.err = err
+			if err == nil {
 				one.result = done[i]
 			}
 			one.cache.Put(one.key, one)

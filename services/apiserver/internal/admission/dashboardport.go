@@ -33,7 +33,7 @@ func (o Options) checkDashboardPorts(r *Request) error {
 }
 
 func (p DashboardPort) check(r *Request) error {
-	if !p.usedBy(r.Kind, r.Object) || r.Old != nil && p.usedBy(r.Kind, r.Old) || p.Holder(r.Kinds, r.View.Stored) != "" {
+	if !p.usedBy(r.Kind, r.Object) || (r.Old != nil && p.usedBy(r.Kind, r.Old)) || p.Holder(r.Kinds, r.View.Stored) != "" {
 		return nil
 	}
 	return r.deny(fmt.Sprintf("port %d/TCP is reserved for the dashboard: use another port, or move the dashboard with `muster settings set dashboard-port=PORT`", p))
@@ -75,7 +75,7 @@ func (p DashboardPort) isHostPort(spec *corev1.PodSpec) bool {
 	for _, list := range [][]corev1.Container{spec.Containers, spec.InitContainers} {
 		for i := range list {
 			for _, port := range list[i].Ports {
-				if p.is(port.Protocol, port.HostPort) || spec.HostNetwork && p.is(port.Protocol, port.ContainerPort) {
+				if p.is(port.Protocol, port.HostPort) || (spec.HostNetwork && p.is(port.Protocol, port.ContainerPort)) {
 					return true
 				}
 			}

@@ -68,7 +68,7 @@ func endedOrdinals(old, now *appsv1.StatefulSetSpec, owned func(*corev1.Pod) boo
 		ordinal, _ := strconv.Atoi(pod.Name[strings.LastIndex(pod.Name, "-")+1:])
 		index := ordinal - int(first)
 		leaves := index < 0 || index >= int(ptr.Deref(now.Replicas, 1))
-		return (leaves || rolls && index >= int(partition)) && owned(pod)
+		return (leaves || (rolls && index >= int(partition))) && owned(pod)
 	})
 }
 

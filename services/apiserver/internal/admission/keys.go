@@ -35,7 +35,8 @@ func KeyWarnings(k *registry.Kind, obj registry.Object) (warnings []string) {
 				values = at.Labels
 			}
 			for _, name := range mentions(values) {
-				if left--; left < 0 {
+				left--
+				if left < 0 {
 					return append(warnings, fmt.Sprintf("only the first %d annotations and labels of muster.io were checked", maxCheckedKeys))
 				}
 				if warning := metakey.Check(name, form, at, places); warning != "" {
@@ -137,7 +138,8 @@ func valueProblem(k *registry.Kind, obj registry.Object, name, value string) str
 		return problem
 	case ingressconfig.ShareHostsKey, ingressconfig.ShareBackendsKey:
 		for item := range strings.SplitSeq(value, ",") {
-			if item = strings.TrimSpace(item); item != "" && item != "*" && validation.ValidateNamespaceName(item, false) != nil {
+			item = strings.TrimSpace(item)
+			if item != "" && item != "*" && validation.ValidateNamespaceName(item, false) != nil {
 				return fmt.Sprintf("%.70q is not a namespace: list namespaces, separated by commas, or *", item)
 			}
 		}

@@ -21,7 +21,7 @@ func TestPodsStayOffAgentsThatWouldIgnoreTheirFields(t *testing.T) {
 	chain := admission.New(kinds, admission.Options{})
 	for name, denied := range map[string]bool{"old": true, "new": false} {
 		expectDenial := func(what string, err error, text string) {
-			if (err != nil) != denied || denied && !strings.Contains(err.Error(), text+` which are not available on node "old"`) {
+			if (err != nil) != denied || (denied && !strings.Contains(err.Error(), text+` which are not available on node "old"`)) {
 				t.Errorf("%s on node %s: %v", what, name, err)
 			}
 		}

@@ -41,7 +41,7 @@ secrets: [{name: known}]`)
 			if obj.Spec.ServiceAccountName != test.account || obj.Spec.DeprecatedServiceAccount != test.account {
 				t.Errorf("account %s", obj.Spec.ServiceAccountName)
 			}
-			if pull := obj.Spec.ImagePullSecrets; (test.pull == "") != (len(pull) == 0) || len(pull) == 1 && pull[0].Name != test.pull {
+			if pull := obj.Spec.ImagePullSecrets; (test.pull == "") != (len(pull) == 0) || (len(pull) == 1 && pull[0].Name != test.pull) {
 				t.Errorf("pull secrets %v", pull)
 			}
 			checkToken(t, obj, test.mounted)

@@ -159,7 +159,8 @@ func checkSecurityLabels(r *Request, namespace *corev1.Namespace) error {
 	before := privileged
 	if old, ok := r.Old.(*corev1.Namespace); ok {
 		was, oldErrs := psaapi.PolicyToEvaluate(old.Labels, privileged)
-		if before = was; len(errs) > 0 && len(oldErrs) > 0 && oldErrs.ToAggregate().Error() == errs.ToAggregate().Error() {
+		before = was
+		if len(errs) > 0 && len(oldErrs) > 0 && oldErrs.ToAggregate().Error() == errs.ToAggregate().Error() {
 			errs = nil // The update did not introduce these errors.
 		}
 	}
@@ -196,7 +197,8 @@ func warnOfPods(r *Request, namespace string, level psaapi.LevelVersion) error {
 			continue
 		}
 		v := found[result.ForbiddenReason()]
-		if v.pods++; v.first == "" || pod.Name < v.first {
+		v.pods++
+		if v.first == "" || pod.Name < v.first {
 			v.first = pod.Name
 		}
 		found[result.ForbiddenReason()] = v

@@ -45,14 +45,15 @@ func parametersOf(obj registry.Object) parametrized {
 
 func (p parameters) check(r *Request) error {
 	now := parametersOf(r.Object)
-	if p.authorizer == nil || now.kind == nil && now.ref == nil || r.Old != nil && now.equal(parametersOf(r.Old)) {
+	if p.authorizer == nil || (now.kind == nil && now.ref == nil) || (r.Old != nil && now.equal(parametersOf(r.Old))) {
 		return nil
 	}
 	ask, path, message := auth.Request{User: r.User, Verb: "get", Namespace: "*", Name: "*"}, field.NewPath("spec", "paramKind"), ""
 	if now.ref == nil {
 		message = fmt.Sprintf(`user %q must have "get" permission on all objects of the referenced paramKind (kind=%s, apiVersion=%s)`, r.User.Name, now.kind.Kind, now.kind.APIVersion)
 	} else {
-		if now.kind = r.paramKindOf(now); now.ref.Name == "" {
+		now.kind = r.paramKindOf(now)
+		if now.ref.Name == "" {
 			ask.Verb = "list"
 		}
 		ask.Namespace, ask.Name, path = now.ref.Namespace, now.ref.Name, field.NewPath("spec", "paramRef")

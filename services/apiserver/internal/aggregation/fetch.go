@@ -71,7 +71,7 @@ func (s *server) get(ctx context.Context, timeout time.Duration, path string, he
 		return fetched{}, webhookclient.WithHint(err)
 	}
 	defer func() { _ = response.Body.Close() }()
-	if response.StatusCode < 200 || response.StatusCode >= 300 && response.StatusCode != http.StatusNotModified {
+	if response.StatusCode < 200 || (response.StatusCode >= 300 && response.StatusCode != http.StatusNotModified) {
 		return fetched{}, errStatus(response.StatusCode)
 	}
 	body, err := io.ReadAll(io.LimitReader(response.Body, documentLimit+1))

@@ -31,7 +31,7 @@ type described struct {
 func (s *server) describe(ctx context.Context) bool {
 	before := s.described.Load()
 	url, err := s.documentURL(ctx)
-	if err != nil || before.document != nil && url != "" && url == before.document.URL {
+	if err != nil || (before.document != nil && url != "" && url == before.document.URL) {
 		return err == nil
 	}
 	header := http.Header{}

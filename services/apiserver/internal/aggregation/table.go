@@ -56,7 +56,8 @@ func (a *Aggregator) at(view state.View) *table {
 	for e := range view.List(resource, "") {
 		old := before.byName[e.Key.Name]
 		if old == nil || old.revision != e.ModRevision {
-			if old = a.read(e, old); old == nil {
+			old = a.read(e, old)
+			if old == nil {
 				continue
 			}
 		}

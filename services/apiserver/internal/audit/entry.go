@@ -32,7 +32,7 @@ type Entry struct {
 
 // Annotate adds an audit annotation from admission. The first value of a key wins.
 func (e *Entry) Annotate(key, value string) {
-	if e == nil || strings.HasPrefix(key, PatchPrefix) && !e.WantsRequest() {
+	if e == nil || (strings.HasPrefix(key, PatchPrefix) && !e.WantsRequest()) {
 		return
 	}
 	if e.annotations == nil {

@@ -153,7 +153,7 @@ func matches(rule *auditv1.PolicyRule, r *auth.Request) bool {
 		return r.Path == "" && matchesResource(rule, r)
 	case len(rule.NonResourceURLs) > 0:
 		return r.Path != "" && slices.ContainsFunc(rule.NonResourceURLs, func(url string) bool {
-			return url == r.Path || strings.HasSuffix(url, "*") && strings.HasPrefix(r.Path, strings.TrimRight(url, "*"))
+			return url == r.Path || (strings.HasSuffix(url, "*") && strings.HasPrefix(r.Path, strings.TrimRight(url, "*")))
 		})
 	}
 	return true

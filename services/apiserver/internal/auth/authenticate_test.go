@@ -117,7 +117,8 @@ func TestTokens(t *testing.T) {
 		if user, err := authn.Authenticate(r); err != nil || user.Name != "ci" {
 			t.Errorf("token of a WebSocket: %+v, %v", user, err)
 		}
-		if auth.WithoutCredentials(r.Header); r.Header.Get("Sec-WebSocket-Protocol") != "v5.channel.k8s.io" {
+		auth.WithoutCredentials(r.Header)
+		if r.Header.Get("Sec-WebSocket-Protocol") != "v5.channel.k8s.io" {
 			t.Errorf("passed on with %v", r.Header)
 		}
 		time.Sleep(2 * time.Hour)
@@ -136,7 +137,8 @@ func TestCertificateOfClosedConnectionIsFreed(t *testing.T) {
 	if _, err := authn.Authenticate(r); err != nil {
 		t.Fatal(err)
 	}
-	if runtime.GC(); kept.Value() != nil {
+	runtime.GC()
+	if kept.Value() != nil {
 		t.Error("the authenticator has kept the certificate")
 	}
 	runtime.KeepAlive(authn)

@@ -66,7 +66,8 @@ func (a *Authorizer) Decide(r Request) (allowed bool, reason string) {
 		return true, ""
 	}
 	if r.Path == "" && role == accessv1.Role_ROLE_NODE {
-		if allowed, reason = a.decideNode(r); allowed {
+		allowed, reason = a.decideNode(r)
+		if allowed {
 			return true, ""
 		}
 	} else if r.Path == "" && tableAllows(r, role) {

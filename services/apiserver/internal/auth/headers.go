@@ -32,7 +32,8 @@ func socketToken(header http.Header) (secret string, ok bool) {
 func protocols(header http.Header) []string {
 	var out []string
 	for protocol := range strings.SplitSeq(strings.Join(header[protocolHeader], ","), ",") {
-		if protocol = strings.TrimSpace(protocol); protocol != "" {
+		protocol = strings.TrimSpace(protocol)
+		if protocol != "" {
 			out = append(out, protocol)
 		}
 	}

@@ -80,7 +80,7 @@ func (a *Authorizer) nodeGets(r Request) (bool, string) {
 }
 
 func (a *Authorizer) nodeClaims(r Request) (bool, string) {
-	reports := r.Verb == "get" && r.Subresource == "" || (r.Verb == "update" || r.Verb == "patch") && r.Subresource == "status"
+	reports := (r.Verb == "get" && r.Subresource == "") || ((r.Verb == "update" || r.Verb == "patch") && r.Subresource == "status")
 	if reports && a.graph.ReceivesClaim(r.User.NodeName(), r.Namespace, r.Name) {
 		return true, ""
 	}

@@ -32,12 +32,12 @@ func (g graph) NodeReads(node, resource, namespace, name string) bool {
 	switch resource {
 	case "secrets", "configmaps", "persistentvolumeclaims", "serviceaccounts", "pods", resourceClaims:
 		for pod := range podsOn(view, node, namespace) {
-			if resource == "pods" && pod.Name == name || resource != "pods" && Refers(pod, resource, name) {
+			if (resource == "pods" && pod.Name == name) || (resource != "pods" && Refers(pod, resource, name)) {
 				return true
 			}
 		}
-		return resource == "persistentvolumeclaims" && claimsFrom(view, node, namespace, name) ||
-			resource == "secrets" && mountsWithSecret(view, node, namespace, name)
+		return (resource == "persistentvolumeclaims" && claimsFrom(view, node, namespace, name)) ||
+			(resource == "secrets" && mountsWithSecret(view, node, namespace, name))
 	case replicaSets, deployments, daemonSets, jobs:
 		return controlsPodOn(view, node, resource, namespace, name)
 	case volumeAttachments:

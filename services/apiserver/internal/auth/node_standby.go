@@ -14,7 +14,7 @@ import (
 
 // receives reports whether a node is a volume's standby, or the target of its move.
 func (g graph) receives(p localvolume.Placement, node string) bool {
-	return g.IsHost(node, p.Standby) || p.Move != nil && g.IsHost(node, p.Move.To)
+	return g.IsHost(node, p.Standby) || (p.Move != nil && g.IsHost(node, p.Move.To))
 }
 
 // MayHaveCopy reports whether a volume's placement names the node, or the volume does not exist. A node must be

@@ -125,7 +125,7 @@ func asPod(o metav1.Object) *corev1.Pod {
 }
 
 func ownByName(r Request, node string, obj metav1.Object, why string) string {
-	if r.Verb == "create" && obj != nil && obj.GetName() != node || r.Verb != "create" && r.Name != node {
+	if (r.Verb == "create" && obj != nil && obj.GetName() != node) || (r.Verb != "create" && r.Name != node) {
 		return why
 	}
 	return ""

@@ -108,7 +108,7 @@ func (a *Authorizer) restrictedHostname(node string, was, now *corev1.Node) stri
 		return ""
 	}
 	host := now.Labels[corev1.LabelHostname]
-	if host == access.HostLabel(node) || was != nil && was.Labels[corev1.LabelHostname] == host {
+	if host == access.HostLabel(node) || (was != nil && was.Labels[corev1.LabelHostname] == host) {
 		return ""
 	}
 	if owner := enrollment.HostOwner(a.store.View(), host); owner != "" {

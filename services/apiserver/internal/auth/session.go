@@ -151,7 +151,8 @@ func (t *Tokens) evictions(view state.View, user access.User) ([]*storev1.Operat
 	total := 0
 	for entry, g := range grants(view) {
 		if g.Session != nil && !g.isInvitation() {
-			if total++; g.User == user.Name {
+			total++
+			if g.User == user.Name {
 				own = append(own, entry)
 			}
 		}

@@ -133,7 +133,8 @@ func TestLoginCodeWorksOnceForAMinute(t *testing.T) {
 				}
 			})
 		}
-		if group.Wait(); logins.Load() != 1 {
+		group.Wait()
+		if logins.Load() != 1 {
 			t.Errorf("%d logins with one code", logins.Load())
 		}
 		time.Sleep(time.Second)

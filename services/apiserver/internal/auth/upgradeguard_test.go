@@ -53,7 +53,7 @@ func TestOnlyAdministratorsChangeUpgradeState(t *testing.T) {
 		"a turn is dropped":      {nobody, "update", handed, bare, true},
 	} {
 		err := authorizer().AuthorizeChange(auth.Request{User: test.user, Verb: test.verb}, test.old, test.obj)
-		if (err == nil) != test.want || err != nil && !apierrors.IsForbidden(err) {
+		if (err == nil) != test.want || (err != nil && !apierrors.IsForbidden(err)) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -132,7 +132,7 @@ func TestAJoinNeedsAnUnusedHostnameLabel(t *testing.T) {
 	joins := func(name string, want bool) {
 		t.Helper()
 		_, err := join.Join(t.Context(), join.Request{Token: f.token(t), Role: node, Name: name})
-		if (err == nil) != want || err != nil && !strings.Contains(err.Error(), "same hostname label") {
+		if (err == nil) != want || (err != nil && !strings.Contains(err.Error(), "same hostname label")) {
 			t.Errorf("join as %s: %v", name, err)
 		}
 	}

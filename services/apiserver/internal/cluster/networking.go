@@ -93,7 +93,7 @@ func (s *Service) networking(ctx context.Context) (clusternetwork.Plan, error) {
 	}
 	has, err := NetworkingOf(view)
 	forms := has.IsZero() && s.config.Founder && !s.config.Networking.IsZero()
-	if err != nil || !forms && !s.config.Networking.Extends(has) {
+	if err != nil || (!forms && !s.config.Networking.Extends(has)) {
 		return has, err
 	}
 	if view.Level() < level.ClusterNetworking {

@@ -62,7 +62,8 @@ func (g *Gate) now() *table {
 	g.rebuilding.Lock()
 	defer g.rebuilding.Unlock()
 	view := g.store.View()
-	if t = g.table.Load(); t.current(view) {
+	t = g.table.Load()
+	if t.current(view) {
 		return t
 	}
 	return g.set(t.next(view))
@@ -74,7 +75,8 @@ func (g *Gate) set(t *table) *table {
 	limited, exempt := g.limits.share(levels)
 	always := g.exempt.Set([]seats.LevelConfig{exempt})[0]
 	for i, l := range g.shared.Set(limited) {
-		if levels[i].seats = l; levels[i].exempt {
+		levels[i].seats = l
+		if levels[i].exempt {
 			levels[i].seats = always
 		}
 	}

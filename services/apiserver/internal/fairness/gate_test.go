@@ -283,10 +283,12 @@ func TestListsOfAgentsDoNotDelayTheirOtherRequests(t *testing.T) {
 		}
 		synctest.Wait()
 		seat, err := c.Classify(node, on("update", "", "pods", "default")).Acquire(node, 1)
-		if seat.Release(); err != nil || time.Since(start) != 0 {
+		seat.Release()
+		if err != nil || time.Since(start) != 0 {
 			t.Errorf("an update waited for %v: %v", time.Since(start), err)
 		}
-		if lists.Wait(); time.Since(start) != 30*time.Second {
+		lists.Wait()
+		if time.Since(start) != 30*time.Second {
 			t.Errorf("the lists took %v, want five at a time", time.Since(start))
 		}
 	})

@@ -65,7 +65,7 @@ func newRule(of *flowcontrolv1.PolicyRulesWithSubjects) rule {
 				p.below += "/"
 			}
 			out.paths = append(out.paths, p)
-			allPaths = allPaths || url == "*" && all(r.Verbs)
+			allPaths = allPaths || (url == "*" && all(r.Verbs))
 		}
 	}
 	out.everything = allPaths && slices.ContainsFunc(of.ResourceRules, func(r flowcontrolv1.ResourcePolicyRule) bool {
@@ -143,7 +143,7 @@ func (r *rule) matches(attrs *auth.Request) bool {
 	}
 	return slices.ContainsFunc(r.resources, func(named flowcontrolv1.ResourcePolicyRule) bool {
 		return has(named.Verbs, attrs.Verb) && has(named.Resources, resource) && has(named.APIGroups, attrs.Resource.Group) &&
-			(attrs.Namespace == "" && named.ClusterScope || attrs.Namespace != "" && has(named.Namespaces, attrs.Namespace))
+			((attrs.Namespace == "" && named.ClusterScope) || (attrs.Namespace != "" && has(named.Namespaces, attrs.Namespace)))
 	})
 }
 

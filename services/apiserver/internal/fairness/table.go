@@ -103,7 +103,8 @@ func (t *table) next(view state.View) *table {
 	}
 	for _, s := range schemas {
 		// A FlowSchema whose priority level is missing matches nothing.
-		if s.level = out.levels[s.Spec.PriorityLevelConfiguration.Name]; s.level != nil {
+		s.level = out.levels[s.Spec.PriorityLevelConfiguration.Name]
+		if s.level != nil {
 			out.schemas = append(out.schemas, s)
 		}
 	}

@@ -48,7 +48,7 @@ func (v in) null() bool { return v.present && !v.value.IsValid() }
 
 // diff compares a value of a shape before and after; one of them is present.
 func (d *differ) diff(s *shape, before, after in) changes {
-	if s.form == leaf || s.atomic || d.empty(s, before) && d.empty(s, after) {
+	if s.form == leaf || s.atomic || (d.empty(s, before) && d.empty(s, after)) {
 		return d.whole(s, before, after)
 	}
 	var c changes

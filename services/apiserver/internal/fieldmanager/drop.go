@@ -11,7 +11,7 @@ func (t *Tracker) Drop(kinds []*registry.Kind) {
 	t.kinds.Range(func(key, _ any) bool {
 		k := key.(kindKey).kind
 		if slices.ContainsFunc(kinds, func(made *registry.Kind) bool {
-			return made == k || made.Stored != nil && made.Stored.Kind == k || slices.Contains(made.Versions, k)
+			return made == k || (made.Stored != nil && made.Stored.Kind == k) || slices.Contains(made.Versions, k)
 		}) {
 			t.kinds.Delete(key)
 		}

@@ -103,7 +103,7 @@ func (p *parser) key() *node {
 			return p.arena.new(kind, p.text[start:i])
 		case c == '\\':
 			// Only escaped quotes in keys and values are supported.
-			if kind != 'k' && kind != 'v' || i+1 == len(p.text) || p.text[i+1] != '"' {
+			if (kind != 'k' && kind != 'v') || i+1 == len(p.text) || p.text[i+1] != '"' {
 				return nil
 			}
 			i++

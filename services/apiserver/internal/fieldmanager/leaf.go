@@ -23,7 +23,7 @@ var marshaled = map[reflect.Type]func(a, b reflect.Value) bool{
 	reflect.TypeFor[metav1.Duration](): func(a, b reflect.Value) bool { return a.Interface() == b.Interface() },
 	reflect.TypeFor[intstr.IntOrString](): func(a, b reflect.Value) bool {
 		x, y := as[intstr.IntOrString](a), as[intstr.IntOrString](b)
-		return x.Type == y.Type && (x.Type == intstr.Int && x.IntVal == y.IntVal || x.Type == intstr.String && x.StrVal == y.StrVal)
+		return x.Type == y.Type && ((x.Type == intstr.Int && x.IntVal == y.IntVal) || (x.Type == intstr.String && x.StrVal == y.StrVal))
 	},
 	reflect.TypeFor[resource.Quantity](): func(a, b reflect.Value) bool {
 		x, y := as[resource.Quantity](a), as[resource.Quantity](b)

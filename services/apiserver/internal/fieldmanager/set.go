@@ -33,7 +33,8 @@ func (a *arena) new(kind byte, key string) *node {
 	}
 	n := &a.blocks[a.block][a.used]
 	n.kind, n.key = kind, key
-	if a.used++; a.used == arenaBlock {
+	a.used++
+	if a.used == arenaBlock {
 		a.block, a.used = a.block+1, 0
 	}
 	return n
@@ -92,7 +93,7 @@ func compareKeyed(a, b string) int {
 	for start > 0 && (digit(a[start-1]) || a[start-1] == '-') {
 		start--
 	}
-	if start == 0 || start > 1 && a[start-2:start] == `":` {
+	if start == 0 || (start > 1 && a[start-2:start] == `":`) {
 		return compareNumbers(a[start:], b[start:])
 	}
 	if ended(a, i) != ended(b, i) {
@@ -108,7 +109,7 @@ func digit(c byte) bool { return c >= '0' && c <= '9' }
 
 // ended reports whether a string, or the whole key, ends at i.
 func ended(s string, i int) bool {
-	return i >= len(s) || s[i] == '\\' || s[i] == '}' && i == len(s)-1
+	return i >= len(s) || s[i] == '\\' || (s[i] == '}' && i == len(s)-1)
 }
 
 func compareNumbers(a, b string) int {

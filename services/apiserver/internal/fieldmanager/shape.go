@@ -199,7 +199,7 @@ func (c *compiler) fillList(out *shape, t reflect.Type, l *schema.List) error {
 		return nil
 	case len(l.Keys) == 0:
 		out.form = members
-		if kind := t.Elem().Kind(); elem.form != leaf || kind != reflect.String && kind != reflect.Int32 && kind != reflect.Int64 {
+		if kind := t.Elem().Kind(); elem.form != leaf || (kind != reflect.String && kind != reflect.Int32 && kind != reflect.Int64) {
 			return unsupported{fmt.Sprintf("%s is a set of neither strings nor numbers", t)}
 		}
 		return nil

@@ -98,7 +98,8 @@ func TestSentEntries(t *testing.T) {
 	}
 	untracked := newConfigMap(map[string]string{"x": "1"})
 	obj := newConfigMap(map[string]string{"x": "2"})
-	if tracker.Update(configMaps(), "", untracked, obj, "updater", now); obj.ManagedFields != nil {
+	tracker.Update(configMaps(), "", untracked, obj, "updater", now)
+	if obj.ManagedFields != nil {
 		t.Errorf("an object that nobody tracked: %v", obj.ManagedFields)
 	}
 }

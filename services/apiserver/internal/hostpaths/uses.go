@@ -205,6 +205,6 @@ func Matching(spec *corev1.PodSpec, nodes []*corev1.Node) []*corev1.Node {
 	required := nodeaffinity.NewRequiredNodeAffinity(spec.NodeSelector, spec.Affinity)
 	return slices.DeleteFunc(slices.Clone(nodes), func(node *corev1.Node) bool {
 		matches, _ := required.Match(node) // An invalid term matches no node.
-		return !matches || spec.NodeName != "" && spec.NodeName != node.Name
+		return !matches || (spec.NodeName != "" && spec.NodeName != node.Name)
 	})
 }

@@ -19,7 +19,8 @@ const (
 func batchOf(items []Stored) int {
 	n, bytes := 0, 0
 	for n < min(len(items), collectionBatch) {
-		if bytes += items[n].protobufSize(); n > 0 && bytes > collectionBytes {
+		bytes += items[n].protobufSize()
+		if n > 0 && bytes > collectionBytes {
 			break
 		}
 		n++

@@ -69,7 +69,8 @@ func (c *committer) commitOn(ctx context.Context, view state.View, fresh, dryRun
 			if asked == maxCallRounds {
 				return nil, errContended()
 			}
-			if open.run(ctx); ctx.Err() != nil {
+			open.run(ctx)
+			if ctx.Err() != nil {
 				return nil, unavailable(context.Cause(ctx))
 			}
 			asked, attempt, view = asked+1, attempt-1, c.replica.Store().View()

@@ -153,7 +153,8 @@ func (s *Service) listConverted(ctx context.Context, t Target, sel *selector, o 
 	}
 	for {
 		next := o
-		if next.Limit = conversionObjects; o.Limit > 0 {
+		next.Limit = conversionObjects
+		if o.Limit > 0 {
 			next.Limit = min(next.Limit, o.Limit-int64(len(out.Items)))
 		}
 		l, err := s.views.listView(ctx, t, next)

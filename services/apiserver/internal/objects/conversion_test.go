@@ -164,7 +164,8 @@ func TestConvertedLists(t *testing.T) {
 			for _, item := range page.Items {
 				out += l.see("v2", item, nil).GetName()
 			}
-			if o.Continue = page.Continue; o.Continue == "" {
+			o.Continue = page.Continue
+			if o.Continue == "" {
 				return out
 			}
 			out += "|"
@@ -235,7 +236,8 @@ func TestChangedStorageVersion(t *testing.T) {
 	if after := l.see("v1", now, err); after.GetResourceVersion() == before.GetResourceVersion() {
 		t.Error("the object was not stored anew")
 	}
-	if l.asked.Store(0); l.spec("v2", "a") != "map[title:Emma]" || l.asked.Load() != 0 {
+	l.asked.Store(0)
+	if l.spec("v2", "a") != "map[title:Emma]" || l.asked.Load() != 0 {
 		t.Error("the object is still in the old version")
 	}
 }

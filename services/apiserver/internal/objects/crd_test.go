@@ -191,7 +191,7 @@ func TestRulesOfVersions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.Create(admin, objects.Target{Kind: k}, obj, false); valid != (err == nil) || !valid && !apierrors.IsInvalid(err) {
+		if _, err := s.Create(admin, objects.Target{Kind: k}, obj, false); valid != (err == nil) || (!valid && !apierrors.IsInvalid(err)) {
 			t.Errorf("a boat of %s without oars: %v", version, err)
 		}
 	}

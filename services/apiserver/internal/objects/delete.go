@@ -66,7 +66,8 @@ func (s *Service) MarkAndDelete(ctx context.Context, t Target, o metav1.DeleteOp
 	if err == nil {
 		return removed[0], nil
 	}
-	if out.Gone = apierrors.IsNotFound(err); out.Gone { // Another client was faster.
+	out.Gone = apierrors.IsNotFound(err)
+	if out.Gone { // Another client was faster.
 		return out, nil
 	}
 	return Outcome{}, err

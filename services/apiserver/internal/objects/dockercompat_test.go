@@ -42,7 +42,7 @@ func TestDockerAnnotations(t *testing.T) {
 			} else {
 				_, err = s.Create(admin, to, obj, false)
 			}
-			if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+			if (want == "" && err != nil) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 				t.Errorf("%s with %s=%s: got %v, want %q", c.kind, c.key, value, err, want)
 			}
 		}

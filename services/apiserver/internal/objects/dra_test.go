@@ -61,7 +61,7 @@ func (c changes) delete(kind, name string) objects.Change {
 func (c changes) do(ctx context.Context, want string, list ...objects.Change) []objects.Outcome {
 	c.t.Helper()
 	outcomes, err := c.s.Transact(ctx, list, false)
-	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+	if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 		c.t.Fatalf("got the error %v, want %q", err, want)
 	}
 	return outcomes

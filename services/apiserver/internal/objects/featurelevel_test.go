@@ -124,7 +124,7 @@ func TestInlineAttachmentByLevel(t *testing.T) {
 		}
 		_, err := s.Create(manager, to, manifest(t, to, `attacher: a.example, nodeName: n1,
 			source: {inlineVolumeSpec: {accessModes: [ReadWriteOnce], csi: {driver: a.example, volumeHandle: h}}}`), false)
-		if rejected := err != nil && strings.Contains(err.Error(), "inlineVolumeSpec: Forbidden: not supported until"); level == 2 && !rejected || level == 3 && err != nil {
+		if rejected := err != nil && strings.Contains(err.Error(), "inlineVolumeSpec: Forbidden: not supported until"); (level == 2 && !rejected) || (level == 3 && err != nil) {
 			t.Errorf("at level %d: %v", level, err)
 		}
 	}

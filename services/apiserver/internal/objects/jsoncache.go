@@ -34,7 +34,8 @@ func (c *jsonCache) add(entry *state.Entry, encoding []byte) {
 	if c.encodings == nil {
 		time.AfterFunc(jsonCacheLifetime, c.release)
 	}
-	if c.size += cap(encoding); c.encodings == nil || c.size > jsonCacheBytes {
+	c.size += cap(encoding)
+	if c.encodings == nil || c.size > jsonCacheBytes {
 		c.encodings, c.size = map[*state.Entry][]byte{}, cap(encoding)
 	}
 	c.encodings[entry] = encoding

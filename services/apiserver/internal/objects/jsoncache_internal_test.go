@@ -19,10 +19,12 @@ func TestJSONCacheIsEmptiedWhenFullOrOld(t *testing.T) {
 			if c.get(&entries[0]) == nil {
 				t.Error("an encoding was dropped within the size limit")
 			}
-			if c.add(&entries[2], half); c.get(&entries[0]) != nil || c.get(&entries[2]) == nil {
+			c.add(&entries[2], half)
+			if c.get(&entries[0]) != nil || c.get(&entries[2]) == nil {
 				t.Error("a full cache must keep only the new encoding")
 			}
-			if time.Sleep(jsonCacheLifetime + time.Second); c.get(&entries[2]) != nil {
+			time.Sleep(jsonCacheLifetime + time.Second)
+			if c.get(&entries[2]) != nil {
 				t.Error("an idle cache kept an encoding")
 			}
 		}

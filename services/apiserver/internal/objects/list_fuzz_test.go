@@ -76,7 +76,7 @@ func FuzzList(f *testing.F) {
 func checkBad(t *testing.T, err error) {
 	t.Helper()
 	var status apierrors.APIStatus
-	if !errors.As(err, &status) || status.Status().Code < 400 || status.Status().Code >= 500 && !apierrors.IsTimeout(err) {
+	if !errors.As(err, &status) || status.Status().Code < 400 || (status.Status().Code >= 500 && !apierrors.IsTimeout(err)) {
 		t.Errorf("%T: %v", err, err)
 	}
 }
@@ -133,7 +133,8 @@ func paged(t *testing.T, s *objects.Service, pods objects.Target, o objects.List
 			t.Fatal(err)
 		}
 		names = append(names, namesOf(t, page)...)
-		if o.Continue = page.Continue; o.Continue == "" {
+		o.Continue = page.Continue
+		if o.Continue == "" {
 			return names
 		}
 		if len(page.Items) == 0 {

@@ -31,7 +31,7 @@ func TestPoolAddressesAreClaimed(t *testing.T) {
 	const pooled = "muster.io/LoadBalancerAnnounced"
 	expect := func(err error, want string) {
 		t.Helper()
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -158,7 +158,7 @@ func (s *Service) list(ctx context.Context, t Target, sel *selector, o ListOptio
 	if t.Kind.ResourceMetrics {
 		return s.measurers.listMeasured(ctx, t, o)
 	}
-	if converts(ctx, t.Kind) || t.Kind.Conversion != nil && sel.specific {
+	if converts(ctx, t.Kind) || (t.Kind.Conversion != nil && sel.specific) {
 		return s.listConverted(ctx, t, sel, o)
 	}
 	l, err := s.views.listView(ctx, t, o)
@@ -176,7 +176,8 @@ func (s *Service) list(ctx context.Context, t Target, sel *selector, o ListOptio
 
 // candidates yields, in order, a superset of the entries that a selector matches.
 func (s *Service) candidates(view state.View, t Target, sel *selector) iter.Seq[*state.Entry] {
-	switch t.Name = sel.name(); {
+	t.Name = sel.name()
+	switch {
 	case t.Name != "" && (t.Namespace != "" || !t.Kind.Namespaced):
 		return func(yield func(*state.Entry) bool) {
 			if e, ok := view.Get(t.key()); ok {

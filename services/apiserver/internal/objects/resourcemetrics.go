@@ -57,7 +57,8 @@ func (m measurers) listMeasured(ctx context.Context, t Target, o ListOptions) (P
 	}
 	weight := 0
 	for _, item := range items {
-		if weight += o.Weight(item); weight > o.MaxListBytes {
+		weight += o.Weight(item)
+		if weight > o.MaxListBytes {
 			return Page{}, apierrors.NewRequestEntityTooLargeError(fmt.Sprintf(
 				"the list of %s exceeds the response limit of %d bytes: narrow it by namespace or label selector", t.Kind.Resource, o.MaxListBytes))
 		}

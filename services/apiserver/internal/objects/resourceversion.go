@@ -112,7 +112,7 @@ func (v views) continued(ctx context.Context, from continuation) (state.View, er
 // resourceVersion is exact, a behaviour that predates that parameter.
 func (v views) listRevision(ctx context.Context, o ListOptions) (state.View, error) {
 	exact := o.ResourceVersionMatch == metav1.ResourceVersionMatchExact ||
-		o.ResourceVersionMatch == "" && o.Limit > 0 && o.ResourceVersion != ""
+		(o.ResourceVersionMatch == "" && o.Limit > 0 && o.ResourceVersion != "")
 	if !exact {
 		return v.viewNotOlder(ctx, o.ResourceVersion)
 	}

@@ -268,7 +268,8 @@ func watched(t *testing.T, s *objects.Service, o objects.WatchOptions) string {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if out += meta.Name; meta.Name == "g" {
+			out += meta.Name
+			if meta.Name == "g" {
 				return out
 			}
 		}

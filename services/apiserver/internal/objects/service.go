@@ -243,7 +243,7 @@ func unavailable(err error) error {
 // writeError converts the error of a transaction to an API error. It is a Timeout if the transaction may have
 // been applied, because other errors tell a client that nothing was written.
 func writeError(err error) error {
-	if errors.Is(err, replica.ErrUnknown) || errors.Is(err, replica.ErrNoLeader) && !errors.Is(err, context.Canceled) {
+	if errors.Is(err, replica.ErrUnknown) || (errors.Is(err, replica.ErrNoLeader) && !errors.Is(err, context.Canceled)) {
 		return apierrors.NewTimeoutError(fmt.Sprintf("the cluster did not respond in time: %v", err), 0)
 	}
 	return unavailable(err)

@@ -190,7 +190,7 @@ func (s *Service) planUpdate(ctx context.Context, p *plan, t Target, c change) (
 
 // requireVersion rejects an update without a resourceVersion, for kinds that require one.
 func requireVersion(t Target, obj registry.Object) error {
-	if rv := obj.GetResourceVersion(); !t.Kind.RequireResourceVersion || rv != "" && rv != "0" {
+	if rv := obj.GetResourceVersion(); !t.Kind.RequireResourceVersion || (rv != "" && rv != "0") {
 		return nil
 	}
 	// Kubernetes names the resource here, not the kind.
@@ -272,7 +272,7 @@ func (p *plan) store(ctx context.Context, t Target, was Stored, old, obj registr
 	if deletable(t.Kind, obj) && !t.markOnly {
 		return p.planRemove(t, was, obj, value)
 	}
-	if (bytes.Equal(value, was.Value) || len(value) == len(was.Value) && onlyTimestampsDiffer(t.Kind, obj, value, was)) && t.current(was.entry) {
+	if (bytes.Equal(value, was.Value) || (len(value) == len(was.Value) && onlyTimestampsDiffer(t.Kind, obj, value, was))) && t.current(was.entry) {
 		p.Check(was.entry)
 		return Outcome{Object: was, operation: p.OperationOn(t.key())}, nil
 	}

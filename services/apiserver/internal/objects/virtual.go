@@ -16,7 +16,7 @@ type VirtualHandler func(ctx context.Context, t Target, obj registry.Object) (re
 
 // virtualHandler returns the handler for a create on the target, if the target is virtual.
 func (s *Service) virtualHandler(t Target) (VirtualHandler, bool) {
-	if len(s.virtualHandlers) == 0 || t.Subresource == "" && len(t.Kind.Verbs) > 1 {
+	if len(s.virtualHandlers) == 0 || (t.Subresource == "" && len(t.Kind.Verbs) > 1) {
 		return nil, false
 	}
 	key := t.Kind.StoreResource()

@@ -90,7 +90,7 @@ func (s *Service) Watch(ctx context.Context, t Target, o WatchOptions) (*Watcher
 		return nil, err
 	}
 	w := &Watcher{target: t, kinds: s.Kinds, sel: sel, marks: o.Bookmarks, schedule: s.bookmarkSchedule(ctx, t, o), project: o.Projection}
-	if converts(ctx, t.Kind) || t.Kind.Conversion != nil && sel.specific {
+	if converts(ctx, t.Kind) || (t.Kind.Conversion != nil && sel.specific) {
 		w.keySelector = sel.byKey()
 	}
 	from, err := s.start(ctx, w, o)

@@ -77,7 +77,8 @@ func (w *Watcher) nextInitial(ctx context.Context) ([]Event, error) {
 	for i, e := range w.initial.entries[:n] {
 		out[i] = Event{Type: watch.Added, Object: w.object(e), Revision: e.ModRevision}
 	}
-	if w.initial.entries = w.initial.entries[n:]; len(w.initial.entries) == 0 {
+	w.initial.entries = w.initial.entries[n:]
+	if len(w.initial.entries) == 0 {
 		if w.initial.end != nil {
 			out = append(out, *w.initial.end)
 		}

@@ -188,7 +188,8 @@ func TestListPages(t *testing.T) {
 		if names == "ab" {
 			create(t, s, "ConfigMap", configMap("bb", nil)) // Not at the list's revision.
 		}
-		if o.Continue = page.Continue; o.Continue == "" {
+		o.Continue = page.Continue
+		if o.Continue == "" {
 			break
 		}
 	}

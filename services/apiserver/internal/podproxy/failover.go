@@ -51,7 +51,8 @@ func (f *Finder) dialWithFailover(ctx context.Context, endpoints []Endpoint) (ne
 		if !wait.For(ctx, unavailable, detourDelay) {
 			return
 		}
-		if detour = f.dialDetours(ctx, endpoints); detour != nil {
+		detour = f.dialDetours(ctx, endpoints)
+		if detour != nil {
 			cancel()
 		}
 	})
@@ -121,7 +122,8 @@ func (f *Finder) relays(ctx context.Context, except string) []string {
 		if err != nil || obj.GetName() == except || !nodestate.Ready(obj.(*corev1.Node)) {
 			continue
 		}
-		if names = append(names, obj.GetName()); len(names) == maxDetours {
+		names = append(names, obj.GetName())
+		if len(names) == maxDetours {
 			break
 		}
 	}

@@ -101,7 +101,7 @@ func mutableMetaUnchanged(obj, old Object) bool {
 	owners, before := obj.GetOwnerReferences(), old.GetOwnerReferences()
 	return maps.Equal(obj.GetLabels(), old.GetLabels()) && maps.Equal(obj.GetAnnotations(), old.GetAnnotations()) &&
 		slices.Equal(obj.GetFinalizers(), old.GetFinalizers()) && obj.GetGenerateName() == old.GetGenerateName() &&
-		(len(owners) == 0 && len(before) == 0 || validators.Equal(owners, before)) &&
+		((len(owners) == 0 && len(before) == 0) || validators.Equal(owners, before)) &&
 		len(metavalidation.ValidateManagedFields(obj.GetManagedFields(), nil)) == 0
 }
 

@@ -121,7 +121,7 @@ func (c *Routes) affected(ingresses ...*networkingv1.Ingress) []controller.Reque
 	for _, ing := range ingresses {
 		for _, host := range translate.Hosts(ing) {
 			hosts[host] = true
-			if strings.HasPrefix(host, "*.") || host == "" && translate.Secures(ing) {
+			if strings.HasPrefix(host, "*.") || (host == "" && translate.Secures(ing)) {
 				wide[host] = true
 			}
 		}

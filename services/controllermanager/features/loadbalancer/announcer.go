@@ -73,7 +73,7 @@ func (o *Observed) required(s *corev1.Service) map[string]bool {
 
 // serves counts the Services of a group that a node can serve.
 func (o *Observed) serves(c *candidate, group []*corev1.Service) (count int) {
-	if !c.ready || o.Down != nil && o.Down(c.name) {
+	if !c.ready || (o.Down != nil && o.Down(c.name)) {
 		return 0
 	}
 	for _, s := range group {

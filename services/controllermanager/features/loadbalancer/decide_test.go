@@ -157,7 +157,7 @@ func TestDecide(t *testing.T) {
 			c := newCluster(3, web)
 			tc.change(c, web)
 			c.settle(t)
-			if got := state(web); !strings.HasPrefix(got, tc.want) || tc.want == "" && got != "" {
+			if got := state(web); !strings.HasPrefix(got, tc.want) || (tc.want == "" && got != "") {
 				t.Errorf("got %q, want %q", got, tc.want)
 			}
 		})

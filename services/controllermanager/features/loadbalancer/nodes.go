@@ -56,7 +56,7 @@ func newNodeSet(o Observed) *nodeSet {
 	for _, n := range o.Nodes {
 		ipv4, ipv6 := addressOf(n, false), addressOf(n, true)
 		_, excluded := n.Labels[corev1.LabelNodeExcludeBalancers]
-		if ipv4 == "" && ipv6 == "" || excluded || n.DeletionTimestamp != nil || !version.IsMuster(n.Status.NodeInfo.KubeletVersion) {
+		if (ipv4 == "" && ipv6 == "") || excluded || n.DeletionTimestamp != nil || !version.IsMuster(n.Status.NodeInfo.KubeletVersion) {
 			continue
 		}
 		ready := nodestate.Ready(n)

@@ -211,7 +211,7 @@ func TestPool(t *testing.T) {
 			tc.change(c, web)
 			c.settle(t)
 			got := answer(web)
-			if whole := strings.Contains(tc.want, " but "); got != tc.want && !(whole || strings.HasPrefix(tc.want, "but ")) || !strings.HasPrefix(got, tc.want) {
+			if whole := strings.Contains(tc.want, " but "); (got != tc.want && !(whole || strings.HasPrefix(tc.want, "but "))) || !strings.HasPrefix(got, tc.want) {
 				t.Errorf("got %.200q, want %q", got, tc.want)
 			}
 			if tc.want == "" && len(web.Status.Conditions) > 0 {

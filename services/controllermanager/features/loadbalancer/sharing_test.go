@@ -110,7 +110,8 @@ func TestSharedAddressIsReleasedByItsLastService(t *testing.T) {
 	c := newCluster(1, sharing("a", 1, 80), sharing("b", 2, 81), waiting)
 	c.Pool = pool(t, "192.0.2.241")
 	for _, want := range []string{"but PoolExhausted", "but PoolExhausted", "192.0.2.241 by n1"} {
-		if c.settle(t); !strings.HasPrefix(answer(waiting), want) {
+		c.settle(t)
+		if !strings.HasPrefix(answer(waiting), want) {
 			t.Errorf("with %d Services: %s, want %s", len(c.Services), answer(waiting), want)
 		}
 		c.Services = c.Services[1:]

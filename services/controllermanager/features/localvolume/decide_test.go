@@ -183,7 +183,7 @@ func TestDecide(t *testing.T) {
 		}
 		steps := localvolume.Decide(g, w, time.Time{})
 		checkReasons(t, name, steps)
-		if got := describe(steps); !strings.Contains(got, test.want) || test.want == "" && len(steps) > 0 {
+		if got := describe(steps); !strings.Contains(got, test.want) || (test.want == "" && len(steps) > 0) {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, test.want)
 		}
 	}

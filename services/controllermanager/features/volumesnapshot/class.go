@@ -58,7 +58,8 @@ func defaults(classes []*snapshotv1.VolumeSnapshotClass) []*snapshotv1.VolumeSna
 func (s *served) classOf(snapshot *snapshotv1.VolumeSnapshot) (*snapshotv1.VolumeSnapshotClass, error) {
 	var class *snapshotv1.VolumeSnapshotClass
 	if name := snapshot.Spec.VolumeSnapshotClassName; name != nil {
-		if class, _ = s.classes.Get("", *name); class == nil {
+		class, _ = s.classes.Get("", *name)
+		if class == nil {
 			return nil, fmt.Errorf("VolumeSnapshotClass %q not found", *name)
 		}
 	} else if all := defaults(s.classes.List()); len(all) == 1 {

@@ -63,7 +63,7 @@ func (s *served) deleteContent(ctx context.Context, content *snapshotv1.VolumeSn
 	}
 	ref := content.Spec.VolumeSnapshotRef
 	snapshot, err := confirmed(ctx, s.cfg.Client, s.snapshots, ref.Namespace, ref.Name)
-	if err != nil || snapshot != nil && belongs(content, snapshot) && snapshot.DeletionTimestamp == nil {
+	if err != nil || (snapshot != nil && belongs(content, snapshot) && snapshot.DeletionTimestamp == nil) {
 		return 0, err
 	}
 	release, ok := s.reserve(content.Name)

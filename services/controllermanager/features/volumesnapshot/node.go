@@ -110,10 +110,11 @@ func (s *served) markMissing(ctx context.Context, contents []*snapshotv1.VolumeS
 		_, handle, _ := location(content)
 		_, present := slices.BinarySearch(stored, handle)
 		missing = missing || !present
-		if present && status.Error == nil || !present && status.Error != nil && ptr.Deref(status.Error.Message, "") == message {
+		if (present && status.Error == nil) || (!present && status.Error != nil && ptr.Deref(status.Error.Message, "") == message) {
 			continue
 		}
-		if status.ReadyToUse, status.Error = &present, nil; !present {
+		status.ReadyToUse, status.Error = &present, nil
+		if !present {
 			status.Error = newError(message)
 		}
 		marked := content.DeepCopy()

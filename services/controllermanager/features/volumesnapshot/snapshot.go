@@ -30,7 +30,7 @@ func (s *served) syncSnapshot(ctx context.Context, req controller.Request) (time
 	content, err := confirmed(ctx, s.cfg.Client, s.contents, "", contentName(snapshot))
 	marked := metav1.HasAnnotation(snapshot.ObjectMeta, annotationLocal)
 	switch {
-	case err != nil || content != nil && !isLocal(content):
+	case err != nil || (content != nil && !isLocal(content)):
 		return 0, err
 	case snapshot.DeletionTimestamp != nil:
 		if content == nil && !marked {
@@ -196,7 +196,7 @@ func (s *served) releaseClaim(ctx context.Context, req controller.Request) (time
 		}
 		// A failed snapshot does not need the PVC, unless its error is from before its content was created.
 		content, err := confirmed(ctx, s.cfg.Client, s.contents, "", contentName(snapshot))
-		if err != nil || statusOf(snapshot).Error == nil || content != nil && pending(content) {
+		if err != nil || statusOf(snapshot).Error == nil || (content != nil && pending(content)) {
 			return time.Second, err
 		}
 	}

@@ -77,12 +77,13 @@ func (s *served) locate(ctx context.Context, batch []*snapshotv1.VolumeSnapshotC
 		}
 		volumes = append(volumes, volume)
 		host := volumebinding.LocalHost(volume)
-		if began := content.Annotations[annotationHost]; began != "" && began != host || host != volumebinding.LocalHost(volumes[0]) {
+		if began := content.Annotations[annotationHost]; (began != "" && began != host) || host != volumebinding.LocalHost(volumes[0]) {
 			return nil, nil, errors.New("the volume has moved to another node; create the VolumeSnapshot again")
 		}
 	}
 	host := volumebinding.LocalHost(volumes[0])
-	switch node = s.cache.NodeOf(host); {
+	node = s.cache.NodeOf(host)
+	switch {
 	case node == nil:
 		return nil, nil, later("node %s not found", host)
 	case !slices.Contains(node.Status.DeclaredFeatures, nodefeatures.VolumeData):

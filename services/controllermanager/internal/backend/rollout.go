@@ -32,7 +32,7 @@ func Divide(svc *corev1.Service, backends []Backend, sets []*appsv1.ReplicaSet) 
 		if role.Withdrawn() {
 			idle = append(idle, b)
 		}
-		served = served || b.Serving && roles.Carries(b.Pod) // Serving also requires a ready node.
+		served = served || (b.Serving && roles.Carries(b.Pod)) // Serving also requires a ready node.
 	}
 	// Peers find each other through such a Service, and may need to before they can become ready.
 	discovery := svc.Spec.PublishNotReadyAddresses && svc.Spec.ClusterIP == corev1.ClusterIPNone

@@ -122,7 +122,7 @@ func (s *Source) ofNode(node *corev1.Node) []controller.Request {
 // ofReplicaSet returns the Services of a Deployment's pods, if a rollout divides its traffic.
 func (s *Source) ofReplicaSet(rs *appsv1.ReplicaSet) []controller.Request {
 	owner := metav1.GetControllerOfNoCopy(rs)
-	if owner == nil || !divides(rs) && !slices.Contains(s.dividing(rs.Namespace), owner.UID) {
+	if owner == nil || (!divides(rs) && !slices.Contains(s.dividing(rs.Namespace), owner.UID)) {
 		return nil
 	}
 	// rs may have left the cache.

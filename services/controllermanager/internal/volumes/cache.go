@@ -175,7 +175,7 @@ func (c Cache) DefaultClass() *storagev1.StorageClass {
 			continue
 		}
 		if best == nil || best.CreationTimestamp.Before(&class.CreationTimestamp) ||
-			best.CreationTimestamp.Equal(&class.CreationTimestamp) && class.Name < best.Name {
+			(best.CreationTimestamp.Equal(&class.CreationTimestamp) && class.Name < best.Name) {
 			best = class
 		}
 	}

@@ -104,7 +104,8 @@ func (c *Cache) SetClaim(old, now *resourcev1.ResourceClaim) {
 		e = &claim{}
 		c.claims[keyOf(now)] = e
 	}
-	if e.observed = true; e.object == nil || !Newer(e.object, now) {
+	e.observed = true
+	if e.object == nil || !Newer(e.object, now) {
 		e.object = now
 		c.recount(e)
 	}

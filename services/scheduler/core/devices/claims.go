@@ -90,7 +90,8 @@ func (c *Claims) addNamed(ref *corev1.PodResourceClaim, now time.Time) (blocked,
 	}
 	e := c.cache.claims[types.NamespacedName{Namespace: c.pod.Namespace, Name: *name}]
 	if e == nil {
-		if remedy = fmt.Sprintf("create the ResourceClaim %q in the namespace %q", *name, c.pod.Namespace); owned {
+		remedy = fmt.Sprintf("create the ResourceClaim %q in the namespace %q", *name, c.pod.Namespace)
+		if owned {
 			c.Generating, remedy = true, "recreate the pod, unless its ResourceClaim is about to be generated"
 		}
 		return fmt.Sprintf("could not find ResourceClaim %q", c.pod.Namespace+"/"+*name), remedy
@@ -125,7 +126,8 @@ func (c *Claims) add(e *claim, owned bool, now time.Time) (blocked, remedy strin
 	if allocation.NodeSelector != nil {
 		a.nodes = nodeaffinity.NewLazyErrorNodeSelector(allocation.NodeSelector)
 	}
-	if blocked = bindingFailure(e.object, now); blocked != "" {
+	blocked = bindingFailure(e.object, now)
+	if blocked != "" {
 		a.unusable, remedy = true, "check the logs of the DRA driver; the scheduler allocates the ResourceClaim again"
 	}
 	c.allocated = append(c.allocated, a)

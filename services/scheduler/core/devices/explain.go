@@ -76,7 +76,8 @@ func (s *search) shortage(ctx context.Context, node *corev1.Node) (detail, remed
 				if err != nil {
 					return "", "", err
 				}
-				if detail, remedy = found.shortage(&r); detail == "" {
+				detail, remedy = found.shortage(&r)
+				if detail == "" {
 					break
 				}
 				detail = s.describe(claim, r.Name) + ": " + detail

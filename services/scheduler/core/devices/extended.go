@@ -48,7 +48,8 @@ func (c *Claims) addExtended(now time.Time) (blocked, remedy string) {
 	if e == nil {
 		return "", ""
 	}
-	if c.extendedClaim = e; e.allocation() == nil && metav1.IsControlledBy(e.object, c.pod) {
+	c.extendedClaim = e
+	if e.allocation() == nil && metav1.IsControlledBy(e.object, c.pod) {
 		c.allocated = append(c.allocated, allocatedClaim{claim: e, unusable: true})
 		return "cannot schedule extended resource claim: it was deallocated, and will be replaced", ""
 	}

@@ -70,7 +70,8 @@ func (c *Cache) pool(id poolID) *pool {
 func (c *Cache) reindex(p *pool) {
 	if c.poolsOn[p.node][p] {
 		c.invalidate(p)
-		if delete(c.poolsOn[p.node], p); len(c.poolsOn[p.node]) == 0 {
+		delete(c.poolsOn[p.node], p)
+		if len(c.poolsOn[p.node]) == 0 {
 			delete(c.poolsOn, p.node)
 		}
 	}
@@ -82,7 +83,8 @@ func (c *Cache) reindex(p *pool) {
 	for _, s := range p.published {
 		nodes.Insert(ptr.Deref(s.Spec.NodeName, AnyNode))
 	}
-	if p.node, _ = nodes.PopAny(); len(nodes) > 0 {
+	p.node, _ = nodes.PopAny()
+	if len(nodes) > 0 {
 		p.node = AnyNode
 	}
 	if c.poolsOn[p.node] == nil {
@@ -102,7 +104,8 @@ func (c *Cache) sweep(p *pool) {
 func (c *Cache) invalidate(p *pool) {
 	c.serial++
 	p.slices, p.contents, p.state = nil, c.serial, c.serial
-	if c.freed[p.node] = true; p.node == AnyNode {
+	c.freed[p.node] = true
+	if p.node == AnyNode {
 		clear(c.reach)
 	}
 	delete(c.reach, p.node)
@@ -126,11 +129,13 @@ func (c *Cache) count(a *resourcev1.AllocationResult, used bool) {
 	for i := range a.Devices.Results {
 		p := c.pool(poolID{a.Devices.Results[i].Driver, a.Devices.Results[i].Pool})
 		c.serial++
-		if p.state = c.serial; used {
+		p.state = c.serial
+		if used {
 			p.used[a] = true
 			continue
 		}
-		if delete(p.used, a); len(p.published) > 0 {
+		delete(p.used, a)
+		if len(p.published) > 0 {
 			c.freed[p.node] = true
 		}
 		c.sweep(p)
@@ -194,7 +199,8 @@ func (c *Cache) reachable(node *corev1.Node) []reached {
 	for p := range c.poolsOn[AnyNode] {
 		var mask []byte
 		add := func(accessible bool) {
-			if mask = append(mask, 0); accessible {
+			mask = append(mask, 0)
+			if accessible {
 				mask[len(mask)-1] = 1
 			}
 		}
@@ -243,7 +249,8 @@ func allocated(pools []*pool) structured.AllocatedState {
 					state.AllocatedDevices.Insert(id)
 					continue
 				}
-				if state.AllocatedSharedDeviceIDs.Insert(structured.MakeSharedDeviceID(id, r.ShareID)); r.ConsumedCapacity != nil {
+				state.AllocatedSharedDeviceIDs.Insert(structured.MakeSharedDeviceID(id, r.ShareID))
+				if r.ConsumedCapacity != nil {
 					state.AggregatedCapacity.Insert(structured.NewDeviceConsumedCapacity(id, r.ConsumedCapacity))
 				}
 			}

@@ -108,7 +108,8 @@ func (c *Cache) Finish(r *Reservation, stored []*resourcev1.ResourceClaim) {
 		if stored != nil && e.object != nil && !Newer(e.object, stored[i]) {
 			e.object = stored[i]
 		}
-		if delete(e.holders, r); len(e.holders) == 0 {
+		delete(e.holders, r)
+		if len(e.holders) == 0 {
 			e.holders, e.assumed, e.mappings = nil, nil, nil
 			if e.object != nil && e.object.ResourceVersion == "" {
 				c.remove(keyOf(e.object))

@@ -45,7 +45,7 @@ func useOf(pod *corev1.Pod, v *corev1.Volume) (use, bool) {
 		return use{}, false // The agent reports the error.
 	}
 	gce := v.GCEPersistentDisk
-	return use{disk: idOf(pv), exclusive: v.AWSElasticBlockStore != nil || gce != nil && !gce.ReadOnly, reader: gce != nil && gce.ReadOnly}, true
+	return use{disk: idOf(pv), exclusive: v.AWSElasticBlockStore != nil || (gce != nil && !gce.ReadOnly), reader: gce != nil && gce.ReadOnly}, true
 }
 
 // idOf returns the zero value for a volume that is nil or has no CSI source.
@@ -85,7 +85,8 @@ func (b *Cache) SetCSINode(old, now *storagev1.CSINode) { set(b.csiNodes, old, n
 // SetAttachment records a VolumeAttachment change.
 func (b *Cache) SetAttachment(old, now *storagev1.VolumeAttachment) {
 	if old != nil {
-		if delete(b.attachments[old.Spec.NodeName], old.Name); len(b.attachments[old.Spec.NodeName]) == 0 {
+		delete(b.attachments[old.Spec.NodeName], old.Name)
+		if len(b.attachments[old.Spec.NodeName]) == 0 {
 			delete(b.attachments, old.Spec.NodeName)
 		}
 	}
@@ -141,7 +142,8 @@ func (c *Claims) usesOn(node string) map[use]int {
 	out := make(map[use]int, len(uses))
 	maps.Copy(out, uses)
 	for u, n := range c.moved[node] {
-		if out[u] += n; out[u] <= 0 {
+		out[u] += n
+		if out[u] <= 0 {
 			delete(out, u)
 		}
 	}
@@ -152,7 +154,7 @@ func (c *Claims) usesOn(node string) map[use]int {
 func (c *Claims) diskConflict(node string) bool {
 	return slices.ContainsFunc(c.disks, func(u use) bool {
 		uses := c.usesOn(node)
-		return uses[use{disk: u.disk, exclusive: true}] > 0 || u.exclusive && uses[use{disk: u.disk, reader: true}] > 0
+		return uses[use{disk: u.disk, exclusive: true}] > 0 || (u.exclusive && uses[use{disk: u.disk, reader: true}] > 0)
 	})
 }
 

@@ -81,7 +81,8 @@ func (c *Claims) choose(node *corev1.Node) string {
 		return reasonOldAgent
 	}
 	for _, v := range c.bound {
-		if c.culprit = v.Name; c.volumeCache.isElsewhere(v, node) || volumebinding.CheckNodeAffinity(v, node.Labels) != nil {
+		c.culprit = v.Name
+		if c.volumeCache.isElsewhere(v, node) || volumebinding.CheckNodeAffinity(v, node.Labels) != nil {
 			return reasonAffinity
 		}
 		if !inZone(v, node) {
@@ -101,7 +102,8 @@ func (c *Claims) choose(node *corev1.Node) string {
 				return reasonNone // Validation rejects invalid selectors.
 			}
 			if v != nil && !c.volumeCache.isElsewhere(v, node) {
-				if o.chosen = v; chosen == nil {
+				o.chosen = v
+				if chosen == nil {
 					chosen = map[string]*corev1.PersistentVolume{}
 				}
 				chosen[v.Name] = v
@@ -141,7 +143,8 @@ func (b *Cache) provisions(o *unbound, node *corev1.Node, size *int64) string {
 			return reasonOldAgent
 		}
 		o.capacity = max(b.local(node), 0)
-		if *size += wanted; *size > o.capacity {
+		*size += wanted
+		if *size > o.capacity {
 			return reasonFull
 		}
 		return ""
@@ -159,7 +162,8 @@ func (b *Cache) provisions(o *unbound, node *corev1.Node, size *int64) string {
 	if !ok {
 		return reasonFull
 	}
-	if o.capacity = report.limit; report.limit < wanted {
+	o.capacity = report.limit
+	if report.limit < wanted {
 		return reasonFull
 	}
 	if total := report.object.Capacity; total != nil {

@@ -92,7 +92,8 @@ func (b *Cache) put(name string, volume *corev1.PersistentVolume) {
 		delete(b.volumes, name)
 		delete(b.translated, name)
 		for _, to := range volumebinding.OfferedTo(old) {
-			if delete(b.free[to], name); len(b.free[to]) == 0 {
+			delete(b.free[to], name)
+			if len(b.free[to]) == 0 {
 				delete(b.free, to)
 			}
 		}
@@ -119,7 +120,8 @@ func (b *Cache) put(name string, volume *corev1.PersistentVolume) {
 
 func (b *Cache) allocate(volume *corev1.PersistentVolume, sign int64) {
 	for _, host := range volumebinding.LocalHosts(volume) {
-		if b.allocated[host] += sign * volumebinding.Size(volume.Spec.Capacity); b.allocated[host] == 0 {
+		b.allocated[host] += sign * volumebinding.Size(volume.Spec.Capacity)
+		if b.allocated[host] == 0 {
 			delete(b.allocated, host)
 		}
 	}
@@ -180,10 +182,12 @@ func (b *Cache) count(pod *corev1.Pod, node string, sign int) {
 		if !ok {
 			continue
 		}
-		if tally(b.uses, node, u, sign); u.claim.Name == "" {
+		tally(b.uses, node, u, sign)
+		if u.claim.Name == "" {
 			continue
 		}
-		if b.users[u.claim] += sign; b.users[u.claim] == 0 {
+		b.users[u.claim] += sign
+		if b.users[u.claim] == 0 {
 			delete(b.users, u.claim)
 		}
 		tally(b.usedOn, u.claim, node, sign)
@@ -195,7 +199,8 @@ func tally[A, B comparable](counts map[A]map[B]int, a A, b B, amount int) {
 	if counts[a] == nil {
 		counts[a] = map[B]int{}
 	}
-	if counts[a][b] += amount; counts[a][b] == 0 {
+	counts[a][b] += amount
+	if counts[a][b] == 0 {
 		delete(counts[a], b)
 	}
 	if len(counts[a]) == 0 {

@@ -124,10 +124,13 @@ func (c *Claims) Score(node *corev1.Node) (score, rejections int64) {
 		u := classes[o.class.Name]
 		if o.chosen != nil {
 			u.capacity += float64(volumebinding.Size(o.chosen.Spec.Capacity))
-		} else if rejections += int64(c.volumeCache.rejected[keyOf(o.claim)][node.Name]); !existing && o.capacity > 0 {
-			u.capacity = float64(o.capacity)
 		} else {
-			continue
+			rejections += int64(c.volumeCache.rejected[keyOf(o.claim)][node.Name])
+			if !existing && o.capacity > 0 {
+				u.capacity = float64(o.capacity)
+			} else {
+				continue
+			}
 		}
 		u.requested += float64(volumebinding.Size(o.claim.Spec.Resources.Requests))
 		classes[o.class.Name] = u

@@ -61,7 +61,8 @@ func (c *Claims) Move(other *corev1.Pod, node string, sign int) {
 	}
 	for i := range other.Spec.Volumes {
 		if u, ok := useOf(other, &other.Spec.Volumes[i]); ok {
-			if tally(c.moved, node, u, sign); slices.Contains(c.single, u.claim) {
+			tally(c.moved, node, u, sign)
+			if slices.Contains(c.single, u.claim) {
 				c.others += sign
 			}
 		}
@@ -113,8 +114,11 @@ func (b *Cache) ResolveClaims(pod *corev1.Pod) *Claims {
 		}
 		if u.claim.Name == "" {
 			c.disks = append(c.disks, u)
-		} else if c.Blocked, c.Remedy = c.add(pod, &pod.Spec.Volumes[i], u.claim); c.Blocked != "" {
-			return c
+		} else {
+			c.Blocked, c.Remedy = c.add(pod, &pod.Spec.Volumes[i], u.claim)
+			if c.Blocked != "" {
+				return c
+			}
 		}
 	}
 	if c != nil {
@@ -160,7 +164,8 @@ func (c *Claims) add(pod *corev1.Pod, volume *corev1.Volume, k key) (blocked, re
 		return c.addUnbound(claim)
 	}
 	v := c.volumeCache.volume(claim.Spec.VolumeName)
-	if c.Settling = v == nil; c.Settling {
+	c.Settling = v == nil
+	if c.Settling {
 		return lost(claim)
 	}
 	if move := localvolume.PlacementOf(v).Move; move != nil && move.Stopping {

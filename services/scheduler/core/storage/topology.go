@@ -25,7 +25,8 @@ func inZone(volume *corev1.PersistentVolume, node *corev1.Node) bool {
 	labelled, matches := false, true
 	for _, label := range zoneLabels() {
 		have, ok := node.Labels[label[0]]
-		if labelled = labelled || ok; !ok {
+		labelled = labelled || ok
+		if !ok {
 			have = node.Labels[label[1]]
 		}
 		// A volume in several zones separates them with two underscores.

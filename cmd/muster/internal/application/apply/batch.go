@@ -32,7 +32,8 @@ func (p plan) batch(order []int) *batch {
 func (p plan) fit(order []int) []int {
 	capacity := sdk.MaxOperations
 	for n, i := range order {
-		if capacity--; p.first != nil && p.first[i] != nil {
+		capacity--
+		if p.first != nil && p.first[i] != nil {
 			capacity--
 		}
 		if capacity < 0 {

@@ -43,7 +43,7 @@ func (cfg Config) dryRun(ctx context.Context, p plan) error {
 			continue
 		}
 		at, named := sdk.RefusedOperation(err)
-		if ctx.Err() != nil || !named && len(some) > 1 {
+		if ctx.Err() != nil || (!named && len(some) > 1) {
 			return errors.Join(append(failed, err)...)
 		}
 		rejected := b.of[at]

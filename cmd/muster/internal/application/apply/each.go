@@ -53,7 +53,8 @@ func Each(ctx context.Context, cfg Config, manifests []manifest.Manifest) ([]Out
 
 func (cfg Config) applyOnce(ctx context.Context, m manifest.Manifest, served []sdk.Kind) (changed bool, err error) {
 	kept, skipped := withoutUnusedHooks([]manifest.Manifest{m})
-	if cfg.warn(skipped); len(kept) == 0 {
+	cfg.warn(skipped)
+	if len(kept) == 0 {
 		return false, nil
 	}
 	if m.Name == "" { // A hook with a generated name would be created again by every attempt.

@@ -88,7 +88,7 @@ func (r *retryLoop) round(ctx context.Context, p plan) []postponed {
 		case err == nil:
 		case ctx.Err() != nil:
 			waiting = append(waiting, postponed{m, r.last[inNamespace(m)]})
-		case isTransient(err) || pendingNamespaces[m.Namespace] && apierrors.IsNotFound(err):
+		case isTransient(err) || (pendingNamespaces[m.Namespace] && apierrors.IsNotFound(err)):
 			if m.Kind == "Namespace" {
 				pendingNamespaces[m.Name] = true
 			}

@@ -50,7 +50,7 @@ func waves(manifests []manifest.Manifest) ([]part, error) {
 		if err != nil {
 			errs = append(errs, err)
 		}
-		if isCRD(m) || m.Kind == "Namespace" && m.Group == "" {
+		if isCRD(m) || (m.Kind == "Namespace" && m.Group == "") {
 			at = first
 		}
 		by[at] = append(by[at], m)

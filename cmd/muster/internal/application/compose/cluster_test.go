@@ -139,7 +139,8 @@ func (c *cluster) reconcile(ctx context.Context) {
 		if set, err := sdk.Get[*appsv1.ReplicaSet](ctx, c.api, namespace, set.Name); err == nil && *d.Spec.Replicas > 0 {
 			ensure(set, "ReplicaSet", set.Spec.Template)
 		}
-		if wanted[d.UID] = true; d.Status.ObservedGeneration != d.Generation {
+		wanted[d.UID] = true
+		if d.Status.ObservedGeneration != d.Generation {
 			d.Status.ObservedGeneration = d.Generation
 			_, _ = sdk.UpdateStatus(ctx, c.api, d)
 		}

@@ -56,7 +56,7 @@ func (c *cluster) inspect(ctx context.Context, pods []*corev1.Pod) (others []*co
 }
 
 func temporaryVolumes(spec *corev1.PodSpec, c *corev1.Container) []corev1.VolumeMountStatus {
-	if _, lasts := imagevolume.Locate(spec, c, "/srv/data"); lasts && c.WorkingDir != "/old-agent" || c.Image != "database" {
+	if _, lasts := imagevolume.Locate(spec, c, "/srv/data"); (lasts && c.WorkingDir != "/old-agent") || c.Image != "database" {
 		return nil
 	}
 	return []corev1.VolumeMountStatus{{Name: imagevolume.StatusName, MountPath: "/srv/data"}}

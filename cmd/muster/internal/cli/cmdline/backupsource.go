@@ -98,7 +98,8 @@ func (f *BackupSourceFlags) Volumes(file string) storage.Config {
 	if storage.IsS3(file) {
 		location = file[:strings.LastIndex(file, "/")]
 	}
-	if location = cmp.Or(f.VolumesFrom, location); !storage.IsS3(location) {
+	location = cmp.Or(f.VolumesFrom, location)
+	if !storage.IsS3(location) {
 		return storage.Config{Location: location}
 	}
 	return storage.Config{Location: location, S3: f.s3}

@@ -69,7 +69,8 @@ error, both as JSON lines. These environment variables configure it:
 			}
 			if text := os.Getenv("MUSTER_REQUEST_BUFFER_LIMIT"); text != "" {
 				limit, err := resource.ParseQuantity(text)
-				if config.BufferLimit = limit.Value(); err != nil || config.BufferLimit <= 0 {
+				config.BufferLimit = limit.Value()
+				if err != nil || config.BufferLimit <= 0 {
 					return cmdline.UsageError(errors.New("MUSTER_REQUEST_BUFFER_LIMIT must be a positive size such as 8Gi"))
 				}
 			}

@@ -97,7 +97,8 @@ func commitError(plan *undov1.PlanResponse, s *status.Status, dryRun bool) error
 		index := rejected.GetIndex()
 		message = apierror.TrimOperation(message, int(index))
 		for _, step := range plan.GetSteps() {
-			if index -= int32(step.GetOperations()); index < 0 {
+			index -= int32(step.GetOperations())
+			if index < 0 {
 				object := printable.Escape(step.GetObject())
 				if len(plan.GetSteps()) > 1 {
 					message += "\nTo undo the rest, add --exclude " + object

@@ -72,7 +72,7 @@ func scanArchive(file string) (isImage bool, dirs directories, err error) {
 	dirs, err = readDirectories(content, func(name string, content io.Reader) {
 		var manifest tarball.Manifest // A root file system may have an unrelated manifest.json.
 		isImage = isImage || name == "oci-layout" ||
-			name == "manifest.json" && json.NewDecoder(io.LimitReader(content, maxManifest)).Decode(&manifest) == nil && len(manifest) > 0 && manifest[0].Config != ""
+			(name == "manifest.json" && json.NewDecoder(io.LimitReader(content, maxManifest)).Decode(&manifest) == nil && len(manifest) > 0 && manifest[0].Config != "")
 	})
 	if err != nil {
 		return false, nil, fmt.Errorf("not a tar archive (uncompressed, gzip or zstd): %w", err)

@@ -47,7 +47,8 @@ func (d directories) resolve(dir string) (string, error) {
 			resolved = next
 			continue
 		}
-		if links++; links > maxLinks {
+		links++
+		if links > maxLinks {
 			return "", fmt.Errorf("%s: too many levels of symbolic links in the base", dir)
 		}
 		if path.IsAbs(h.Linkname) {

@@ -58,7 +58,7 @@ func TestSlowLoadShowsProgress(t *testing.T) {
 				t.Fatalf("width %d: %d updates, the last is %q", width, len(updates), updates[len(updates)-1])
 			}
 			if first, last := updates[1], updates[len(updates)-2]; !strings.HasSuffix(first, "server1: 0.0 MiB of 0.0 MiB (0%)") ||
-				!strings.HasSuffix(last, "(100%)") || width > 0 && len(last) >= width {
+				!strings.HasSuffix(last, "(100%)") || (width > 0 && len(last) >= width) {
 				t.Errorf("width %d: from %q to %q", width, first, last)
 			}
 		})

@@ -84,14 +84,15 @@ func (s Screen) plot(m metric, values, limits Values) (lines []string) {
 	perRow := top / float64(m.rows)
 	for row := m.rows - 1; row >= 0; row-- {
 		label := "│"
-		if row == m.rows-1 || m.rows == tall && row == tall/2-1 {
+		if row == m.rows-1 || (m.rows == tall && row == tall/2-1) {
 			label = m.unit.format(perRow*float64(row+1)) + " ┤"
 		}
 		cells, styles := make([]rune, columns), make([]style, columns)
 		for i := range cells {
 			cells[i], styles[i] = bar(values[i]/perRow, row), m.color
 			if math.Ceil(limits[i]/perRow-1e-9) == float64(row+1) {
-				if styles[i] = red; cells[i] == ' ' {
+				styles[i] = red
+				if cells[i] == ' ' {
 					cells[i] = '╌'
 				}
 			}

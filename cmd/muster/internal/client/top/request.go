@@ -128,7 +128,8 @@ func (q Request) query(m metric, step time.Duration) string {
 	}
 	var by, matchers []string
 	match := func(label, value string) {
-		if by = append(by, label); value == "" {
+		by = append(by, label)
+		if value == "" {
 			matchers = append(matchers, label+`!=""`)
 		} else {
 			matchers = append(matchers, fmt.Sprintf("%s=%q", label, value))

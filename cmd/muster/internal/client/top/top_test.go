@@ -35,11 +35,12 @@ func sixHours(t *testing.T) promfake.History {
 		for i := range samples + 1 {
 			hours := float64(i) / 240
 			v := value(hours)
-			if total += 15 * v; counter {
+			total += 15 * v
+			if counter {
 				v = total
 			}
 			text := strconv.FormatFloat(v, 'f', 3, 64)
-			if hours > 1 && hours < 1.33 && strings.Contains(series, `node="a"`) || hours > 2 && strings.Contains(series, "import") {
+			if (hours > 1 && hours < 1.33 && strings.Contains(series, `node="a"`)) || (hours > 2 && strings.Contains(series, "import")) {
 				text = "stale"
 			}
 			line = append(line, text)
@@ -227,7 +228,8 @@ func TestSortBy(t *testing.T) {
 	c := serveHistory(t)
 	for by, want := range map[string]string{"": "import-q7", "restarts": "web-6d4cf56db6-x2x4z", "name": "import-q7"} {
 		r := request(t, "shop", 6*time.Hour, "pods")
-		if r.SortBy = by; by != "" && !slices.Contains(r.SortKeys(), by) {
+		r.SortBy = by
+		if by != "" && !slices.Contains(r.SortKeys(), by) {
 			t.Errorf("%s is not in %v", by, r.SortKeys())
 		}
 		if got := read(t, c, r, 60).Objects[0].Name; got != want {

@@ -31,7 +31,7 @@ func TestReadyAfterServerAndNode(t *testing.T) {
 // A cluster must not be formed under a name by which its own node is not let in.
 func TestNamesOfNodes(t *testing.T) {
 	for name, better := range map[string]string{"node-1": "", "a.example": "", "My_PC": "--name my-pc", "_": "--name node1"} {
-		if err := checkName(name); (err == nil) != (better == "") || err != nil && !strings.HasSuffix(err.Error(), better) {
+		if err := checkName(name); (err == nil) != (better == "") || (err != nil && !strings.HasSuffix(err.Error(), better)) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -98,7 +98,8 @@ func TestNodeGetsTheNameOfItsServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"one": "one", "renamed": ""} {
-		if c.Node.Name = name; strings.Join(c.ownNode(), ",") != want {
+		c.Node.Name = name
+		if strings.Join(c.ownNode(), ",") != want {
 			t.Errorf("the token of node %s is for %q", name, c.ownNode())
 		}
 	}

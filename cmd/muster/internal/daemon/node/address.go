@@ -83,7 +83,8 @@ func followAddress(ctx context.Context, logger *slog.Logger, ip netip.Addr, m ma
 		if now == "" && !lost {
 			logger.Warn("node address is no longer on any network interface; other nodes cannot reach this node", "address", ip)
 		}
-		if lost = now == ""; !lost {
+		lost = now == ""
+		if !lost {
 			continue
 		}
 		if to := m.replacement(device); to.IsValid() {

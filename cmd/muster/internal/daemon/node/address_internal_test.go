@@ -86,7 +86,8 @@ func TestFollowAddress(t *testing.T) {
 				})
 				err := followAddress(ctx, slog.New(slog.DiscardHandler), first, m)
 				var moved movedError
-				if errors.As(err, &moved); moved.to != test.want || (err != nil) != test.want.IsValid() {
+				errors.As(err, &moved)
+				if moved.to != test.want || (err != nil) != test.want.IsValid() {
 					t.Errorf("got %v, want %v", err, test.want)
 				}
 				if took := time.Since(begun) - after; err != nil && took > settleDelay {

@@ -10,7 +10,8 @@ import (
 func TestImpostorsAreRememberedThroughAReboot(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
 		copies := impostors{}
-		if copies.add("192.0.2.2"); copies.has("192.0.2.2") {
+		copies.add("192.0.2.2")
+		if copies.has("192.0.2.2") {
 			t.Error("a server that briefly has both addresses is an impostor")
 		}
 		time.Sleep(time.Minute)
@@ -20,7 +21,8 @@ func TestImpostorsAreRememberedThroughAReboot(t *testing.T) {
 			t.Errorf("after a reboot of the server: %v", copies)
 		}
 		time.Sleep(impostorTime)
-		if copies.add("192.0.2.3"); copies.has("192.0.2.2") || len(copies) != 1 {
+		copies.add("192.0.2.3")
+		if copies.has("192.0.2.2") || len(copies) != 1 {
 			t.Errorf("later: %v", copies)
 		}
 	})

@@ -47,7 +47,7 @@ func Supervise(ctx context.Context, config Config, run func(context.Context) err
 		Benign: func(err error) bool {
 			// Another process that holds the lock runs this node, and a directory without a key may be a mistake.
 			_, noKey := join.LoadPair(config.DataDir, provision.NodePair)
-			return Moved(err) || errors.As(err, new(*lock.HeldError)) || noKey != nil && !config.BesideServer
+			return Moved(err) || errors.As(err, new(*lock.HeldError)) || (noKey != nil && !config.BesideServer)
 		},
 		Restart: func(err error, _ bool, backoff time.Duration) bool {
 			if config.BesideServer {

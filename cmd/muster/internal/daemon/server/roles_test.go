@@ -19,7 +19,8 @@ func TestRoleThatFailsIsStartedAgain(t *testing.T) {
 		defer cancel()
 		runs := 0
 		err := superviseRole(ctx, slog.New(slog.DiscardHandler), func(ctx context.Context) error {
-			switch runs++; runs {
+			runs++
+			switch runs {
 			case 1:
 				return errors.New("something broke")
 			case 2:

@@ -20,7 +20,7 @@ var iptablesLines = regexp.MustCompile(`(?m)^(:|(\[\S+ )?-A (\S+ -j )?)(` + ipta
 
 // iptables returns the program that maintains the table, or "" if nft does.
 func (h host) iptables(ctx context.Context, t ruleset.Table) string {
-	if !t.IsIptables() || !t.Legacy && !t.HasUFW() && h.nftablesFile(t) != "" {
+	if !t.IsIptables() || (!t.Legacy && !t.HasUFW() && h.nftablesFile(t) != "") {
 		return ""
 	}
 	program := t.Program(ctx)
@@ -78,7 +78,7 @@ func (h host) planIptables(ctx context.Context, n needs, t ruleset.Table, progra
 	for _, hook := range closed {
 		chain := newIptablesChain(n, t, hook, strings.ToUpper(hook))
 		steps := h.runtimeSteps(ctx, t, program, chain)
-		change.Forwards = change.Forwards || hook == ruleset.Forward && len(steps) > 0
+		change.Forwards = change.Forwards || (hook == ruleset.Forward && len(steps) > 0)
 		chains, change.Steps = append(chains, chain), append(change.Steps, steps...)
 	}
 	paths := ruleset.SavedFiles(t.Family)

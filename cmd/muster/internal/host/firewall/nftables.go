@@ -34,7 +34,8 @@ func (h host) planNFTables(n needs, t ruleset.Table, closed []string, p *Plan) C
 	// The file declares the table and the parent again, so that it still loads if the administrator renames them.
 	saved := []string{"add table " + table}
 	add := func(statement string, present bool) {
-		if saved = append(saved, statement); !present {
+		saved = append(saved, statement)
+		if !present {
 			change.Steps = append(change.Steps, command("nft", statement))
 		}
 	}
@@ -58,7 +59,7 @@ func (h host) planNFTables(n needs, t ruleset.Table, closed []string, p *Plan) C
 			saved = append(saved, "add chain "+table+" "+parent.Name)
 			add(fmt.Sprintf("%s rule %s %s jump %s", verb, table, parent.Name, name), isReached(t, parent, name))
 		}
-		change.Forwards = change.Forwards || hook == ruleset.Forward && len(change.Steps) > before
+		change.Forwards = change.Forwards || (hook == ruleset.Forward && len(change.Steps) > before)
 	}
 	path := h.nftablesFile(t)
 	if path == "" {

@@ -111,7 +111,8 @@ func (c Config) observe(ctx context.Context, s settings) (n needs, notes []strin
 		}
 	}
 	if c.Overlay == clusternetwork.OverlayRoutes || len(n.peers) > 0 {
-		if n.peers = cover(s.From, n.peers...); len(s.From) == 0 {
+		n.peers = cover(s.From, n.peers...)
+		if len(s.From) == 0 {
 			notes = append(notes, "Only known nodes may send to pod IPs. Run the command again after you add a node, or use --from.")
 		}
 	}
@@ -150,7 +151,7 @@ func (c Config) observeNode(members []datadir.Member) needs {
 		vxlanPort: cmp.Or(c.Node.VXLANPort, podnetwork.VXLANPortInUse(), podnetwork.VXLANPort),
 		automatic: !c.Node.NoForwardRules, scopeFile: forward.ScopeFile(dir),
 	}
-	n.ipvs = ipvsErr == nil || c.ProxyMode == proxy.ModeIPVS || !n.running && !n.plugins && c.ProxyMode != proxy.ModeNFTables
+	n.ipvs = ipvsErr == nil || c.ProxyMode == proxy.ModeIPVS || (!n.running && !n.plugins && c.ProxyMode != proxy.ModeNFTables)
 	peers, _ := podnetwork.RoutedPeers()
 	n.peers = cover(nil, hosts(peers...)...)
 	var err error

@@ -90,7 +90,8 @@ func TestSavedIptables(t *testing.T) {
 	if again := h.planIptables(t.Context(), aNode(), ruleset.Parse(ruleset.IPv4, saved), "iptables", closed); len(again.Steps) > 0 {
 		t.Errorf("the second plan:\n%s", script(again.Steps))
 	}
-	if mustApply(t, h, h.stripIptables()); h.read(path) != cloudRules {
+	mustApply(t, h, h.stripIptables())
+	if h.read(path) != cloudRules {
 		t.Errorf("after the removal:\n%s", h.read(path))
 	}
 }
@@ -114,7 +115,8 @@ func TestNFTables(t *testing.T) {
 	mustApply(t, h, steps)
 	inOrder(t, h.read(path), rules, "add chain inet fw muster-allow-input", "udp dport { 4789, ",
 		"add rule inet fw in jump muster-allow-input")
-	if mustApply(t, h, h.stripNFTables()); h.read(path) != rules {
+	mustApply(t, h, h.stripNFTables())
+	if h.read(path) != rules {
 		t.Errorf("after the removal:\n%s", h.read(path))
 	}
 }

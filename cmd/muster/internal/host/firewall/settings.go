@@ -22,7 +22,8 @@ func (s settings) dataDir() string { return cmp.Or(s.DataDir, datadir.Default) }
 
 // with adds the choices of a Config.
 func (s settings) with(c Config) settings {
-	if s.DataDir = c.DataDir; c.DataDir == datadir.Default {
+	s.DataDir = c.DataDir
+	if c.DataDir == datadir.Default {
 		s.DataDir = ""
 	}
 	s.From, s.TunnelFrom = cover(s.From, c.From...), cover(s.TunnelFrom, c.TunnelFrom...)

@@ -40,7 +40,7 @@ func (d *Departure) MoveVolumes(ctx context.Context, connect func() (*sdk.Client
 	}
 	d.asUser = client
 	seen, err := sdk.Get[*corev1.Node](ctx, client, "", d.node)
-	if apierrors.IsNotFound(err) || err == nil && seen.UID != own.UID {
+	if apierrors.IsNotFound(err) || (err == nil && seen.UID != own.UID) {
 		return fmt.Errorf("cannot move the node's volumes, because the kubeconfig is for another cluster; %s", advice)
 	}
 	if err != nil {

@@ -150,14 +150,15 @@ func TestNodeIsDeletedAfterItsPods(t *testing.T) {
 		steps := m.Plan(Options{Stopped: []Step{{What: "delete Node"}}})
 		for i := range steps {
 			steps[i].Do = func(context.Context) error {
-				if done = append(done, steps[i].What); i == failing {
+				done = append(done, steps[i].What)
+				if i == failing {
 					return errors.New("busy")
 				}
 				return nil
 			}
 		}
 		_ = m.Run(t.Context(), io.Discard, steps)
-		if at := slices.Index(done, "delete Node"); failing < 3 && at != -1 || failing == 3 && at != 3 {
+		if at := slices.Index(done, "delete Node"); (failing < 3 && at != -1) || (failing == 3 && at != 3) {
 			t.Errorf("step %d failed, and these ran: %q", failing, done)
 		}
 	}

@@ -147,7 +147,8 @@ func repairPair(m datadir.Member, cluster *provision.Cluster, server provision.S
 			err = pair.Save(join.PKIDir(m.Dir), name)
 		}
 	default:
-		if cause = pair.CheckDates(); cause == nil {
+		cause = pair.CheckDates()
+		if cause == nil {
 			return nil
 		}
 		_, err = pair.Reissue(cluster.CA)
@@ -175,7 +176,8 @@ func repairAdmin(m datadir.Member, cluster *provision.Cluster, address string, r
 	case access.KeyPair == nil || !cluster.CA.Bundle().Has(access.KeyPair.Issuer()):
 		return nil
 	default:
-		if cause = access.KeyPair.CheckDates(); cause == nil {
+		cause = access.KeyPair.CheckDates()
+		if cause == nil {
 			return nil
 		}
 		var pair *pki.KeyPair

@@ -39,7 +39,7 @@ func TestDamagedFilesOfAServer(t *testing.T) {
 			}
 			err := repair(m)
 			got := worstOf(t, m)
-			if repairable && (err != nil || got.Status != certificates.OK) || !repairable && got.Remedy() != certificates.SharedRemedy {
+			if (repairable && (err != nil || got.Status != certificates.OK)) || (!repairable && got.Remedy() != certificates.SharedRemedy) {
 				t.Errorf("%s of %d bytes, after the repair: %+v, %v", file, size, got, err)
 			}
 		}

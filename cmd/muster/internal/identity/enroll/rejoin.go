@@ -28,7 +28,8 @@ func (r Request) rejoin(ctx context.Context, m join.Membership) error {
 	case join.Superseded(pair, r.Token):
 		cause = errors.New("the certificate's CA was rotated")
 	default:
-		if cause = join.Again(r.DataDir, r.Token); cause == nil {
+		cause = join.Again(r.DataDir, r.Token)
+		if cause == nil {
 			cause = r.checkRevoked(ctx, pair, token)
 		}
 		if !errors.Is(cause, join.ErrOtherCluster) && !errors.Is(cause, join.ErrRevoked) {

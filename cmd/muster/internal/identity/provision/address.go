@@ -30,7 +30,8 @@ func (c AddressHints) isIPv6() bool {
 	six := c.IPv6
 	for _, text := range append(slices.Clone(c.Servers), c.Before...) {
 		if a, err := netip.ParseAddr(text); err == nil {
-			if six = a.Is6(); !six {
+			six = a.Is6()
+			if !six {
 				return false
 			}
 		}

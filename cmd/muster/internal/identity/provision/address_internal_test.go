@@ -51,7 +51,7 @@ func TestChooseAddress(t *testing.T) {
 				return netip.Addr{}, errors.New("network is unreachable")
 			}
 			got, err := test.hints.choose(test.present, source)
-			if got != test.want || (err != nil) != (test.wantErr != "") || err != nil && !strings.Contains(err.Error(), test.wantErr) {
+			if got != test.want || (err != nil) != (test.wantErr != "") || (err != nil && !strings.Contains(err.Error(), test.wantErr)) {
 				t.Errorf("%v, %v; want %v%s", got, err, test.want, test.wantErr)
 			}
 		})

@@ -25,7 +25,7 @@ func (r *request) paramKind(p *policy) (*registry.Kind, error) {
 	}
 	gvk := schema.FromAPIVersionAndKind(p.params.APIVersion, p.params.Kind)
 	k, ok := r.Kinds.ByKind(gvk)
-	if !ok || k.NewList == nil && k.DefinedBy == "" {
+	if !ok || (k.NewList == nil && k.DefinedBy == "") {
 		return nil, fmt.Errorf("failed to find resource referenced by paramKind: '%v'", gvk)
 	}
 	return k, nil
@@ -59,7 +59,8 @@ func (r *request) parameters(k *registry.Kind, ref *admissionregistrationv1.Para
 	case ref.Namespace != "":
 		namespace = ref.Namespace
 	default:
-		if namespace = r.attributes.GetNamespace(); namespace == "" {
+		namespace = r.attributes.GetNamespace()
+		if namespace == "" {
 			return nil, errors.New("cannot use namespaced paramRef in policy binding that matches cluster-scoped resources")
 		}
 	}

@@ -87,7 +87,7 @@ func (v *decisions) misconfigured(p *policy, b *binding, err error) {
 func (v *decisions) evaluatePolicy(ctx context.Context, p *active) error {
 	r := v.request
 	kind, err := p.match.Match(r.Request)
-	if kind == nil && err == nil || admission.IsExternalCall(err) {
+	if (kind == nil && err == nil) || admission.IsExternalCall(err) {
 		return err
 	}
 	var params *registry.Kind

@@ -171,7 +171,8 @@ func (v *validator) addAnnotations(to *evaluation, results []plugincel.Evaluatio
 			continue
 		}
 		text, _ := results[i].EvalResult.Value().(string) // null omits the annotation
-		if text = strings.TrimSpace(text); text != "" {
+		text = strings.TrimSpace(text)
+		if text != "" {
 			to.annotations = append(to.annotations, annotation{v.spec.AuditAnnotations[i].Key, text[:min(len(text), maxAnnotationLength)]})
 		}
 	}

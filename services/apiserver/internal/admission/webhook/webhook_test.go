@@ -139,7 +139,7 @@ func TestResponses(t *testing.T) {
 				cluster := start(t, map[string]string{"/it": c.answer})
 				cluster.mutate(policy, "Never", "/it")
 				_, err := cluster.create(configMap("a"))
-				if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+				if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 					t.Errorf("%s: %v, want %q", policy, err, want)
 				}
 				if _, open := cluster.notes["failed-open.mutation.webhook.admission.k8s.io/round_0_index_0"]; open != (c.fail != "" && want == "") {

@@ -102,7 +102,7 @@ func TestReconcile(t *testing.T) {
 		found := wanted.DeepCopy()
 		test.change(found)
 		got, changed := defaultroles.Reconcile(found, wanted).(*rbacv1.ClusterRole)
-		if changed != test.changed || changed && len(got.Rules) != test.rules {
+		if changed != test.changed || (changed && len(got.Rules) != test.rules) {
 			t.Errorf("%s: %v, %+v", test.name, changed, got)
 		}
 		if changed && defaultroles.Reconcile(got, wanted) != nil {

@@ -59,7 +59,8 @@ func Expire(ctx context.Context, replica Replica) error {
 		if r.Revoked {
 			continue
 		}
-		if r.expires = 0; !exists {
+		r.expires = 0
+		if !exists {
 			r.expires = certificatesExpiredBy()
 		}
 		puts = append(puts, r.put())

@@ -118,7 +118,7 @@ func (s *Issuers) Providers() (out []*sessionv1.Provider) {
 		scopes := []string{"openid"}
 		for _, scope := range []string{"email", "profile", "groups", "offline_access"} {
 			// Some providers reject unknown scopes, and only groups is not a standard one.
-			if slices.Contains(found.Scopes, scope) || len(found.Scopes) == 0 && scope != "groups" {
+			if slices.Contains(found.Scopes, scope) || (len(found.Scopes) == 0 && scope != "groups") {
 				scopes = append(scopes, scope)
 			}
 		}

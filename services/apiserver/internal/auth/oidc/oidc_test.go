@@ -194,7 +194,7 @@ func FuzzVerify(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, token string) {
 		_, ours, err := issuers.Verify(t.Context(), token)
-		if _, expires := issuers.Expires(token); ours && err == nil || expires {
+		if _, expires := issuers.Expires(token); (ours && err == nil) || expires {
 			t.Errorf("%q is taken", token)
 		}
 	})

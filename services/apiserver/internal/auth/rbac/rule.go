@@ -45,7 +45,7 @@ func allowsResource(rule *rbacv1.PolicyRule, r *Request) bool {
 			return true
 		}
 		resource, sub, _ := strings.Cut(named, "/")
-		if sub == r.Subresource && (resource == r.Resource || resource == rbacv1.ResourceAll && sub != "") {
+		if sub == r.Subresource && (resource == r.Resource || (resource == rbacv1.ResourceAll && sub != "")) {
 			return true
 		}
 	}
@@ -59,5 +59,5 @@ func has(list []string, value, all string) bool {
 
 // coversPath reports whether a rule's URL is the path or a prefix of it: "/api/*".
 func coversPath(url, path string) bool {
-	return url == path || strings.HasSuffix(url, "*") && strings.HasPrefix(path, strings.TrimRight(url, "*"))
+	return url == path || (strings.HasSuffix(url, "*") && strings.HasPrefix(path, strings.TrimRight(url, "*")))
 }

@@ -34,7 +34,8 @@ func ParseKeys(text []byte) (*Keys, error) {
 	k := &Keys{text: text, byID: map[string]jose.JSONWebKey{}}
 	for rest := text; ; {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			break
 		}
 		key, err := parseKey(block)

@@ -108,7 +108,8 @@ func TestController(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
-		if slice, _ = get[*discoveryv1.EndpointSlice](t, s, kind.GVK, "default", "kubernetes"); len(slice.Endpoints) != 2 {
+		slice, _ = get[*discoveryv1.EndpointSlice](t, s, kind.GVK, "default", "kubernetes")
+		if len(slice.Endpoints) != 2 {
 			t.Errorf("an edited EndpointSlice was not restored: %+v", slice)
 		}
 		synctest.Wait() // A pass that began at this instant has already seen that the server leads.

@@ -24,7 +24,8 @@ func TestDashboardIsPublishedAndRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, replica := objectstest.New(t)
 		check := func(err error) {
-			if t.Helper(); err != nil {
+			t.Helper()
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -63,7 +64,8 @@ func TestDashboardIsPublishedAndRemoved(t *testing.T) {
 			t.Errorf("the Ingress is %v", ingress)
 		}
 		before := replica.Store().View().Revision()
-		if run("b.test"); replica.Store().View().Revision() != before {
+		run("b.test")
+		if replica.Store().View().Revision() != before {
 			t.Error("an unchanged setting caused writes")
 		}
 

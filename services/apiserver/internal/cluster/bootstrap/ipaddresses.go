@@ -16,7 +16,8 @@ func (c *Controller) ensureIPAddresses(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("create IPAddresses of services: %w", err)
 	}
-	if c.mirrored++; !complete {
+	c.mirrored++
+	if !complete {
 		c.mirrored = 0
 	}
 	return nil

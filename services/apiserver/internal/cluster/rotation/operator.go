@@ -175,7 +175,7 @@ func (s *Service) Finish(ctx context.Context, request *rotationv1.FinishRequest)
 		switch {
 		case r.Phase == idle:
 			return errIdle
-		case r.Key != request.GetKey() || r.Phase != ready && !r.Finishing:
+		case r.Key != request.GetKey() || (r.Phase != ready && !r.Finishing):
 			return status.Errorf(codes.FailedPrecondition, "`muster rotate %s` is not ready to be finished: `muster rotate status` shows what it is waiting for", names[r.Key])
 		case r.Key == ca && s.outdated(access.PeerCertificate(ctx)):
 			return status.Error(codes.FailedPrecondition, "your own certificate was issued by the old CA and would be rejected: run `muster rotate kubeconfig` first")

@@ -61,7 +61,8 @@ func (s *Service) share(r record, id pki.Identity) (*rotationv1.SyncResponse, er
 	if id.NodeName() == "" {
 		return out, nil
 	}
-	if out.GossipKeys = keys.Gossip; keys.Gossip == nil {
+	out.GossipKeys = keys.Gossip
+	if keys.Gossip == nil {
 		out.GossipKeys = s.config.Held().Gossip // A node may have a newer key than a restored cluster.
 	}
 	if keys.Signing != nil && renews(r.phaseOf(signing)) {

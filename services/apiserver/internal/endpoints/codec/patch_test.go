@@ -22,7 +22,7 @@ func TestJSONPatchCopyLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = patch.Apply(document)
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}
 	}

@@ -149,12 +149,14 @@ func (r *Requests) of(k key) *series {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s = r.series[k]; s != nil {
+	s = r.series[k]
+	if s != nil {
 		return s
 	}
 	if len(r.series) >= maxSeries {
 		k = key{code: k.code}
-		if s = r.series[k]; s != nil {
+		s = r.series[k]
+		if s != nil {
 			return s
 		}
 	}

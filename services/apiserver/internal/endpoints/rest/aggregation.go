@@ -30,7 +30,7 @@ func (h *Handler) aggregatedAPI(at string) *aggregation.API {
 		return nil
 	}
 	api := h.aggregation.Find(gv)
-	if api == nil || document && !api.Documented() {
+	if api == nil || (document && !api.Documented()) {
 		return nil
 	}
 	return api
@@ -57,7 +57,7 @@ func (h *Handler) proxyAggregated(w *responseWriter, r *http.Request, api *aggre
 		}
 	}
 	w.releaseSeat() // Other requests must not wait for that server.
-	longRunning := to.watch || to.name == "" && isWatch(r) || slices.Contains(longRunningSubresources, to.sub) || stream.IsUpgrade(r)
+	longRunning := to.watch || (to.name == "" && isWatch(r)) || slices.Contains(longRunningSubresources, to.sub) || stream.IsUpgrade(r)
 	ctx := r.Context()
 	if longRunning {
 		w.setLongRunning()

@@ -282,7 +282,8 @@ func TestAggregatedAPIFailuresAreContained(t *testing.T) {
 		}
 		_, err = io.Copy(io.Discard, response.Body)
 		response.Body.Close()
-		if status = response.StatusCode; status != http.StatusGatewayTimeout && err == nil {
+		status = response.StatusCode
+		if status != http.StatusGatewayTimeout && err == nil {
 			t.Errorf("a response that was cut off seems to be whole: %s", response.Status)
 		}
 	}

@@ -89,7 +89,7 @@ func (a auditor) begin(w *responseWriter, r *http.Request, user access.User) {
 	}
 	w.record = &record{entry: entry, longRunning: call.Verb == "watch" || streamFuncs[call.Subresource] != nil}
 	// Every level records the name of a created object, which only the body has.
-	if (entry.WantsRequest() || call.Verb == "create" && call.Name == "") && r.Body != nil {
+	if (entry.WantsRequest() || (call.Verb == "create" && call.Name == "")) && r.Body != nil {
 		w.record.request = new(bytes.Buffer)
 		r.Body = copied{r.Body, w.record.request}
 	}

@@ -107,7 +107,7 @@ rules:
 	}
 	d.call(t, "POST", "/api/v1/namespaces/default/secrets", `{"apiVersion":"v1","kind":"Secret","metadata":{"name":"s"}}`, "Content-Type: application/json")
 	for _, e := range log.events(t) {
-		if e.Level != "Metadata" || e.RequestObject != nil || e.ResponseObject != nil || e.Stage == "ResponseComplete" && e.ObjectRef.Name != "s" {
+		if e.Level != "Metadata" || e.RequestObject != nil || e.ResponseObject != nil || (e.Stage == "ResponseComplete" && e.ObjectRef.Name != "s") {
 			t.Errorf("of a secret: %+v", e)
 		}
 	}

@@ -24,8 +24,8 @@ func (h *Handler) authorizePath(r *http.Request) error {
 // (/apis/apps/v1). It is faster than parseRoute.
 func isResourcePath(path string) bool {
 	path = strings.Trim(path, "/")
-	return strings.HasPrefix(path, "api/") && strings.Count(path, "/") >= 2 ||
-		strings.HasPrefix(path, "apis/") && strings.Count(path, "/") >= 3
+	return (strings.HasPrefix(path, "api/") && strings.Count(path, "/") >= 2) ||
+		(strings.HasPrefix(path, "apis/") && strings.Count(path, "/") >= 3)
 }
 
 func pathRequest(r *http.Request) auth.Request {

@@ -107,7 +107,8 @@ func (c *connector) exec(w http.ResponseWriter, r *http.Request, t objects.Targe
 	}
 	o := stream.Options{Stdin: isSet(q, "stdin"), Stdout: isSet(q, "stdout"), Stderr: isSet(q, "stderr"), TTY: isSet(q, "tty")}
 	if t.Subresource == "exec" {
-		if o.Command = q["command"]; len(o.Command) == 0 {
+		o.Command = q["command"]
+		if len(o.Command) == 0 {
 			return apierrors.NewBadRequest("you must specify at least one command for the container")
 		}
 	}

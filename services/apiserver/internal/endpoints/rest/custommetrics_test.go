@@ -109,7 +109,8 @@ const (
 func (d *door) expectMetric(t *testing.T, path string, code int, want string, headers ...string) {
 	t.Helper()
 	response, body := d.call(t, "GET", path, "", headers...)
-	if body += response.Header.Get(custommetric.PartialHeader); response.StatusCode != code || !strings.Contains(body, want) {
+	body += response.Header.Get(custommetric.PartialHeader)
+	if response.StatusCode != code || !strings.Contains(body, want) {
 		t.Errorf("%s: %d %s, want %d %s", path, response.StatusCode, body, code, want)
 	}
 }

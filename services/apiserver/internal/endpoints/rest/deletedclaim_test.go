@@ -97,7 +97,7 @@ func TestDataOfDeletedClaimsIsGuarded(t *testing.T) {
 	}
 	for _, c := range changes {
 		for _, manager := range []string{"kubectl", "muster-dashboard", "muster", "muster-manifests", "muster-compose", "muster-compose-restart"} {
-			rejected := c.ends && (manager == "muster-dashboard" || manager != "kubectl" && c.method == "PATCH")
+			rejected := c.ends && (manager == "muster-dashboard" || (manager != "kubectl" && c.method == "PATCH"))
 			code, text := call(c.method, c.path+"?dryRun=All&fieldManager="+manager, c.body)
 			if (code == http.StatusForbidden) != rejected || strings.Contains(text, rescue) != c.ends {
 				t.Errorf("%s: %s %s %s: %d %s", manager, c.method, c.path, c.body, code, text)

@@ -20,7 +20,7 @@ func TestDeleteWarning(t *testing.T) {
 	} {
 		resp, body := d.call(t, "DELETE", path, "")
 		got := resp.Header.Get("Warning")
-		if resp.StatusCode != 200 || (got == want) != warned || !warned && got != "" {
+		if resp.StatusCode != 200 || (got == want) != warned || (!warned && got != "") {
 			t.Errorf("%s: %d, warning %q, %s", path, resp.StatusCode, got, body)
 		}
 	}

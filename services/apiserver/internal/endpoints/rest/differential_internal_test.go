@@ -58,7 +58,7 @@ func decodes(r *http.Request, into runtime.Object) error {
 func agree(t *testing.T, what string, err, rejected error, ours, theirs []any) {
 	t.Helper()
 	switch {
-	case (err == nil) != (rejected == nil) || err != nil && !strings.HasSuffix(err.Error(), rejected.Error()):
+	case (err == nil) != (rejected == nil) || (err != nil && !strings.HasSuffix(err.Error(), rejected.Error())):
 		t.Errorf("%s: %v\nKubernetes: %v", what, err, rejected)
 	case err == nil && !reflect.DeepEqual(ours, theirs):
 		t.Errorf("%s: %+v\nKubernetes: %+v", what, ours, theirs)
@@ -190,7 +190,7 @@ func FuzzRoute(f *testing.F) {
 		if !ok {
 			return
 		}
-		if r.gv.Version == "" || slices.Contains([]string{r.resource, r.name, r.sub}, "") && r.sub != "" || r.resource == "" && r.name != "" {
+		if r.gv.Version == "" || (slices.Contains([]string{r.resource, r.name, r.sub}, "") && r.sub != "") || (r.resource == "" && r.name != "") {
 			t.Errorf("%q is %+v", path, r)
 		}
 		if again, ok := parseRoute(r.path()); !ok || again != r {

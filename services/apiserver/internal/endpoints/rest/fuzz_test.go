@@ -32,7 +32,8 @@ const fuzzedLife = 500
 // fill has the door be to one object, called a, of each of the kinds in targets.
 func (d *fuzzed) fill(t *testing.T) {
 	t.Helper()
-	if d.calls++; d.calls%fuzzedLife != 1 {
+	d.calls++
+	if d.calls%fuzzedLife != 1 {
 		return
 	}
 	d.replica = objectstest.NewReplica()
@@ -81,8 +82,8 @@ func (d *fuzzed) serve(t *testing.T, request *http.Request) *httptest.ResponseRe
 // refused so by Kubernetes, too: what it has no name for, and what is not there to
 // pass a request on to.
 func answeredSo(status metav1.Status) bool {
-	return status.Reason == metav1.StatusReasonUnknown && status.Message != "" ||
-		status.Reason == metav1.StatusReasonServiceUnavailable && strings.Contains(status.Message, "for service") ||
+	return (status.Reason == metav1.StatusReasonUnknown && status.Message != "") ||
+		(status.Reason == metav1.StatusReasonServiceUnavailable && strings.Contains(status.Message, "for service")) ||
 		strings.Contains(status.Message, "no preferred addresses found")
 }
 

@@ -81,7 +81,7 @@ func choose(r *http.Request, watching, transformed bool) (form, error) {
 			if c.Params["g"] != metav1.GroupName || (c.Params["v"] != "v1" && c.Params["v"] != "v1beta1") {
 				continue
 			}
-			if !transformed || as == asTable && media == typeProtobuf {
+			if !transformed || (as == asTable && media == typeProtobuf) {
 				continue // Tables have no protobuf form.
 			}
 			f.as = as
@@ -164,7 +164,7 @@ func canonicalMedia(media string) (string, bool) {
 // requireJSON removes protobuf from the accepted types for custom resources, which have no protobuf message.
 // Requests for only their metadata may still use protobuf.
 func requireJSON(r *http.Request, t objects.Target) error {
-	if sub, ok := t.Kind.Subresource(t.Subresource); t.Kind.Schema == nil || ok && sub.NewObject != nil {
+	if sub, ok := t.Kind.Subresource(t.Subresource); t.Kind.Schema == nil || (ok && sub.NewObject != nil) {
 		return nil
 	}
 	if media, err := bodyMedia(r); err == nil && media == typeProtobuf && (r.Method == http.MethodPost || r.Method == http.MethodPut) {

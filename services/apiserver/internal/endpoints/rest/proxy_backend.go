@@ -33,7 +33,8 @@ func (c *connector) backendOf(r *http.Request, t objects.Target) (destination, e
 	f := backendFuncs[t.Kind.Resource]
 	n := proxyName{id: t.Name}
 	var valid bool
-	if n.scheme, n.name, n.port, valid = utilnet.SplitSchemeNamePort(t.Name); !valid {
+	n.scheme, n.name, n.port, valid = utilnet.SplitSchemeNamePort(t.Name)
+	if !valid {
 		return destination{}, apierrors.NewBadRequest(fmt.Sprintf("invalid %s request %q", f.word, t.Name))
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)

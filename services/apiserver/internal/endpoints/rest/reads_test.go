@@ -52,7 +52,7 @@ func TestReadForms(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			response, body := d.call(t, "GET", configMaps+test.path, "", test.headers...)
-			if response.StatusCode != 200 || response.Header.Get("Content-Type") != test.media || !strings.Contains(body, test.want) || test.not != "" && strings.Contains(body, test.not) {
+			if response.StatusCode != 200 || response.Header.Get("Content-Type") != test.media || !strings.Contains(body, test.want) || (test.not != "" && strings.Contains(body, test.not)) {
 				t.Errorf("%s %s: %s", response.Status, response.Header.Get("Content-Type"), body)
 			}
 			if response.Header.Get("Content-Encoding") != "" || response.Header.Get("Cache-Control") != "no-cache, private" || response.Header.Get("ETag") != "" {

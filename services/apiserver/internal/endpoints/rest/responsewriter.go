@@ -101,7 +101,8 @@ func (t *responseWriter) Write(p []byte) (int, error) {
 		t.watch(t.control.SetWriteDeadline, len(p))
 		n, err := t.ResponseWriter.Write(part)
 		t.unwatch()
-		if written += n; err != nil || written == len(p) {
+		written += n
+		if err != nil || written == len(p) {
 			return written, err
 		}
 	}

@@ -126,7 +126,8 @@ func (d *impatient) taken() (sum int64) {
 func (d *impatient) noSeatsAfter(t *testing.T, wait time.Duration) {
 	t.Helper()
 	time.Sleep(wait)
-	if synctest.Wait(); d.taken() > 0 {
+	synctest.Wait()
+	if d.taken() > 0 {
 		t.Fatalf("%d seats are still held", d.taken())
 	}
 }
@@ -151,7 +152,8 @@ func TestClientsThatNeverRead(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if synctest.Wait(); d.taken() == 0 {
+		synctest.Wait()
+		if d.taken() == 0 {
 			t.Error("the stalled requests hold no seats")
 		}
 		if response := d.get(t, "/api/v1/namespaces/default"); response.StatusCode != 200 {
@@ -160,10 +162,12 @@ func TestClientsThatNeverRead(t *testing.T) {
 		if grown := int64(heap()) - int64(before); grown > 20*4<<20 {
 			t.Errorf("the heap grew by %d MB", grown>>20)
 		}
-		if d.noSeatsAfter(t, time.Second); d.closed.Load() != 0 {
+		d.noSeatsAfter(t, time.Second)
+		if d.closed.Load() != 0 {
 			t.Errorf("%d connections were closed before the limit", d.closed.Load())
 		}
-		if d.noSeatsAfter(t, stallLimit-time.Second); d.closed.Load() != 20 {
+		d.noSeatsAfter(t, stallLimit-time.Second)
+		if d.closed.Load() != 20 {
 			t.Errorf("%d of 20 connections were closed at the limit", d.closed.Load())
 		}
 	})

@@ -35,7 +35,7 @@ func addWarning(w http.ResponseWriter, text string) {
 }
 
 func (w *warnings) add(text string) {
-	if w.full > warningsLimit && w.truncated >= warningsLimit || slices.Contains(w.texts, text) {
+	if (w.full > warningsLimit && w.truncated >= warningsLimit) || slices.Contains(w.texts, text) {
 		return
 	}
 	length := utf8.RuneCountInString(text)

@@ -39,7 +39,7 @@ func TestApply(t *testing.T) {
 	if got := managers(t, created.GetObject().GetValue()); got["one"] != `Apply {"f:data":{"f:x":{}}}` {
 		t.Errorf("created by %v", got)
 	}
-	if _, err := apply("two", `{x: "2"}`, false); status.Code(err) != codes.Aborted && status.Code(err) != codes.FailedPrecondition ||
+	if _, err := apply("two", `{x: "2"}`, false); (status.Code(err) != codes.Aborted && status.Code(err) != codes.FailedPrecondition) ||
 		detail(t, err).Reason != metav1.StatusReasonConflict || len(detail(t, err).Details.Causes) != 1 {
 		t.Errorf("conflict: %v", err)
 	}

@@ -65,7 +65,7 @@ func TestExchangeWaitsForNoWebhook(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if a := response.GetAnswers(); len(a) != 1 || a[0].GetId() != uint64(1-want) || want == 1 && a[0].GetObject().GetTypeUrl() != prefix+book.GetGet().GetKey().GetType() {
+		if a := response.GetAnswers(); len(a) != 1 || a[0].GetId() != uint64(1-want) || (want == 1 && a[0].GetObject().GetTypeUrl() != prefix+book.GetGet().GetKey().GetType()) {
 			t.Fatalf("answer %d: %v", want, a)
 		}
 		if want == 0 {

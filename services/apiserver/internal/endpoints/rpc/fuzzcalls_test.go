@@ -101,7 +101,8 @@ func FuzzCalls(f *testing.F) {
 	var replica *objectstest.Replica
 	times := 0
 	f.Fuzz(func(t *testing.T, which byte, first, second []byte) {
-		if times++; times%500 == 1 { // what is fuzzed creates more objects
+		times++
+		if times%500 == 1 { // what is fuzzed creates more objects
 			var service *objects.Service
 			service, replica = objectstest.New(t)
 			door = rpc.New(service, fairness.New(fairness.DefaultLimits()), nil)

@@ -37,7 +37,8 @@ func TestWatchOfPeers(t *testing.T) {
 			check(nil, err)
 			for _, e := range response.GetEvents() {
 				var n corev1.Node
-				if check(nil, n.Unmarshal(e.GetObject().GetValue())); n.ResourceVersion == e.GetResourceVersion() {
+				check(nil, n.Unmarshal(e.GetObject().GetValue()))
+				if n.ResourceVersion == e.GetResourceVersion() {
 					got = append(got, fmt.Sprintf("%s %s label=%s cidr=%s", e.GetType().String()[len("EVENT_TYPE_"):], n.Name, n.Labels["l"], n.Spec.PodCIDR))
 				}
 			}

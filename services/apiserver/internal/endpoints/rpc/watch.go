@@ -161,7 +161,8 @@ var messages = sync.Pool{New: func() any { return new(message) }}
 func send(stream watchStream, events []objects.Event, r *apiv1.WatchRequest) error {
 	m := messages.Get().(*message)
 	defer messages.Put(m)
-	if m.values = m.values[:0]; len(m.events) < len(events) {
+	m.values = m.values[:0]
+	if len(m.events) < len(events) {
 		m.objects, m.events = make([]anypb.Any, len(events)), make([]apiv1.WatchEvent, len(events))
 	}
 	typeURL, encode := metadataType, objects.Stored.AppendProtobuf
@@ -173,7 +174,8 @@ func send(stream watchStream, events []objects.Event, r *apiv1.WatchRequest) err
 	for i, e := range events {
 		m.events[i] = apiv1.WatchEvent{Type: eventTypes[e.Type], ResourceVersion: strconv.FormatUint(e.Revision, 10), InitialEventsEnd: e.InitialEnd}
 		if start := len(m.values); e.Type != watch.Bookmark {
-			if m.values = encode(e.Object, m.values); drop {
+			m.values = encode(e.Object, m.values)
+			if drop {
 				m.values = m.values[:start+len(wire.DropManagedFields(m.values[start:]))]
 			}
 			if !r.GetMetadataOnly() && typeURL[len(typePrefix):] != e.Object.Type {

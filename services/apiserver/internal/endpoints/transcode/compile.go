@@ -155,7 +155,7 @@ func compileField(s reflect.StructField, name, options string) (field, error) {
 	f := field{number: number, key: append(strconv.AppendQuote(nil, name), ':'), meta: s.Type == reflect.TypeFor[metav1.ObjectMeta]()}
 	omitEmpty, omitZero, err := parseOptions(options)
 	inlined := s.Anonymous && name == ""
-	if err != nil || name == "" && !inlined {
+	if err != nil || (name == "" && !inlined) {
 		return f, ErrUnknown
 	}
 	if f.value, err = f.compileType(s.Type); err != nil {

@@ -49,7 +49,8 @@ func check(t *testing.T, k *registry.Kind, raw []byte) bool {
 		if errors.Is(err, transcode.ErrUnknown) {
 			return false
 		}
-		if got, _ = bytes.CutPrefix(got, []byte("before")); err != nil || !bytes.Equal(got, want) {
+		got, _ = bytes.CutPrefix(got, []byte("before"))
+		if err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s: %v\ngot  %s\nwant %s", k.GVK.Kind, err, got, want)
 		}
 	}

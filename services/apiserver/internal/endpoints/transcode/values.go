@@ -110,7 +110,7 @@ func writeTime(to, raw []byte, n uint64) ([]byte, error) {
 	}
 	seconds, size := protowire.ConsumeVarint(raw[1:])
 	// There may be nanoseconds, which JSON does not have.
-	if rest := raw[min(1+max(size, 0), len(raw)):]; size < 0 || len(rest) > 0 && rest[0] != 2<<3 {
+	if rest := raw[min(1+max(size, 0), len(raw)):]; size < 0 || (len(rest) > 0 && rest[0] != 2<<3) {
 		return decodedTime(to, raw, n)
 	}
 	at := time.Unix(int64(seconds), 0).UTC()
@@ -139,7 +139,7 @@ func canonical(text []byte) bool {
 	for digits < len(text) && text[digits] >= '0' && text[digits] <= '9' {
 		digits++
 	}
-	if digits == 0 || digits > 3 || text[0] == '0' && (digits > 1 || len(text) > 1) {
+	if digits == 0 || digits > 3 || (text[0] == '0' && (digits > 1 || len(text) > 1)) {
 		return false
 	}
 	switch unit := string(text[digits:]); unit {

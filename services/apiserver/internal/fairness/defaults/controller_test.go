@@ -121,7 +121,8 @@ func TestDefaultsAreKept(t *testing.T) {
 		t.Errorf("one that is not to be updated has %d", got)
 	}
 	k.do(t, objects.Change{Delete: &metav1.DeleteOptions{}}, s)
-	if s = k.schema(t, s.Name); s == nil || s.Spec.MatchingPrecedence != 9900 {
+	s = k.schema(t, s.Name)
+	if s == nil || s.Spec.MatchingPrecedence != 9900 {
 		t.Errorf("a deleted one came back as %v", s)
 	}
 

@@ -95,7 +95,7 @@ func reconcile[T registry.Object](found map[string]T, wanted []T, fixed int, set
 			continue
 		}
 		auto, err := strconv.ParseBool(have.GetAnnotations()[flowcontrolv1.AutoUpdateAnnotationKey])
-		managed := i < fixed || auto || err != nil && have.GetGeneration() == 1
+		managed := i < fixed || auto || (err != nil && have.GetGeneration() == 1)
 		out := have.DeepCopyObject().(T)
 		changed := managed && set(out, w)
 		if err != nil || auto != managed {

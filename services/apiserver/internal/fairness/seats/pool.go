@@ -61,7 +61,8 @@ func (p *Pool) Set(config []LevelConfig) []*Level {
 	}
 	p.levels = append([]*Level(nil), out...)
 	for _, l := range known {
-		if l.absent = l.taken.Load() == 0 && l.queue.length == 0; !l.absent {
+		l.absent = l.taken.Load() == 0 && l.queue.length == 0
+		if !l.absent {
 			p.levels = append(p.levels, l)
 		}
 	}

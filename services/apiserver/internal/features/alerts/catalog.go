@@ -113,7 +113,8 @@ func parseRules(kind *registry.Kind, obj registry.Object) ruleFile {
 		if err != nil {
 			return ruleFile{source: source, err: fmt.Errorf("%s: %s", name, alert.Line(err.Error(), maxText))}
 		}
-		if all = append(all, parsed...); len(all) > rules.MaxRules {
+		all = append(all, parsed...)
+		if len(all) > rules.MaxRules {
 			return ruleFile{source: source, err: errTooManyRules}
 		}
 	}

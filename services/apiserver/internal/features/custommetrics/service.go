@@ -89,15 +89,17 @@ func (s *Service) read(ctx context.Context, q query, object registry.Object) (re
 		return result{}, err
 	}
 	total := q.name != "*"
-	if pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
+	pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
 		return pod.DeletionTimestamp != nil && (!total || !isShard(pod))
-	}); len(pods) == 0 {
+	})
+	if len(pods) == 0 {
 		return result{}, notFound("there are no pods that could expose %s", q.metric)
 	}
-	if pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
+	pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
 		_, err = custommetric.EndpointOf(pod)
 		return errors.Is(err, custommetric.ErrNoEndpoint)
-	}); len(pods) == 0 {
+	})
+	if len(pods) == 0 {
 		return result{}, notFound("no pod is scraped for %s: %v", q.metric, err)
 	}
 	pods, idle := withoutSleeping(pods)

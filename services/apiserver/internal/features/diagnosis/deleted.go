@@ -20,7 +20,7 @@ const (
 // next pod replacement.
 func (s *volumeRules) deletedClaim(claim *corev1.PersistentVolumeClaim) {
 	namespace, _ := get[corev1.Namespace](s.scan, ref{kind: namespaces, name: claim.Namespace})
-	if claim.Status.Phase != corev1.ClaimBound || namespace != nil && namespace.DeletionTimestamp != nil {
+	if claim.Status.Phase != corev1.ClaimBound || (namespace != nil && namespace.DeletionTimestamp != nil) {
 		return
 	}
 	holders := s.holders(claim)
@@ -102,7 +102,7 @@ func (s *volumeRules) deletedVolumes() {
 			continue
 		}
 		user := ref{claims, to.Namespace, to.Name}
-		if claim, missing := get[corev1.PersistentVolumeClaim](s.scan, user); missing || claim != nil && claim.DeletionTimestamp != nil {
+		if claim, missing := get[corev1.PersistentVolumeClaim](s.scan, user); missing || (claim != nil && claim.DeletionTimestamp != nil) {
 			if cause := s.blamed[user]; cause != nil {
 				s.blame(cause, volumes.of(volume))
 			}

@@ -119,7 +119,8 @@ func logOfExit(pod *corev1.Pod, c *corev1.ContainerStatus) *Log {
 
 // addLog adds the last lines of a log to a problem. log may be nil.
 func (s *scan) addLog(p *viewv1.Problem, log *Log) {
-	if p.LogLines = s.logLines(log); len(p.LogLines) > 0 {
+	p.LogLines = s.logLines(log)
+	if len(p.LogLines) > 0 {
 		p.LogSource = fmt.Sprintf("container %s of pod %s", log.Container, log.Pod)
 		if w := log.Workload; w.Name != "" {
 			p.LogSource = fmt.Sprintf("the deleted pods of %s %s", w.Kind, w.Name)
@@ -150,7 +151,8 @@ func (s *scan) measured() *Measurements {
 		return &Measurements{}
 	}
 	all, silent := s.source.Measurements()
-	if s.measurements = &all; len(silent) == 0 {
+	s.measurements = &all
+	if len(silent) == 0 {
 		return s.measurements
 	}
 	which := "some nodes"

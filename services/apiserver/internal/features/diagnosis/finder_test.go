@@ -182,7 +182,8 @@ func BenchmarkFind(b *testing.B) {
 				app, namespace := fmt.Sprint("app", i/20), fmt.Sprint("ns", i/1000)
 				p := models.items["pods"][min(i%100, 1)].object.(*corev1.Pod).DeepCopy()
 				p.Namespace, p.Name, p.Labels["app"], p.OwnerReferences[0].Name = namespace, fmt.Sprint(app, "-", i), app, app+"-h"
-				if source.add("pods", p); i%20 == 0 {
+				source.add("pods", p)
+				if i%20 == 0 {
 					s := models.items["services"][0].object.(*corev1.Service).DeepCopy()
 					s.Namespace, s.Name, s.Spec.Selector["app"] = namespace, app, app
 					source.add("services", s)

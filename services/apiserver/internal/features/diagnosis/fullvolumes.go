@@ -73,7 +73,7 @@ func fullVolume(v VolumeUsage) *problem {
 	default:
 		return nil
 	}
-	if free < full && v.Available < ampleSpace || v.Inodes > 0 && v.InodesFree == 0 {
+	if (free < full && v.Available < ampleSpace) || (v.Inodes > 0 && v.InodesFree == 0) {
 		p.health, p.title = failing, v.Claim+" is full"
 	}
 	return p

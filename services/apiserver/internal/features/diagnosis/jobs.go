@@ -121,7 +121,7 @@ func (s *workloadRules) keepsFailing(job *batchv1.Job) bool {
 		return false
 	}
 	a := s.attemptsOf(job)
-	if a.exit == nil || !a.started.IsZero() && health.Recovered(a.exit, a.started, s.now) {
+	if a.exit == nil || (!a.started.IsZero() && health.Recovered(a.exit, a.started, s.now)) {
 		return false
 	}
 	// The status also counts the pods that a drain has deleted, so a pod must have failed by its own fault.
@@ -151,7 +151,7 @@ func (s *workloadRules) failedJob(r ref, job *batchv1.Job, c *batchv1.JobConditi
 	if r.kind == cronJobs {
 		// The history limit may have removed a later Job that succeeded.
 		if cron, _ := get[batchv1.CronJob](s.scan, r); cron != nil &&
-			(ptr.Deref(cron.Spec.Suspend, false) || cron.Status.LastSuccessfulTime != nil && cron.Status.LastSuccessfulTime.After(p.since)) {
+			(ptr.Deref(cron.Spec.Suspend, false) || (cron.Status.LastSuccessfulTime != nil && cron.Status.LastSuccessfulTime.After(p.since))) {
 			return
 		}
 		p.title, p.next = "The last run of "+r.name+" failed", "Read the logs. The problem ends with the next successful run."

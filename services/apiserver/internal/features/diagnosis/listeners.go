@@ -45,7 +45,7 @@ func (s *serviceRules) targetPorts(service *corev1.Service) {
 	}
 	external := service.Spec.Type == corev1.ServiceTypeLoadBalancer || service.Spec.Type == corev1.ServiceTypeNodePort
 	ports := service.Spec.Ports
-	if len(ports) == 0 || len(ports) > maxSamples || service.Spec.ClusterIP == corev1.ClusterIPNone || !external && s.inspected >= maxInternalPorts {
+	if len(ports) == 0 || len(ports) > maxSamples || service.Spec.ClusterIP == corev1.ClusterIPNone || (!external && s.inspected >= maxInternalPorts) {
 		return
 	}
 	if len(ports) > 1 && slices.ContainsFunc(ports, func(p corev1.ServicePort) bool { return s.inspect(service, p, external).refusal == nil }) {
@@ -114,10 +114,11 @@ func (s *scan) workingPods(service *corev1.Service) (found []*member) {
 	}
 	for m := range s.space(service.Namespace).pods.matching(service.Spec.Selector) {
 		owner := m.Summary().OwnerName
-		if !m.works() || owner != "" && slices.ContainsFunc(found, func(other *member) bool { return other.Summary().OwnerName == owner }) {
+		if !m.works() || (owner != "" && slices.ContainsFunc(found, func(other *member) bool { return other.Summary().OwnerName == owner })) {
 			continue
 		}
-		if found = append(found, m); len(found) == maxInspectedPods {
+		found = append(found, m)
+		if len(found) == maxInspectedPods {
 			break
 		}
 	}
@@ -142,7 +143,7 @@ func lastingRefusal(m *member, port uint16, state PortState, external bool) *ref
 		return nil
 	}
 	pod, why := as[corev1.Pod](m.Object()), routecheck.ExplainRefusal(port, state.Refusal.GetListeners())
-	if pod == nil || why.Cause == routecheck.NoListener && !external {
+	if pod == nil || (why.Cause == routecheck.NoListener && !external) {
 		return nil
 	}
 	period := map[routecheck.RefusalCause]time.Duration{

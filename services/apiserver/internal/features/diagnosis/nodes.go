@@ -103,7 +103,7 @@ func (s *nodeRules) nodeProblem(node *corev1.Node) (found *problem) {
 		p := &problem{subject: nodes.of(node), since: c.LastTransitionTime.Time, command: nodes.of(node).describe()}
 		switch {
 		case c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue:
-			if !s.past(p.since, restartGrace) || !s.past(node.CreationTimestamp.Time, grace) || c.Reason == "Starting" && !s.past(p.since, grace) {
+			if !s.past(p.since, restartGrace) || !s.past(node.CreationTimestamp.Time, grace) || (c.Reason == "Starting" && !s.past(p.since, grace)) {
 				return nil
 			}
 			p.cause = finding.NodeNotReady

@@ -114,7 +114,8 @@ func (s *podRules) podsOf(space *space) {
 		if pod == nil {
 			continue
 		}
-		if m.problem = s.externalCause(pod); m.problem != nil {
+		m.problem = s.externalCause(pod)
+		if m.problem != nil {
 			s.blame(m.problem, pods.of(pod))
 			s.blame(m.problem, s.workloadOf(pod))
 		} else if found := s.symptomOf(pod); found.explain != nil {

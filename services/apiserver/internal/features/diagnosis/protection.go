@@ -31,7 +31,7 @@ func (s *volumeRules) standbys() {
 			s.releasedStandby(pv)
 		}
 		to := pv.Spec.ClaimRef
-		if to == nil || pv.Status.Phase != corev1.VolumeBound || s.namespace != "" && to.Namespace != s.namespace || volumebinding.LocalHost(pv) == "" {
+		if to == nil || pv.Status.Phase != corev1.VolumeBound || (s.namespace != "" && to.Namespace != s.namespace) || volumebinding.LocalHost(pv) == "" {
 			continue
 		}
 		if localvolume.DataLost(pv) != "" {

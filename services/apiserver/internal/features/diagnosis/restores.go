@@ -140,7 +140,7 @@ func (s *volumeRules) secondCopy(node *corev1.Node, orphan localvolume.Orphan) {
 	to, host, other := pv.Spec.ClaimRef, volumebinding.LocalHost(pv), access.HostLabel(node.Name)
 	_, searching := localvolume.SourceOf(pv)
 	retiring := slices.ContainsFunc(localvolume.PlacementOf(pv).Former, func(f localvolume.Former) bool { return f.Node == other })
-	if host == "" || host == other || searching || retiring || s.namespace != "" && to.Namespace != s.namespace {
+	if host == "" || host == other || searching || retiring || (s.namespace != "" && to.Namespace != s.namespace) {
 		return
 	}
 	s.report(&problem{cause: finding.VolumeHasSecondCopy, subject: ref{claims, to.Namespace, to.Name},

@@ -39,7 +39,7 @@ func (s *terminationRules) run() {
 		}
 	}
 	for ns := range each[corev1.Namespace](s.scan, namespaces, "", healthy) {
-		if !s.stuck(ns) || s.namespace != "" && ns.Name != s.namespace {
+		if !s.stuck(ns) || (s.namespace != "" && ns.Name != s.namespace) {
 			continue
 		}
 		if p := inside[ns.Name]; p != nil {

@@ -69,7 +69,8 @@ func (s *Service) Apply(ctx context.Context, r *editv1.ApplyRequest) (*editv1.Ap
 		if err != nil {
 			return nil, err
 		}
-		if size += len(before); size > maxStoredBytes {
+		size += len(before)
+		if size > maxStoredBytes {
 			return nil, rpc.Refused(apierrors.NewRequestEntityTooLargeError(fmt.Sprintf("the stored objects exceed %d MiB: apply fewer objects", maxStoredBytes>>20)))
 		}
 		out.Results = append(out.Results, &editv1.Result{Resource: m.resource.String(), Before: before})
@@ -152,7 +153,7 @@ func (d decoder) decode(data []byte) (m manifest, err error) {
 	m.operation = &apiv1.Operation{Request: &apiv1.Operation_Patch{Patch: &apiv1.PatchRequest{
 		Key: m.key, Type: apiv1.PatchType_PATCH_TYPE_APPLY, Patch: data, FieldManager: manager, Force: d.request.GetForce()}}}
 	_, redefined := d.defined[m.gvk.GroupKind()]
-	if m.kind == nil || redefined && head.ResourceVersion == "" && !d.request.GetCreateOnly() {
+	if m.kind == nil || (redefined && head.ResourceVersion == "" && !d.request.GetCreateOnly()) {
 		return m, nil // Server-side apply validates the object with the new schema.
 	}
 	// Decoding also precedes server-side apply, which would report an unknown field as an internal error.

@@ -112,7 +112,8 @@ func (r *Registry) serveReferrers(w http.ResponseWriter, req *http.Request, to t
 		if wanted != "" && found.descriptor().ArtifactType != wanted {
 			continue
 		}
-		if size += len(found.content); size > maxManifest && len(index.Manifests) > 0 {
+		size += len(found.content)
+		if size > maxManifest && len(index.Manifests) > 0 {
 			query.Set("last", index.Manifests[len(index.Manifests)-1].Digest.String())
 			linkNext(w, req, query)
 			break

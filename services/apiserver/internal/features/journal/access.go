@@ -99,7 +99,8 @@ func (j *Journal) authorize(ctx context.Context, needs auth.Request) (*caller, e
 		return nil, status.Error(codes.PermissionDenied, err.Error())
 	}
 	c := &caller{authorizer: j.config.Authorizer, store: j.store, request: needs, view: view, lists: map[listKey]bool{}}
-	if needs.Namespace = ""; !c.allowed(needs) {
+	needs.Namespace = ""
+	if !c.allowed(needs) {
 		// RBAC may have used a later state than view, with another namespace of this name.
 		c.first = created(j.store.View(), c.request.Namespace)
 	}

@@ -197,7 +197,8 @@ func (j *Journal) record() error {
 	for done := false; !done; {
 		err := j.locked(func() error {
 			count, err := j.recordBatch()
-			if done = err != nil || j.log.Through() >= target; !done {
+			done = err != nil || j.log.Through() >= target
+			if !done {
 				return nil
 			}
 			if revisions, records := j.log.Pending(); records || revisions >= maxUnwritten {

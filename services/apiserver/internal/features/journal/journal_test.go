@@ -66,7 +66,8 @@ func TestResumesAndFillsGaps(t *testing.T) {
 		want := s1.expect(admin, t, configMaps, all...)
 		for _, s := range []*server{s2, s3} {
 			got := s.expect(admin, t, configMaps, all...)
-			if expectGaps(t, got); got.Changes[1].Id != want.Changes[1].Id || !proto.Equal(got.Changes[1].Entries[0], want.Changes[1].Entries[0]) {
+			expectGaps(t, got)
+			if got.Changes[1].Id != want.Changes[1].Id || !proto.Equal(got.Changes[1].Entries[0], want.Changes[1].Entries[0]) {
 				t.Errorf("%v differs from %v", got, want)
 			}
 		}
@@ -89,7 +90,8 @@ func TestReportsGapsUntilTheyExpire(t *testing.T) {
 		expectGaps(t, s1.expect(admin, t, configMaps, "CREATE ConfigMap a", "CREATE ConfigMap c"), historyv1.GapReason_GAP_REASON_NOT_RECORDED)
 		time.Sleep(55 * time.Hour)
 		expectGaps(t, s1.expect(admin, t, configMaps))
-		if s1.stop(); s1.stores(t, "a") {
+		s1.stop()
+		if s1.stores(t, "a") {
 			t.Error("an expired record is still on disk")
 		}
 	})
@@ -151,7 +153,8 @@ func TestForgetReachesServerThatIsDown(t *testing.T) {
 		synctest.Wait()
 		for _, s := range []*server{s1, s2, s3} {
 			expectGaps(t, s.expect(admin, t, configMaps, "CREATE ConfigMap other", "FORGET ConfigMap leak"))
-			if s.stop(); s.stores(t, "leak") || !s.stores(t, "other") {
+			s.stop()
+			if s.stores(t, "leak") || !s.stores(t, "other") {
 				t.Errorf("%s has the wrong records on disk", s.config.Name)
 			}
 		}

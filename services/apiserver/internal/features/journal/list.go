@@ -98,7 +98,7 @@ func (p *changesPage) continues(r *historyv1.Record) bool {
 }
 
 func (p *changesPage) full(r *historyv1.Record) bool {
-	return p.size >= maxPageBytes || len(p.changes) == p.limit && !p.continues(r)
+	return p.size >= maxPageBytes || (len(p.changes) == p.limit && !p.continues(r))
 }
 
 func (p *changesPage) add(r *historyv1.Record) error {

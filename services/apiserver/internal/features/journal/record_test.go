@@ -104,7 +104,7 @@ func TestSecretValuesAreNotRecorded(t *testing.T) {
 			e := change.Entries[0]
 			objects := string(e.Before) + string(e.After)
 			leaks := strings.Contains(objects, "hunter") || strings.Contains(objects, "aHVudGVy") ||
-				e.Action != historyv1.Action_ACTION_CREATE && strings.Contains(objects, `"next":"new"`)
+				(e.Action != historyv1.Action_ACTION_CREATE && strings.Contains(objects, `"next":"new"`))
 			if leaks || !strings.Contains(objects, `"password":"","user":""`) || !strings.Contains(objects, `"team":"shop"`) {
 				t.Errorf("%v: %s", e.Action, objects)
 			}

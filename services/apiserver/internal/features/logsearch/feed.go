@@ -126,7 +126,7 @@ func (f *feed) receive(ctx context.Context, response *logsv1.ScanResponse) error
 		response.Warnings[i] = "node " + f.node + ": " + text
 	}
 	caughtUp := response.GetCaughtUp()
-	if len(response.GetLines())+len(response.GetWarnings()) > 0 || caughtUp != nil && f.out == f.history {
+	if len(response.GetLines())+len(response.GetWarnings()) > 0 || (caughtUp != nil && f.out == f.history) {
 		if err := f.deliver(ctx, response); err != nil {
 			return err
 		}

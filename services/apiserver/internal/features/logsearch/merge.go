@@ -120,7 +120,8 @@ func (r *run) await(ctx context.Context, f *feed) error {
 }
 
 func (r *run) add(line *logsv1.Line) error {
-	if r.total += len(line.GetText()) + 1; r.total > maxBytes {
+	r.total += len(line.GetText()) + 1
+	if r.total > maxBytes {
 		if err := r.flush(); err != nil {
 			return err
 		}
@@ -128,7 +129,8 @@ func (r *run) add(line *logsv1.Line) error {
 			maxBytes>>20, line.GetTime().AsTime().Format(time.RFC3339Nano)))
 	}
 	r.response.Lines = append(r.response.Lines, line)
-	if r.size += logquery.Size(line); r.size >= logquery.BatchBytes {
+	r.size += logquery.Size(line)
+	if r.size >= logquery.BatchBytes {
 		return r.flush()
 	}
 	return nil

@@ -36,7 +36,7 @@ type cluster struct {
 var errForbidden = errors.New("forbidden")
 
 func (c *cluster) Authorize(ctx context.Context, namespace, _ string) error {
-	if user, _ := access.UserFrom(ctx); c.revoked.Load() || user.Name != "admin" && user.Name != namespace {
+	if user, _ := access.UserFrom(ctx); c.revoked.Load() || (user.Name != "admin" && user.Name != namespace) {
 		return errForbidden
 	}
 	return nil
@@ -50,7 +50,8 @@ func (c *cluster) Nodes(context.Context) (nodes []logsearch.Node, _ error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(c.agents)) {
-		if nodes = append(nodes, logsearch.Node{Name: name}); c.agents[name] != nil {
+		nodes = append(nodes, logsearch.Node{Name: name})
+		if c.agents[name] != nil {
 			nodes[len(nodes)-1].Address = name
 		}
 	}
@@ -172,7 +173,8 @@ func TestFollowResumesNodesAndEndsWithThePermission(t *testing.T) {
 		}
 		seen := map[byte]int{}
 		for _, l := range lines {
-			if seen[l[0]]++; l[1:] != fmt.Sprint(seen[l[0]]) {
+			seen[l[0]]++
+			if l[1:] != fmt.Sprint(seen[l[0]]) {
 				t.Fatalf("a gap or a duplicate at %s in %q", l, lines)
 			}
 		}

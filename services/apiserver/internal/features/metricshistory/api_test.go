@@ -126,7 +126,8 @@ func TestOneUserCannotOccupyTheServer(t *testing.T) {
 			t.Errorf("%d %s", code, body)
 		}
 		begin := time.Now()
-		if s.expect(t, "shop", "vector(1)", "1"); time.Since(begin) > 0 {
+		s.expect(t, "shop", "vector(1)", "1")
+		if time.Since(begin) > 0 {
 			t.Errorf("another user waited for %s", time.Since(begin))
 		}
 		for range 64 {

@@ -124,7 +124,8 @@ func (h *History) For(user access.User, namespace string) (storage.Queryable, er
 	}
 	scope, view := fanout.Scope{}, h.view()
 	for e := range view.List("namespaces", "") {
-		if request.Namespace = e.Key.Name; h.config.Allowed(request) {
+		request.Namespace = e.Key.Name
+		if h.config.Allowed(request) {
 			extend(scope, view, e.Key.Name)
 		}
 	}

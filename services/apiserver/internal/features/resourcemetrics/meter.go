@@ -242,8 +242,8 @@ func (m *Meter) forget() {
 
 // add appends a sample and drops those that are no longer needed.
 func (n *node) add(s sample) {
-	for len(n.samples) > 0 && s.received.Sub(n.samples[0].received) > maxAge ||
-		len(n.samples) > 1 && s.received.Sub(n.samples[1].received) >= minWindow {
+	for (len(n.samples) > 0 && s.received.Sub(n.samples[0].received) > maxAge) ||
+		(len(n.samples) > 1 && s.received.Sub(n.samples[1].received) >= minWindow) {
 		n.samples = n.samples[1:]
 	}
 	n.samples = append(n.samples, s)

@@ -114,7 +114,7 @@ func compareNaturally(a, b string) int {
 		i++
 	}
 	x, y := leadingDigits(a[i:]), leadingDigits(b[i:])
-	if x != y && (x > 0 && y > 0 || i > 0 && leadingDigits(a[i-1:i]) > 0) {
+	if x != y && ((x > 0 && y > 0) || (i > 0 && leadingDigits(a[i-1:i]) > 0)) {
 		return cmp.Compare(x, y) // The number with more digits is larger.
 	}
 	return cmp.Compare(a[i:], b[i:])

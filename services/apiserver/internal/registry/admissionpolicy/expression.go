@@ -46,7 +46,8 @@ func (e *expressions) checkMessage(text string, path *field.Path) field.ErrorLis
 // checkPatch validates a patch expression. Errors show the expression as compiled, without surrounding
 // whitespace.
 func (e *expressions) checkPatch(text string, as func(string) plugincel.ExpressionAccessor, path *field.Path) field.ErrorList {
-	if text = strings.TrimSpace(text); text == "" {
+	text = strings.TrimSpace(text)
+	if text == "" {
 		return field.ErrorList{field.Required(path, "")}
 	}
 	return e.known.Check(e.compiler, as(text), plugincel.OptionalVariableDeclarations{HasParams: e.params, HasAuthorizer: true, HasPatchTypes: true}, path)

@@ -62,14 +62,16 @@ func validateMetric(m *autoscalingv2.MetricSpec, path *field.Path) field.ErrorLi
 	for _, s := range metricSources(m) {
 		types = append(types, s.typ)
 		if s.given {
-			if given = append(given, s.field); len(given) == 1 {
+			given = append(given, s.field)
+			if len(given) == 1 {
 				errs = append(errs, s.validate(path.Child(s.field))...)
 			}
 		}
 		if s.typ != m.Type {
 			continue
 		}
-		if expected = s.field; !s.given {
+		expected = s.field
+		if !s.given {
 			errs = append(errs, field.Required(path.Child(s.field), "must populate information for the given metric source"))
 		}
 	}

@@ -52,7 +52,7 @@ func validateCompletionsUpdate(spec, before *batchv1.JobSpec, path *field.Path) 
 // directives and resources are mutable while a Job is suspended and has no pods.
 func allowedTemplate(obj, old *batchv1.Job) *corev1.PodTemplateSpec {
 	stopped := hasCondition(old, batchv1.JobSuspended) && old.Status.Active == 0
-	if !ptr.Deref(old.Spec.Suspend, false) || old.Status.StartTime != nil && !stopped {
+	if !ptr.Deref(old.Spec.Suspend, false) || (old.Status.StartTime != nil && !stopped) {
 		return &old.Spec.Template
 	}
 	now, fixed := &obj.Spec.Template, old.Spec.Template.DeepCopy()

@@ -83,8 +83,8 @@ func validateRequestConditions(list []certificatesv1.CertificateSigningRequestCo
 			}
 		}
 		errs = append(errs, validators.OneOf(p.Child("status"), c.Status, statuses...)...)
-		if c.Type == certificatesv1.CertificateApproved && seen[certificatesv1.CertificateDenied] ||
-			c.Type == certificatesv1.CertificateDenied && seen[certificatesv1.CertificateApproved] {
+		if (c.Type == certificatesv1.CertificateApproved && seen[certificatesv1.CertificateDenied]) ||
+			(c.Type == certificatesv1.CertificateDenied && seen[certificatesv1.CertificateApproved]) {
 			errs = append(errs, field.Invalid(path, c.Type, "Approved and Denied conditions are mutually exclusive"))
 		}
 		if seen[c.Type] {

@@ -55,7 +55,7 @@ func validateConfigMap(obj *corev1.ConfigMap) field.ErrorList {
 // ignoredDNSConfigWarnings warns of the ConfigMaps that configure DNS in other clusters. Their stub
 // domains would otherwise be ignored silently.
 func ignoredDNSConfigWarnings(obj *corev1.ConfigMap) []string {
-	if obj.Namespace != corefile.Namespace || obj.Name != "coredns" && obj.Name != "kube-dns" {
+	if obj.Namespace != corefile.Namespace || (obj.Name != "coredns" && obj.Name != "kube-dns") {
 		return nil
 	}
 	return []string{"Muster's DNS does not read this ConfigMap: put stub domains, hosts and rewrites into the ConfigMap " + corefile.Name}

@@ -19,7 +19,7 @@ func (c *checks) excessErrors(content, before map[string]any) field.ErrorList {
 		return nil
 	}
 	errs := validation.ValidateCustomResource(nil, content, &limitedValidator{schema: c.schema})
-	if len(errs) <= maxErrors || before != nil && c.excessErrors(before, nil) != nil {
+	if len(errs) <= maxErrors || (before != nil && c.excessErrors(before, nil) != nil) {
 		return nil
 	}
 	return errs

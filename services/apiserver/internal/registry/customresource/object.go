@@ -154,10 +154,12 @@ func (o *Object) SetContent(content map[string]any, strict bool) (found []error,
 		found = append(found, fmt.Errorf("unknown field %q", path))
 	}
 	var ok, both bool
-	if o.APIVersion, ok = text(content["apiVersion"]); !ok {
+	o.APIVersion, ok = text(content["apiVersion"])
+	if !ok {
 		return found, errors.New("apiVersion must be a string")
 	}
-	if o.Kind, both = text(content["kind"]); !both {
+	o.Kind, both = text(content["kind"])
+	if !both {
 		return found, errors.New("kind must be a string")
 	}
 	delete(content, "apiVersion")

@@ -93,7 +93,8 @@ func validateTemplateMetadata(meta metav1.ObjectMeta, path *field.Path) field.Er
 	errs := slices.Concat(
 		apivalidation.ValidateAnnotations(meta.Annotations, path.Child("annotations")),
 		metav1validation.ValidateLabels(meta.Labels, path.Child("labels")))
-	if meta.Labels, meta.Annotations = nil, nil; !validators.Equal(meta, metav1.ObjectMeta{}) {
+	meta.Labels, meta.Annotations = nil, nil
+	if !validators.Equal(meta, metav1.ObjectMeta{}) {
 		errs = append(errs, field.Forbidden(path, "only labels and annotations can be set"))
 	}
 	return errs

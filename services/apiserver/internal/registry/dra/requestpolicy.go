@@ -89,7 +89,8 @@ func validateStep(p *resourcev1.CapacityRequestPolicy, capacity resource.Quantit
 		return errs
 	}
 	first := r.Min.DeepCopy()
-	if first.Add(*r.Step); first.Cmp(capacity) > 0 {
+	first.Add(*r.Step)
+	if first.Cmp(capacity) > 0 {
 		errs = append(errs, field.Invalid(at, r.Step.String(), fmt.Sprintf("one step %s is larger than capacity value: %s", &first, &capacity)))
 	}
 	for _, q := range []*resource.Quantity{p.Default, r.Max} {

@@ -163,7 +163,7 @@ func TestServiceCIDRExcludesAddressesInUse(t *testing.T) {
 	} {
 		obj := kindtest.Decode(t, k, `{metadata: {name: more}, spec: {cidrs: [`+cidr+`]}}`)
 		err := k.Allocate(obj, nil, kindtest.AllocationSource(nil, kindtest.First, there...))
-		if (err == nil) != (want == "") || err != nil && err.Detail != want {
+		if (err == nil) != (want == "") || (err != nil && err.Detail != want) {
 			t.Errorf("%s: %v, want %q", cidr, err, want)
 		}
 	}

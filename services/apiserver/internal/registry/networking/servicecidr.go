@@ -45,7 +45,7 @@ func ServiceCIDR(o registry.Options) *registry.Kind {
 
 		// A CIDR is checked during allocation, but is not a claim, because ServiceCIDRs may overlap.
 		Allocate: func(obj, old *networkingv1.ServiceCIDR, from registry.AllocationSource) *field.Error {
-			if obj.Name == DefaultServiceCIDR || old != nil && slices.Equal(obj.Spec.CIDRs, old.Spec.CIDRs) {
+			if obj.Name == DefaultServiceCIDR || (old != nil && slices.Equal(obj.Spec.CIDRs, old.Spec.CIDRs)) {
 				return nil
 			}
 			return validateNoAddressInUse(obj, from.RelatedObjects)

@@ -56,7 +56,7 @@ func validateDeclaredFeatures(obj *corev1.Node) field.ErrorList {
 
 func validateFamilies(obj *corev1.Node) field.ErrorList {
 	cidrs := obj.Spec.PodCIDRs
-	if len(cidrs) > 2 || len(cidrs) == 2 && strings.Contains(cidrs[0], ":") == strings.Contains(cidrs[1], ":") {
+	if len(cidrs) > 2 || (len(cidrs) == 2 && strings.Contains(cidrs[0], ":") == strings.Contains(cidrs[1], ":")) {
 		return field.ErrorList{field.Invalid(field.NewPath("spec", "podCIDRs"), cidrs, "may specify no more than one CIDR for each IP family")}
 	}
 	return nil

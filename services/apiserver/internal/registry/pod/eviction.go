@@ -116,7 +116,7 @@ func disrupt(b *policyv1.PodDisruptionBudget, pod *corev1.Pod, now time.Time) er
 	s := &b.Status
 	if !podstate.Ready(pod) {
 		always := b.Spec.UnhealthyPodEvictionPolicy != nil && *b.Spec.UnhealthyPodEvictionPolicy == policyv1.AlwaysAllow
-		if always || s.CurrentHealthy >= s.DesiredHealthy && s.DesiredHealthy > 0 {
+		if always || (s.CurrentHealthy >= s.DesiredHealthy && s.DesiredHealthy > 0) {
 			return nil
 		}
 	}
@@ -133,7 +133,8 @@ func disrupt(b *policyv1.PodDisruptionBudget, pod *corev1.Pod, now time.Time) er
 	case s.DisruptionsAllowed == 0:
 		return overBudget(0, fmt.Sprintf("The disruption budget %s needs %d healthy pods and has %d currently", b.Name, s.DesiredHealthy, s.CurrentHealthy))
 	}
-	if s.DisruptionsAllowed--; s.DisruptionsAllowed == 0 {
+	s.DisruptionsAllowed--
+	if s.DisruptionsAllowed == 0 {
 		poddisruptionbudget.UpdateDisruptionAllowedCondition(b)
 	}
 	if s.DisruptedPods == nil {

@@ -199,7 +199,8 @@ func bind(obj *corev1.Pod, b *corev1.Binding) error {
 	// Validate here, because later updates assume that stored metadata is valid.
 	errs := apivalidation.ValidateAnnotations(obj.Annotations, field.NewPath("metadata", "annotations"))
 	errs = append(errs, validateImmutableAnnotations(obj.Annotations, before)...)
-	if errs = append(errs, metav1validation.ValidateLabels(b.Labels, field.NewPath("metadata", "labels"))...); len(errs) > 0 {
+	errs = append(errs, metav1validation.ValidateLabels(b.Labels, field.NewPath("metadata", "labels"))...)
+	if len(errs) > 0 {
 		return apierrors.NewInvalid(corev1.SchemeGroupVersion.WithKind("Binding").GroupKind(), b.Name, errs)
 	}
 	setCondition(obj, corev1.PodCondition{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, time.Now())

@@ -71,7 +71,7 @@ func (s podSelector) validateLabelKeys() field.ErrorList {
 	}
 	for i, key := range s.match {
 		// One expression is allowed, because MergeLabelKeys adds one.
-		if _, labelled := s.selector.MatchLabels[key]; uses[key] > 1 || uses[key] == 1 && labelled {
+		if _, labelled := s.selector.MatchLabels[key]; uses[key] > 1 || (uses[key] == 1 && labelled) {
 			errs = append(errs, field.Invalid(s.path.Index(i), key, "exists in both matchLabelKeys and labelSelector"))
 		}
 		if mismatched[key] {

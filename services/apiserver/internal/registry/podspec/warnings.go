@@ -72,7 +72,8 @@ func keyWarnings(spec *corev1.PodSpec, path *field.Path) []string {
 		if names[secret.Name] {
 			list = append(list, fmt.Sprintf("%s: duplicate name %q", p, secret.Name))
 		}
-		if names[secret.Name] = true; secret.Name == "" {
+		names[secret.Name] = true
+		if secret.Name == "" {
 			list = append(list, fmt.Sprintf(`%s: invalid empty name ""`, p))
 		}
 	}

@@ -32,7 +32,8 @@ func Workload() *registry.Kind {
 			for i := range obj.Spec.PodGroupTemplates {
 				t := &obj.Spec.PodGroupTemplates[i]
 				was := before[t.Name]
-				if delete(before, t.Name); was == nil {
+				delete(before, t.Name)
+				if was == nil {
 					errs = append(errs, field.Forbidden(at.Index(i), "item may not be added"))
 					continue
 				}

@@ -230,7 +230,8 @@ func (a *serviceAllocator) allocatePorts(obj, old *corev1.Service, from registry
 		if p.NodePort != 0 {
 			continue
 		}
-		if p.NodePort = siblingNodePort(obj, *p); p.NodePort != 0 {
+		p.NodePort = siblingNodePort(obj, *p)
+		if p.NodePort != 0 {
 			continue
 		}
 		n, ok := a.pickPort(func(port int32) bool { return !used[port] && !portInUse(from.Taken, port) }, from.Pick)

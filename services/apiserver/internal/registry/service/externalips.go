@@ -8,7 +8,7 @@ import (
 
 // externallyAccessible reports whether clients outside the cluster can reach the Service.
 func externallyAccessible(spec *corev1.ServiceSpec) bool {
-	return externalType(spec.Type) || spec.Type == corev1.ServiceTypeClusterIP && len(spec.ExternalIPs) > 0
+	return externalType(spec.Type) || (spec.Type == corev1.ServiceTypeClusterIP && len(spec.ExternalIPs) > 0)
 }
 
 func validateExternalIPs(spec *corev1.ServiceSpec, path *field.Path) field.ErrorList {

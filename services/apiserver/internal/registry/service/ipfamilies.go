@@ -40,7 +40,7 @@ func headlessWithoutSelector(spec *corev1.ServiceSpec) bool {
 // PreferDualStack Service keeps its single family until a client changes it.
 func (c families) complete(obj, old *corev1.Service) {
 	spec := &obj.Spec
-	if spec.Type == corev1.ServiceTypeExternalName || old != nil && unchanged(obj, old) {
+	if spec.Type == corev1.ServiceTypeExternalName || (old != nil && unchanged(obj, old)) {
 		return
 	}
 	if spec.IPFamilyPolicy == nil {

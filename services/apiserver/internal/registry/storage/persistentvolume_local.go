@@ -163,7 +163,7 @@ func validateLocalUpdate(obj, old *corev1.PersistentVolume) field.ErrorList {
 		problem = "may not be removed, and its epoch and term may not decrease"
 	case now.Epoch != was.Epoch && !changesPrimary(obj, old):
 		problem = "the epoch may increase only when the node affinity changes to another node"
-	case now.Term == was.Term && (now.Armed != was.Armed || was.Armed && (now.Standby != was.Standby || now.Epoch != was.Epoch)):
+	case now.Term == was.Term && (now.Armed != was.Armed || (was.Armed && (now.Standby != was.Standby || now.Epoch != was.Epoch))):
 		problem = "the term must increase when armed changes, or the standby or epoch of an armed volume"
 	case now.Term == was.Term && localvolume.Disarmed(old) && !localvolume.Disarmed(obj):
 		problem, key = "may not change until the term increases, because the primary runs without a lease", localvolume.AnnotationDisarmed

@@ -90,7 +90,8 @@ func validateStorageClass(obj *storagev1.StorageClass) field.ErrorList {
 		errs = append(errs, validators.Among(field.NewPath("reclaimPolicy"), p, corev1.PersistentVolumeReclaimDelete, corev1.PersistentVolumeReclaimRetain)...)
 	}
 	mode := field.NewPath("volumeBindingMode")
-	if errs = append(errs, validators.Present(mode, obj.VolumeBindingMode)...); obj.VolumeBindingMode != nil {
+	errs = append(errs, validators.Present(mode, obj.VolumeBindingMode)...)
+	if obj.VolumeBindingMode != nil {
 		errs = append(errs, validators.Among(mode, *obj.VolumeBindingMode, storagev1.VolumeBindingImmediate, storagev1.VolumeBindingWaitForFirstConsumer)...)
 	}
 	return append(errs, validateTopologies(obj.AllowedTopologies, field.NewPath("allowedTopologies"))...)

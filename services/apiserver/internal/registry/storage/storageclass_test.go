@@ -112,7 +112,8 @@ func TestAttributesClassIsProtectedFromLevel3(t *testing.T) {
 	if got := strings.Join(class.GetFinalizers(), ","); got != "kubernetes.io/vac-protection" {
 		t.Errorf("finalizers %q", got)
 	}
-	if k.Level2(class); len(class.GetFinalizers()) > 0 {
+	k.Level2(class)
+	if len(class.GetFinalizers()) > 0 {
 		t.Errorf("finalizers at level 2: %q", class.GetFinalizers())
 	}
 }

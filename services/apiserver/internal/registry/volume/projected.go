@@ -43,7 +43,8 @@ func validateProjectedSource(s *corev1.VolumeProjection, path *field.Path) field
 		if !there {
 			return false
 		}
-		if given++; given == 2 {
+		given++
+		if given == 2 {
 			errs = append(errs, field.Forbidden(path.Child(name), "may not specify more than 1 volume type"))
 		}
 		return true

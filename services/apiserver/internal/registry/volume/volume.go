@@ -34,7 +34,8 @@ func validateOne(v *corev1.Volume, path *field.Path) field.ErrorList {
 		if sources.Field(i).IsNil() {
 			continue
 		}
-		if given++; given == 2 {
+		given++
+		if given == 2 {
 			name, _, _ := strings.Cut(sources.Type().Field(i).Tag.Get("json"), ",")
 			errs = append(errs, field.Forbidden(path.Child(name), "may not specify more than 1 volume type"))
 		}

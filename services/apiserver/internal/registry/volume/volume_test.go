@@ -72,7 +72,8 @@ func TestDefault(t *testing.T) {
 	}
 	for reference, want := range map[string]corev1.PullPolicy{"files": corev1.PullAlways, "files:1": corev1.PullIfNotPresent} {
 		v := corev1.Volume{Image: &corev1.ImageVolumeSource{Reference: reference}}
-		if volume.Default(&v); v.Image.PullPolicy != want {
+		volume.Default(&v)
+		if v.Image.PullPolicy != want {
 			t.Errorf("%s: %s, want %s", reference, v.Image.PullPolicy, want)
 		}
 	}

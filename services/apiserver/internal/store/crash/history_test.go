@@ -98,7 +98,7 @@ func (c *cluster) settled() map[string]string {
 		for _, p := range c.members {
 			c.ready(p)
 			a, err := p.tell(order{Do: "dump"})
-			if err != nil || len(dumps) > 0 && dumps[0].Index != a.Index {
+			if err != nil || (len(dumps) > 0 && dumps[0].Index != a.Index) {
 				return false // another leader came
 			}
 			dumps = append(dumps, a)

@@ -87,7 +87,8 @@ func TestCrashAtEveryPoint(t *testing.T) {
 	for _, way := range ways {
 		points := way.points
 		if !*every {
-			if points = points[len(points)/2 : len(points)/2+1]; slow[way.name] {
+			points = points[len(points)/2 : len(points)/2+1]
+			if slow[way.name] {
 				continue
 			}
 		}
@@ -102,7 +103,8 @@ func TestCrashAtEveryPoint(t *testing.T) {
 			}
 			gone++
 		})
-		if c.t = t; !ok {
+		c.t = t
+		if !ok {
 			return
 		}
 	}

@@ -194,7 +194,8 @@ func (m *machine) watch(said *bufio.Reader, cut func(after time.Duration), early
 		case word == saidHalf && number == nil:
 			seen.half = append(seen.half, n)
 		case word == saidAll:
-			if seen.listed = true; last {
+			seen.listed = true
+			if last {
 				cut(0)
 			} else {
 				cut(bootTimeout)
@@ -208,7 +209,7 @@ func (m *machine) watch(said *bufio.Reader, cut func(after time.Duration), early
 			return nil, errors.New(rest)
 		}
 	}
-	if seen.listed && !last && !begun || !seen.listed && !early {
+	if (seen.listed && !last && !begun) || (!seen.listed && !early) {
 		return nil, errors.New("it did not come to write")
 	}
 	return seen, nil

@@ -341,7 +341,8 @@ func recovererDies(c *cluster, point string) {
 	c.dies(p, point)
 	p.config.Backup += "2"
 	p.start(c.t, "")
-	if <-p.ended; !p.cmd.ProcessState.Success() {
+	<-p.ended
+	if !p.cmd.ProcessState.Success() {
 		c.t.Fatalf("recovery, again, after %s: %v\n%s", point, p.cmd.ProcessState, p.said())
 	}
 	p.config.Backup = ""

@@ -36,7 +36,8 @@ func KeyOf(file io.ReaderAt) (id ID, encrypted bool, err error) {
 	if !bytes.HasPrefix(b, []byte(magic)) {
 		return ID{}, false, nil
 	}
-	if id = ID(b[len(magic):]); !bytes.Equal(b, head(id)) {
+	id = ID(b[len(magic):])
+	if !bytes.Equal(b, head(id)) {
 		return ID{}, true, fmt.Errorf("block at offset 0: %w", ErrDamaged)
 	}
 	return id, true, nil
@@ -128,7 +129,8 @@ func (r *reader) next() error {
 	if r.rest, err = r.key.open(r.box[:n], associatedData(r.name, r.number)); err != nil {
 		return fmt.Errorf("block at offset %d: %w", offset, err)
 	}
-	if r.number++; n < len(r.box) {
+	r.number++
+	if n < len(r.box) {
 		return io.EOF
 	}
 	return nil

@@ -53,7 +53,8 @@ func (r *Replica) propose(ctx context.Context, transactions []*storev1.Transacti
 	for _, g := range groups {
 		results, err := r.proposals.wait(ctx, g)
 		for i, at := range g.at {
-			if outcomes[at].Err = err; err == nil {
+			outcomes[at].Err = err
+			if err == nil {
 				outcomes[at].Result = results[i]
 			}
 		}

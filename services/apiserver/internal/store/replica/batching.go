@@ -8,7 +8,8 @@ func (q *proposals) gather(first *proposal) {
 		q.next = &batch{}
 	}
 	for p := first; ; {
-		if q.held = nil; len(q.next.proposals) > 0 && !q.next.fits(p) {
+		q.held = nil
+		if len(q.next.proposals) > 0 && !q.next.fits(p) {
 			q.held = p
 			return
 		}
@@ -45,7 +46,8 @@ func (q *proposals) start() *batch {
 	q.linger.Stop()
 	q.inFlight++
 	q.inFlightCount += b.size
-	if q.next = nil; q.held != nil {
+	q.next = nil
+	if q.held != nil {
 		q.gather(q.held)
 	}
 	return b
@@ -67,7 +69,8 @@ func (q *proposals) startLinger(b *batch) {
 	if q.next != nil {
 		q.expected += q.next.count
 	}
-	if q.lingering = q.expected > 1; q.lingering {
+	q.lingering = q.expected > 1
+	if q.lingering {
 		q.linger.Reset(min(lingerFactor*time.Since(b.started), maxLinger))
 	}
 }

@@ -153,7 +153,7 @@ func TestJoiningWritesNothingInTheClear(t *testing.T) {
 			s.join()
 			s.encrypted(0, s.members...)
 			segments := find(s.t, s.dirs["m2"], "*.wal")
-			if taken, _ := os.ReadDir(filepath.Join(s.dirs["m2"], "snapshots")); len(taken) != snapshots || len(segments) != 1 || snapshots > 0 && !sameSnapshot(s, taken[0].Name()) {
+			if taken, _ := os.ReadDir(filepath.Join(s.dirs["m2"], "snapshots")); len(taken) != snapshots || len(segments) != 1 || (snapshots > 0 && !sameSnapshot(s, taken[0].Name())) {
 				s.t.Errorf("m2 has the snapshots %v and the segments %v, want %d of the leader and 1", taken, segments, snapshots)
 			}
 			s.stop()

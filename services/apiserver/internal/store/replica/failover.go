@@ -76,7 +76,7 @@ func (s *fastFailover) unopposed() bool {
 	// A missing vote reads as zero.
 	voted, _ := r.storage.stable.GetUint64([]byte(logstore.VoteKey))
 	candidate, _ := r.storage.stable.Get([]byte(logstore.CandidateKey))
-	return r.config.Bootstrap && term == 1 || voted == term && string(candidate) == r.config.Advertise
+	return (r.config.Bootstrap && term == 1) || (voted == term && string(candidate) == r.config.Advertise)
 }
 
 // failOver campaigns if the leader's process has exited, it is this member's turn, and no other member has
@@ -166,7 +166,7 @@ func (s *fastFailover) stillVacant(last leaderTerm) bool {
 // vacant reports whether no leader has followed after, given the term of this member's last vote. A candidate
 // that was denied the vote has a shorter log.
 func (now leaderTerm) vacant(after leaderTerm, voted uint64) bool {
-	return now == after || now.id == "" && voted < now.term
+	return now == after || (now.id == "" && voted < now.term)
 }
 
 // campaign starts an election by sending this member TimeoutNow, as in a leadership transfer. Members then

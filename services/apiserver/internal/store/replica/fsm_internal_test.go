@@ -39,7 +39,8 @@ func TestFSMDoesNotRetainAnAppliedEntry(t *testing.T) {
 	}
 	entry := weak.Make(&data[0])
 	m.Apply(&raft.Log{Index: 1, Type: raft.LogCommand, Data: data})
-	if runtime.GC(); entry.Value() != nil { // A pool survives one collection.
+	runtime.GC()
+	if entry.Value() != nil { // A pool survives one collection.
 		t.Error("the entry is still in memory")
 	}
 	runtime.KeepAlive(m)

@@ -27,7 +27,8 @@ func (c *slow) SetDeadline(t time.Time) error {
 }
 
 func (c *slow) SetWriteDeadline(t time.Time) error {
-	if c.until.Store(0); !t.IsZero() {
+	c.until.Store(0)
+	if !t.IsZero() {
 		c.until.Store(t.UnixNano())
 	}
 	return c.Conn.SetWriteDeadline(t)

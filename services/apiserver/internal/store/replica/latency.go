@@ -147,7 +147,8 @@ func (l *latency) update() map[string]*link {
 		}
 		l.links[m.Address] = k
 		roundTrip, _ := k.RoundTrip()
-		if l.members = max(l.members, roundTrip); m.Voter {
+		l.members = max(l.members, roundTrip)
+		if m.Voter {
 			l.voters = max(l.voters, roundTrip)
 		}
 	}

@@ -68,7 +68,8 @@ func checkEncoded(encoded []byte, count int) error {
 			return errMalformed
 		}
 		encoded = encoded[n:]
-		if _, n = protowire.ConsumeBytes(encoded); n < 0 {
+		_, n = protowire.ConsumeBytes(encoded)
+		if n < 0 {
 			return errMalformed
 		}
 		encoded = encoded[n:]

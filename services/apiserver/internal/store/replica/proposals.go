@@ -167,7 +167,8 @@ func (q *proposals) tried(b *batch, results []*storev1.Result, err error) {
 	if err == nil && len(results) != b.count {
 		err = fmt.Errorf("%d results for %d transactions", len(results), b.count)
 	}
-	if b.err = err; err == nil {
+	b.err = err
+	if err == nil {
 		b.answer(results)
 	}
 	q.returned <- b // has capacity for all batches in flight

@@ -131,7 +131,7 @@ func (p *purge) advance(ctx context.Context) (uint64, error) {
 			return 0, err
 		}
 		first, err := r.storage.logs.FirstIndexFrom(p.fresh)
-		if err != nil || first > 0 && view.Index() >= first {
+		if err != nil || (first > 0 && view.Index() >= first) {
 			return first, err
 		}
 		if _, err := r.Apply(ctx, &storev1.Transaction{}); err != nil {

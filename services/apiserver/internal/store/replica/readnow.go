@@ -5,7 +5,7 @@ import "github.com/musterhq/muster/services/apiserver/internal/store/state"
 // ReadNow is a non-blocking Read. It succeeds only on a sole voter that is the leader and has applied all
 // commits.
 func (r *Replica) ReadNow() (state.View, bool) {
-	if !r.config.NonVoter && !r.joined.Load() || !r.leaders.ready() || r.transport.Replicating() {
+	if (!r.config.NonVoter && !r.joined.Load()) || !r.leaders.ready() || r.transport.Replicating() {
 		return state.View{}, false // cheap check for the usual case of several voters
 	}
 	term := r.raft.CurrentTerm()

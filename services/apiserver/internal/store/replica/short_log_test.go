@@ -76,7 +76,8 @@ func TestSnapshotIsRepeatedWithPauses(t *testing.T) {
 			s.t.Errorf("the snapshot was sent %d times in a minute", n)
 		}
 		freed := time.Now()
-		if s.catchesUp(s.members[1], s.members[0]); time.Since(freed) > 12*time.Second {
+		s.catchesUp(s.members[1], s.members[0])
+		if time.Since(freed) > 12*time.Second {
 			s.t.Errorf("m2 caught up after %v", time.Since(freed))
 		}
 	})
@@ -96,7 +97,8 @@ func (s *secured) shortenLogs(all bool, changes ...func(*replica.Config)) {
 	s.trio()
 	file := keyFile(s.t)
 	wrapped := func(c *replica.Config) { c.KeyFiles.Key = file }
-	if s.encrypted(0, s.restart(1, wrapped)); all {
+	s.encrypted(0, s.restart(1, wrapped))
+	if all {
 		s.rotate(s.members...)
 		s.restart(0, changes...).read(s.t, "") // it has no entries in memory then
 		time.Sleep(5 * time.Second)            // until all have called each other again

@@ -39,7 +39,7 @@ func (r *Replica) TransferLeadership(ctx context.Context, id string) (string, er
 	}
 	for {
 		changed := r.leaders.change()
-		if now, _ := r.Leader(); now != "" && (now == id || id == "" && now != was) {
+		if now, _ := r.Leader(); now != "" && (now == id || (id == "" && now != was)) {
 			return now, nil
 		}
 		wait.For(ctx, changed, retryDelay)

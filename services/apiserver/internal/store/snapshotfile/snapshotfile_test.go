@@ -168,7 +168,8 @@ type limited struct {
 }
 
 func (l *limited) Write(p []byte) (int, error) {
-	if l.room -= len(p); l.room < 0 {
+	l.room -= len(p)
+	if l.room < 0 {
 		return 0, l.err
 	}
 	return len(p), nil

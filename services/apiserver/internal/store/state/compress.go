@@ -89,11 +89,13 @@ func (p *packer) pack(s *Space, value []byte) ([]byte, *s2.Dict) {
 }
 
 func (v *dictionary) learn(value []byte) {
-	if v.got++; v.got < v.next {
+	v.got++
+	if v.got < v.next {
 		return
 	}
 	v.learned = append(v.learned, value[:min(len(value), dictionarySize/dictionaryValues)]...)
-	if v.values++; v.values < dictionaryValues {
+	v.values++
+	if v.values < dictionaryValues {
 		return
 	}
 	v.dict = s2.MakeDict(v.learned, nil)

@@ -63,7 +63,8 @@ func hint(name, prefix string) uint64 {
 	case strings.HasPrefix(name, prefix):
 		var first [8]byte
 		// Only a search key can have a zero byte, which must not pass for padding.
-		if copy(first[:], name[len(prefix):]); first[7] == 0 && strings.IndexByte(name, 0) >= 0 {
+		copy(first[:], name[len(prefix):])
+		if first[7] == 0 && strings.IndexByte(name, 0) >= 0 {
 			first[7] = 1
 		}
 		return binary.BigEndian.Uint64(first[:])

@@ -30,9 +30,9 @@ func (m *model) apply(tx *storev1.Transaction) *storev1.Result {
 	r := &storev1.Result{FailedOperation: -1}
 	for i, op := range tx.Operations {
 		e, ok := m.entries[state.Key{Resource: op.Key.Resource, Namespace: op.Key.Namespace, Name: op.Key.Name}]
-		bad := op.Precondition == storev1.Precondition_PRECONDITION_ABSENT && ok ||
-			op.Precondition == storev1.Precondition_PRECONDITION_PRESENT && !ok ||
-			op.Precondition == storev1.Precondition_PRECONDITION_REVISION && (!ok || e.change != op.Revision)
+		bad := (op.Precondition == storev1.Precondition_PRECONDITION_ABSENT && ok) ||
+			(op.Precondition == storev1.Precondition_PRECONDITION_PRESENT && !ok) ||
+			(op.Precondition == storev1.Precondition_PRECONDITION_REVISION && (!ok || e.change != op.Revision))
 		if bad {
 			r.FailedOperation, r.Found = int32(i), e.change
 			break
@@ -111,7 +111,8 @@ func TestAgainstModel(t *testing.T) {
 			}
 			if rapid.IntRange(0, 5).Draw(t, "restart") == 0 {
 				was := s.View().Hash()
-				if s = restored(t, s); s.View().Hash() != was {
+				s = restored(t, s)
+				if s.View().Hash() != was {
 					t.Fatalf("a snapshot of the state has another hash than it")
 				}
 			}

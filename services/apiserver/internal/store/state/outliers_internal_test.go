@@ -21,7 +21,8 @@ func TestOutliersDoNotShortenThePrefix(t *testing.T) {
 			found = append(found, e.Key.Name)
 		}
 	}
-	if slices.Sort(names); g.prefix != "settings-of-" || !slices.Equal(found, names) {
+	slices.Sort(names)
+	if g.prefix != "settings-of-" || !slices.Equal(found, names) {
 		t.Errorf("the prefix is %q, and the names are %v", g.prefix, found)
 	}
 }

@@ -76,7 +76,7 @@ func TestViewAtForgottenEvents(t *testing.T) {
 		s.Apply(s.View().Index()+1, command(transaction(put(key("pods", "a", "1"), "v")), transaction(put(key("pods", "a", "2"), "v"))))
 	}
 	for revision, want := range map[uint64]error{2: state.ErrTooOld, 3: state.ErrTooOld, 4: nil, 5: nil, 6: nil} {
-		if v, err := s.ViewAt(revision); !errors.Is(err, want) || err == nil && v.Revision() != revision {
+		if v, err := s.ViewAt(revision); !errors.Is(err, want) || (err == nil && v.Revision() != revision) {
 			t.Errorf("view at %d: %d, %v; want %v", revision, v.Revision(), err, want)
 		}
 	}

@@ -42,7 +42,8 @@ func (s *slots) find(ring []outcome, id *[generatedIDLength]byte) (slot uint32, 
 
 // add inserts a slot whose ID is not in the table yet.
 func (s *slots) add(ring []outcome, slot uint32) {
-	if s.count++; 2*s.count > len(s.table) {
+	s.count++
+	if 2*s.count > len(s.table) {
 		old := s.table
 		s.table = make([]bucket, 2*len(old))
 		for _, p := range old {

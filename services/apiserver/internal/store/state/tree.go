@@ -25,12 +25,12 @@ func open[T any](t tree[T]) *btree.BTree[T] { return t.btree.(*btree.BTree[T]) }
 
 // byExpiry orders entries by expiry time.
 func byExpiry(a, b *Entry) bool {
-	return a.Expires < b.Expires || a.Expires == b.Expires && a.Key.Plain().Compare(b.Key.Plain()) < 0
+	return a.Expires < b.Expires || (a.Expires == b.Expires && a.Key.Plain().Compare(b.Key.Plain()) < 0)
 }
 
 func byGroup(a, b *group) bool {
 	order := strings.Compare(a.space.Resource, b.space.Resource)
-	return order < 0 || order == 0 && a.space.Namespace < b.space.Namespace
+	return order < 0 || (order == 0 && a.space.Namespace < b.space.Namespace)
 }
 
 // snapshot is one version of the state. It is never modified.

@@ -34,7 +34,7 @@ func (v View) ListAfter(resource, namespace string, after Key) iter.Seq[*Entry] 
 	}
 	return func(yield func(*Entry) bool) {
 		open(v.at.groups).AscendGreaterOrEqual(&group{space: &Space{Resource: from.Resource, Namespace: from.Namespace}}, func(g *group) bool {
-			if g.space.Resource != resource || namespace != "" && g.space.Namespace != namespace {
+			if g.space.Resource != resource || (namespace != "" && g.space.Namespace != namespace) {
 				return false
 			}
 			name, past := "", ""

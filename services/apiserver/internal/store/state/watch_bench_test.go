@@ -153,7 +153,8 @@ func TestCrowdGetsBurstInFewBatches(t *testing.T) {
 			receive(1)
 		}
 		do(s, put(key("pods", "ns", "a"), "a pod"), put(key("pods", "ns", "b"), "a pod"))
-		if receive(2); time.Since(begin) > 0 {
+		receive(2)
+		if time.Since(begin) > 0 {
 			t.Errorf("single changes were delayed by %v", time.Since(begin))
 		}
 		go func() {

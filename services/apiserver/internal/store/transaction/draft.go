@@ -104,7 +104,7 @@ func (d *Draft) add(key state.Key, op *storev1.Operation) (int, error) {
 func (d *Draft) Absorb(other *Draft) (at []int, ok bool) {
 	for _, op := range other.tx.Operations {
 		key := keyOf(op)
-		if d.written.Has(key) || op.GetAction() != storev1.Action_ACTION_UNSPECIFIED && d.checked.Has(key) {
+		if d.written.Has(key) || (op.GetAction() != storev1.Action_ACTION_UNSPECIFIED && d.checked.Has(key)) {
 			return nil, false
 		}
 	}

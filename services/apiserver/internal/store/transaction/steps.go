@@ -68,7 +68,7 @@ func (d *Draft) List(resource, namespace string) iter.Seq[*state.Entry] {
 			}
 		}
 		for key, w := range d.pending {
-			if key.Resource != resource || namespace != "" && key.Namespace != namespace {
+			if key.Resource != resource || (namespace != "" && key.Namespace != namespace) {
 				continue
 			}
 			if e := d.entry(key, w); e != nil && !yield(e) {

@@ -170,13 +170,16 @@ func (o *observer) observe(ctx context.Context, key controller.Request, read rea
 		return nil, err
 	}
 	c.current, c.rejected = current(secret)
-	if c.foreign = errors.Is(c.rejected, errForeign); c.rejected != nil {
+	c.foreign = errors.Is(c.rejected, errForeign)
+	if c.rejected != nil {
 		return c, nil
 	}
-	if c.issuer, c.rejected = issuer.For(key.Namespace, c.requested.Issuer, described); c.rejected != nil {
+	c.issuer, c.rejected = issuer.For(key.Namespace, c.requested.Issuer, described)
+	if c.rejected != nil {
 		return c, nil
 	}
-	if c.rejected = c.skipHosts(); c.rejected != nil {
+	c.rejected = c.skipHosts()
+	if c.rejected != nil {
 		return c, nil
 	}
 	if !c.recorded && c.overLimit(o.records.ByIndex(byRequester, key.Namespace)) {

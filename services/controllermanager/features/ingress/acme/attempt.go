@@ -78,7 +78,8 @@ func (a *attempt) scope() string {
 // prepare returns the order and its key in PEM, resuming the last attempt's order if there is one.
 func (a *attempt) prepare(ctx context.Context) (order issuer.Order, private []byte, err error) {
 	order = issuer.Order{Hosts: a.want.Hosts, URL: a.record.Attempt.Order}
-	if private = []byte(a.record.Attempt.Key); order.URL == "" {
+	private = []byte(a.record.Attempt.Key)
+	if order.URL == "" {
 		if private, err = pki.NewKey(); err != nil {
 			return order, nil, err
 		}

@@ -19,7 +19,8 @@ func TestUnresponsiveIssuerLeavesAWorkerAndLosesNoKey(t *testing.T) {
 			t.Errorf("%s has a turn: %v", name, got)
 		}
 	}
-	if all.next(); take("other", "f") == nil || woken != nil {
+	all.next()
+	if take("other", "f") == nil || woken != nil {
 		t.Errorf("another issuer has to wait, or %v are woken", woken)
 	}
 	end()

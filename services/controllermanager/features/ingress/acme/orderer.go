@@ -131,7 +131,8 @@ func (o *orderer) act(ctx context.Context, c *certificate) (until time.Time, err
 
 // deleteRecord deletes the record of a certificate that is no longer requested. The certificate is kept.
 func (o *orderer) deleteRecord(ctx context.Context, c *certificate) (until time.Time, err error) {
-	if until = c.record.Needed(); !c.recorded || time.Now().Before(until) {
+	until = c.record.Needed()
+	if !c.recorded || time.Now().Before(until) {
 		return until, nil
 	}
 	if len(c.record.Cleanup.Records) > 0 {

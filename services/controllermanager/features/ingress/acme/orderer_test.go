@@ -29,7 +29,8 @@ func TestABurstOfOrdersDoesNotPassTheBound(t *testing.T) {
 				}
 			})
 		}
-		if orders.Wait(); begun.Load() != 6 {
+		orders.Wait()
+		if begun.Load() != 6 {
 			t.Errorf("%d orders have begun in two namespaces that may have 3 each", begun.Load())
 		}
 	})

@@ -65,7 +65,8 @@ func (p *prober) await(ctx context.Context, frontend string, c ingressconfig.Cha
 	serving := map[string]bool{}
 	var last error
 	err := utilwait.PollUntilContextTimeout(ctx, probeInterval, serveTimeout, true, func(context.Context) (bool, error) {
-		if last = publish(); last == nil {
+		last = publish()
+		if last == nil {
 			last = p.round(ctx, frontend, c, serving)
 		}
 		// A node rejects connections until its own proxy is ready, and the host's DNS record may name that node.

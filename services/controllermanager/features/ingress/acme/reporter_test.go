@@ -31,7 +31,8 @@ func TestOnlyWaitingNoticesAreDelayedForNewObjects(t *testing.T) {
 		if waiting.early(object) != gracePeriod || rejected.early(object) > 0 {
 			t.Errorf("at first: %v and %v", waiting.early(object), rejected.early(object))
 		}
-		if time.Sleep(gracePeriod); waiting.early(object) > 0 {
+		time.Sleep(gracePeriod)
+		if waiting.early(object) > 0 {
 			t.Error("it is never told")
 		}
 	})

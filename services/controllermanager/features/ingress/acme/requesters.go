@@ -108,7 +108,8 @@ func (s *Requesters) set(key controller.Request, now *request.Requester) {
 	if old := s.byKey[key]; old != nil {
 		delete(s.byKey, key)
 		for _, secret := range secretsOf(old) {
-			if s.bySecret[secret] = slices.DeleteFunc(s.bySecret[secret], func(a *request.Requester) bool { return a == old }); len(s.bySecret[secret]) == 0 {
+			s.bySecret[secret] = slices.DeleteFunc(s.bySecret[secret], func(a *request.Requester) bool { return a == old })
+			if len(s.bySecret[secret]) == 0 {
 				delete(s.bySecret, secret)
 			}
 		}
@@ -206,7 +207,8 @@ func (s *Requesters) of(secret controller.Request) (out []*request.Requester) {
 	all := slices.Clone(s.bySecret[secret])
 	s.mu.Unlock()
 	for _, a := range all {
-		if a = s.effective(a); a != nil {
+		a = s.effective(a)
+		if a != nil {
 			out = append(out, a)
 		}
 	}

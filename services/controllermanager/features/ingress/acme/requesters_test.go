@@ -58,7 +58,8 @@ func TestANewLeaderWaitsForTheGatewaysButNotForEver(t *testing.T) {
 		} {
 			s.AwaitGateways()
 			before := s.complete()
-			if end(); before || !s.complete() {
+			end()
+			if before || !s.complete() {
 				t.Errorf("%s: complete before %v, and after %v", name, before, s.complete())
 			}
 		}

@@ -31,7 +31,7 @@ func TestSolver(t *testing.T) {
 		"another proxy":         {[]*corev1.Service{balanced("traefik", "ingress", here, 80)}, "belongs to Service traefik/ingress"},
 	} {
 		got, err := solver("own", []corev1.LoadBalancerIngress{{IP: here}}, c.services, func(frontend string) bool { return frontend == "ingress" })
-		if err == nil && got != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil && got != c.want) || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: got %q, %v; want %s", name, got, err, c.want)
 		}
 	}

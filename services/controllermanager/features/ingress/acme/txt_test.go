@@ -59,7 +59,8 @@ func TestOrdersThatWouldRemoveEachOthersRecordsTakeTurns(t *testing.T) {
 		end := all.takeOrder(i, controller.Request{Name: "a"})
 		second := all.takeOrder(i, controller.Request{Name: "b"}) != nil
 		end()
-		if all.next(); second != concurrent || woken == concurrent {
+		all.next()
+		if second != concurrent || woken == concurrent {
 			t.Errorf("%s: second order started %v, woken %v", provider, second, woken)
 		}
 	}

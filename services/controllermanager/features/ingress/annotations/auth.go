@@ -204,6 +204,6 @@ func (s *Settings) finishClientCertificate() *ingressconfig.ClientCertificate {
 		s.warn("InvalidAnnotation", true, errors.New("client certificate verification requires auth-tls-secret: set that annotation too"))
 	}
 	// In ingress-nginx, client certificates protect the whole host, so other Ingresses may rely on them.
-	s.HostClosed = s.HostClosed || s.Closed && s.has("auth-tls-secret")
+	s.HostClosed = s.HostClosed || (s.Closed && s.has("auth-tls-secret"))
 	return when(s.client.CAs != "", &s.client)
 }

@@ -91,7 +91,8 @@ func revoked(secret *corev1.Secret) (names []string, err error) {
 		}
 		for _, entry := range list.RevokedCertificateEntries {
 			name := ingressconfig.RevokedName(list.Issuer, entry.SerialNumber)
-			if size += len(name); size > corev1.MaxSecretSize {
+			size += len(name)
+			if size > corev1.MaxSecretSize {
 				return nil, fmt.Errorf("the Secret %q revokes too many certificates: omit the expired certificates", secret.Name)
 			}
 			names = append(names, name)

@@ -67,7 +67,7 @@ func (s *Settings) unknown(key, problem string) {
 	closes := guards(key, s.given[key])
 	// With F5's controller, the Ingresses of a host inherit the annotations of its master.
 	inherited := s.given["nginx.org/mergeable-ingress-type"] == "master"
-	s.HostClosed = s.HostClosed || closes && (inherited || hostGuards().MatchString(key))
+	s.HostClosed = s.HostClosed || (closes && (inherited || hostGuards().MatchString(key)))
 	s.warn("UnknownAnnotation", closes, fmt.Errorf("%s %s", key, problem))
 }
 
@@ -127,7 +127,7 @@ func ForcesTLS(given map[string]string) bool {
 	forced, _ := boolean(strings.TrimSpace(given[Prefix+"force-ssl-redirect"]))
 	for _, key := range []string{allowHTTP, kongProtocols} {
 		value, ok := given[key]
-		forced = forced || ok && forbidsHTTP(value)
+		forced = forced || (ok && forbidsHTTP(value))
 	}
 	// Traefik serves such a router only over HTTPS.
 	secure, _ := boolean(strings.TrimSpace(given[traefikRouter+"tls"]))

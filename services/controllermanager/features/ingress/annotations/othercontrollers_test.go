@@ -87,7 +87,7 @@ func TestWrongPrefixCausesAWarning(t *testing.T) {
 		ing := &networkingv1.Ingress{}
 		ing.Annotations = map[string]string{key: "1"}
 		s := annotations.Parse(ing, nil, true)
-		if len(s.Findings) != warnings || s.Closed || warnings > 0 && !strings.Contains(s.Findings[0].Message, "use "+annotations.Prefix) {
+		if len(s.Findings) != warnings || s.Closed || (warnings > 0 && !strings.Contains(s.Findings[0].Message, "use "+annotations.Prefix)) {
 			t.Errorf("%s: %+v", key, s.Findings)
 		}
 	}

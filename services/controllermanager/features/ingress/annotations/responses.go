@@ -31,7 +31,8 @@ func serviceName(text string) (string, error) {
 // replaced parses one side of a replacement. It returns nil for off, and for default, which in ingress-nginx
 // referred to an address that no backend knows.
 func replaced(text string) (*ingressconfig.Template, error) {
-	switch text = unquoted(text); {
+	text = unquoted(text)
+	switch {
 	case text == "off" || text == "default":
 		return nil, nil
 	case strings.HasPrefix(text, "~"):

@@ -34,7 +34,7 @@ func location(text string) (*ingressconfig.Template, error) {
 // rewriteTarget parses a path with capture groups. As in nginx, a full URL is a redirect.
 func rewriteTarget(s *Settings, text string) error {
 	found := targetForm.FindStringSubmatch(braced.ReplaceAllString(text, "$$$1"))
-	if found == nil || strings.Contains(found[5], "://") && !strings.Contains(found[5], "?") {
+	if found == nil || (strings.Contains(found[5], "://") && !strings.Contains(found[5], "?")) {
 		s.Regex = true // otherwise the closed paths would match nothing
 		return errors.New("use a path or a URL with no variables other than $1 to $9; to redirect clients, use permanent-redirect")
 	}

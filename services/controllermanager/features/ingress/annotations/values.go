@@ -41,7 +41,8 @@ func valid[T any](read func(string) (T, error)) parser {
 func list(text string) []string {
 	var out []string
 	for item := range strings.SplitSeq(text, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			out = append(out, item)
 		}
 	}

@@ -205,5 +205,5 @@ func (s *Store) makeNamespace(ctx context.Context) error {
 // failed call.
 func IsRejection(err error) bool {
 	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) ||
-		apierrors.IsForbidden(err) && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
+		(apierrors.IsForbidden(err) && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause))
 }

@@ -23,7 +23,7 @@ func TestProgress(t *testing.T) {
 		"none is left":       {Ports: udp, Ready: true, Reason: "PoolExhausted", Message: "none is left"},
 		"load-balancer-pool": {Ports: udp, Ready: true, Reason: "PortInUse"},
 	} {
-		if got := progress(status, dns).Waiting; !strings.Contains(got, want) || want == "" && got != "" {
+		if got := progress(status, dns).Waiting; !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%+v waits for %q; want %q", status, got, want)
 		}
 	}

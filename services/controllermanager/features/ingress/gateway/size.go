@@ -43,13 +43,15 @@ func shrink(host string, shard *ingressconfig.Shard) (why string) {
 // fail strips a virtual host down to what reserves its name, and keeps its TLS if that fits.
 func fail(shard *ingressconfig.Shard, index int) {
 	vhost := &shard.VirtualHosts[index]
-	if vhost.Stream = nil; len(vhost.Routes) > 0 {
+	vhost.Stream = nil
+	if len(vhost.Routes) > 0 {
 		vhost.Routes = []ingressconfig.Route{{Source: vhost.Routes[0].Source, Status: http.StatusInternalServerError}}
 	}
 	if vhost.TLS == nil || fits(shard) {
 		return
 	}
-	if vhost.TLS = nil; vhost.Protocol == ingressconfig.HTTPS {
+	vhost.TLS = nil
+	if vhost.Protocol == ingressconfig.HTTPS {
 		// Reject its handshakes, and also its requests on a connection for another name.
 		vhost.Routes = nil
 		shard.VirtualHosts = append(shard.VirtualHosts, ingressconfig.VirtualHost{Port: vhost.Port, Protocol: ingressconfig.TLS, Host: vhost.Host, Scope: vhost.Scope})

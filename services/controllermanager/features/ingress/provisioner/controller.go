@@ -134,7 +134,7 @@ func (c *Controller) Reconcile(ctx context.Context, _ controller.Request) (contr
 	}
 	err = c.remove(ctx, &plan)
 	// Without frontends, the port map only needs its last entry removed.
-	if plan.Proxies != nil || configMap != nil && plan.PortMap.Ports != nil && !plan.Clear {
+	if plan.Proxies != nil || (configMap != nil && plan.PortMap.Ports != nil && !plan.Clear) {
 		err = errors.Join(err, c.provision(ctx, &plan, configMap))
 	}
 	return controller.Result{RequeueAfter: plan.RequeueAfter}, err

@@ -38,7 +38,8 @@ func (t *demandSet) change(old, now *corev1.Secret) (matters bool) {
 		d := DemandOf(now)
 		text, _ := json.Marshal(d) // plain data
 		c := t.byText[string(text)]
-		if matters = c == nil; matters {
+		matters = c == nil
+		if matters {
 			c = &counted{Demand: d, text: string(text)}
 			t.byText[c.text] = c
 		}
@@ -46,7 +47,8 @@ func (t *demandSet) change(old, now *corev1.Secret) (matters bool) {
 		t.byShard[now.Name] = c
 	}
 	if before != nil {
-		if before.shards--; before.shards == 0 {
+		before.shards--
+		if before.shards == 0 {
 			delete(t.byText, before.text)
 			matters = true
 		}

@@ -23,7 +23,8 @@ func TestALabelWithoutEffectIsFound(t *testing.T) {
 		for _, f := range mislabelled(nodes) {
 			got = append(got, f.Object.GetName())
 		}
-		if slices.Sort(got); !slices.Equal(got, test.want) {
+		slices.Sort(got)
+		if !slices.Equal(got, test.want) {
 			t.Errorf("of %v, %v are warned", test.values, got)
 		}
 	}

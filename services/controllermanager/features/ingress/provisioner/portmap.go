@@ -91,7 +91,8 @@ func (l PortMap) assign(frontends map[string]*Demand, services []*corev1.Service
 		for _, port := range frontends[frontend].Ports {
 			keep(frontend, port, fixed(frontend, port))
 			for next.Ports[frontend][port] == 0 && len(taken) <= lastLocal-firstLocal {
-				if next.Last++; next.Last < firstLocal || next.Last > lastLocal {
+				next.Last++
+				if next.Last < firstLocal || next.Last > lastLocal {
 					next.Last = firstLocal
 				}
 				keep(frontend, port, next.Last)

@@ -53,7 +53,7 @@ func (h *host) backend(e *entry, s *annotations.Settings, secure bool) ingressco
 		h.warn(e.member, "InvalidHealthCheck", "health checks are disabled for Service %s/%s, because one unhealthy pod behind its cluster IP would mark all pods unhealthy: remove the health check or service-upstream",
 			service.Namespace, service.Name)
 	}
-	if b.TLS != nil || s.Passthrough || s.SameScheme && secure {
+	if b.TLS != nil || s.Passthrough || (s.SameScheme && secure) {
 		tls := s.BackendTLS
 		tls.ServerName = cmp.Or(tls.ServerName, externalName(service), e.backend.Service.Name+"."+e.Namespace+".svc")
 		b.TLS = &tls

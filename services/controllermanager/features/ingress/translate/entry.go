@@ -30,7 +30,7 @@ type entry struct {
 // backend. The oldest of two identical paths wins.
 func (h *host) entries() []*entry {
 	for _, m := range h.members {
-		h.regex[m.Namespace] = h.regex[m.Namespace] || m.Canary == nil && (m.Regex || m.Target != "")
+		h.regex[m.Namespace] = h.regex[m.Namespace] || (m.Canary == nil && (m.Regex || m.Target != ""))
 	}
 	var out []*entry
 	taken := map[ingressconfig.Text]*entry{}
@@ -39,7 +39,7 @@ func (h *host) entries() []*entry {
 		if !conflict {
 			taken[e.identity()] = e
 			out = append(out, e)
-		} else if first.key() != e.key() || first.member == e.member && first.backend.String() != e.backend.String() {
+		} else if first.key() != e.key() || (first.member == e.member && first.backend.String() != e.backend.String()) {
 			// Two Ingresses of one name are manifests for different clusters.
 			h.reject(e.member, "PathTaken", "%s of %s is served by the older Ingress %s: remove the path from one of the Ingresses", e, h, first.key())
 		}

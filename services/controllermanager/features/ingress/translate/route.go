@@ -16,7 +16,7 @@ const challenges = "/.well-known/acme-challenge/"
 // routes returns the routes of one port. hasTLS is set if the host's Ingresses request TLS.
 func (h *host) routes(entries []*entry, secure, hasTLS bool) []ingressconfig.Route {
 	out := h.slashRedirects(entries)
-	upgrades := func(m *member) bool { return !secure && (m.ForceTLS || hasTLS && m.RedirectToTLS) }
+	upgrades := func(m *member) bool { return !secure && (m.ForceTLS || (hasTLS && m.RedirectToTLS)) }
 	if i := slices.IndexFunc(h.members, func(m *member) bool { return m.AppRoot != "" && m.Canary == nil && m.redirectTo == "" && h.owns(m) }); i >= 0 && !upgrades(h.members[i]) {
 		m := h.members[i]
 		to := &ingressconfig.Template{Parts: []ingressconfig.Part{{Variable: "scheme"}, {Text: "://"}, {Variable: "http_host"}, {Text: m.AppRoot}}}
@@ -65,7 +65,8 @@ func (h *host) route(e *entry, secure bool) ingressconfig.Route {
 	}
 	r := e.Route
 	r.Match.Path = e.match
-	if r.Access = h.access(e.member); r.Access != nil && strings.HasPrefix(e.path, challenges) {
+	r.Access = h.access(e.member)
+	if r.Access != nil && strings.HasPrefix(e.path, challenges) {
 		// An ACME server has no password or client certificate, and ingress-nginx requires none from it.
 		r.Access = &ingressconfig.Access{Deny: r.Access.Deny, Allow: r.Access.Allow, Limits: r.Access.Limits}
 	}

@@ -76,7 +76,8 @@ func shares(ing *networkingv1.Ingress, s *annotations.Settings) (out map[string]
 
 // Excess returns the names of an Ingress that exceed the host limit, and a message about them.
 func Excess(ing *networkingv1.Ingress, s *annotations.Settings) (names []string, why string) {
-	if _, names = shares(ing, s); len(names) == 0 {
+	_, names = shares(ing, s)
+	if len(names) == 0 {
 		return nil, ""
 	}
 	return names, tooMany(names)

@@ -96,7 +96,7 @@ func (h *host) certificates(m *member) (certificates []ingressconfig.Certificate
 	listed := slices.ContainsFunc(m.Spec.TLS, func(t networkingv1.IngressTLS) bool { return h.listedIn(t, m) })
 	seen := map[string]bool{} // or a small Ingress could have a large Secret copied thousands of times
 	for _, t := range m.Spec.TLS {
-		if seen[t.SecretName] || listed && !h.listedIn(t, m) {
+		if seen[t.SecretName] || (listed && !h.listedIn(t, m)) {
 			continue
 		}
 		seen[t.SecretName] = true

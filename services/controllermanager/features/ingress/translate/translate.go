@@ -182,7 +182,8 @@ func storable(shard *ingressconfig.Shard, sizeBudget int) error {
 			if err != nil {
 				return err
 			}
-			if size += len(data); size > sizeBudget {
+			size += len(data)
+			if size > sizeBudget {
 				return tooLarge
 			}
 		}

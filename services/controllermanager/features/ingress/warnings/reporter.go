@@ -128,7 +128,8 @@ func (t *Reporter) round(now time.Time) (next time.Time) {
 	holding, active := map[warningKey]bool{}, map[warningKey]int{}
 	for n, w := range t.known {
 		if w.holders > 0 {
-			if holding[n.byReason()] = true; w.emitted {
+			holding[n.byReason()] = true
+			if w.emitted {
 				active[n.byReason()]++
 			}
 		}
@@ -136,11 +137,12 @@ func (t *Reporter) round(now time.Time) (next time.Time) {
 	spent := 0
 	for n, w := range t.known {
 		fresh := w.holders > 0 && !w.emitted
-		if w.holders > 0 && w.note && w.emitted || fresh && active[n.byReason()] >= maxActivePerReason {
+		if (w.holders > 0 && w.note && w.emitted) || (fresh && active[n.byReason()] >= maxActivePerReason) {
 			continue
 		}
 		if spent < maxEventsPerRound && !w.due.After(now) && t.emit(n, w, holding[n.byReason()], now) {
-			if spent++; fresh {
+			spent++
+			if fresh {
 				active[n.byReason()]++
 			}
 		}

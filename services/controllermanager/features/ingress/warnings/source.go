@@ -81,7 +81,8 @@ func (s *Source) Report(key controller.Request, findings []Finding, undecided ..
 			t.release(n)
 		}
 	}
-	if s.held[key] = now; len(now) == 0 {
+	s.held[key] = now
+	if len(now) == 0 {
 		delete(s.held, key)
 	}
 }
@@ -92,7 +93,8 @@ func (t *Reporter) hold(n warningKey, f Finding) {
 		t.known[n] = &warningState{where: where, note: f.Note}
 	}
 	w := t.known[n]
-	if w.holders++; w.holders == 1 {
+	w.holders++
+	if w.holders == 1 {
 		w.due = time.Now().Add(f.Delay)
 		t.wake()
 	}
@@ -100,7 +102,8 @@ func (t *Reporter) hold(n warningKey, f Finding) {
 
 func (t *Reporter) release(n warningKey) {
 	w := t.known[n]
-	switch w.holders--; {
+	w.holders--
+	switch {
 	case w.holders > 0:
 	case w.note || !w.emitted:
 		delete(t.known, n)

@@ -99,7 +99,8 @@ type object struct {
 // step scans the directory, and runs a pass if a file has changed or a retry is due.
 func (w *watcher) step(ctx context.Context, now time.Time) {
 	previous := w.scanned
-	if w.scanned = map[string]version{}; w.Dir != "" {
+	w.scanned = map[string]version{}
+	if w.Dir != "" {
 		maps.Copy(w.scanned, scan(w.Dir))
 	}
 	if previous == nil && len(w.scanned) > 0 {
@@ -136,7 +137,7 @@ func (w *watcher) load(previous map[string]version, retry bool) (changed bool) {
 	}
 	for name, v := range w.scanned {
 		f := cmp.Or(w.files[name], &file{})
-		if previous[name] != v || f.version == v && !(f.unread && retry) {
+		if previous[name] != v || (f.version == v && !(f.unread && retry)) {
 			continue
 		}
 		content, err := read(filepath.Join(w.Dir, name), v)
@@ -154,7 +155,8 @@ func (w *watcher) load(previous map[string]version, retry bool) (changed bool) {
 
 func (f *file) parse(content []byte, name string) {
 	var manifests []manifest.Manifest
-	if manifests, f.err = (manifest.Source{}).Parse(content, name); f.err != nil {
+	manifests, f.err = (manifest.Source{}).Parse(content, name)
+	if f.err != nil {
 		return
 	}
 	f.objects = nil
@@ -172,7 +174,8 @@ func (w *watcher) pending() (objects []*object, names []string) {
 		for _, o := range f.objects {
 			key := cmp.Or(o.Namespace, metav1.NamespaceDefault) + " " + o.String()
 			winner := cmp.Or(first[key], o)
-			switch first[key] = winner; {
+			first[key] = winner
+			switch {
 			case o.Name != "" && !bytes.Equal(winner.JSON, o.JSON):
 				o.applied, o.err = false, fmt.Errorf("%s (%s): already defined with different content in %s: remove one definition", o, o.From, winner.From)
 			case !o.applied && f.err == nil:

@@ -109,7 +109,7 @@ func (f *fixture) settle(want map[string]string) {
 func (f *fixture) expect(name string, want map[string]string) *corev1.ConfigMap {
 	f.Helper()
 	got, err := sdk.Get[*corev1.ConfigMap](f.Context(), f.client, "default", name)
-	if want == nil && !apierrors.IsNotFound(err) || want != nil && (err != nil || !maps.Equal(got.Data, want)) {
+	if (want == nil && !apierrors.IsNotFound(err)) || (want != nil && (err != nil || !maps.Equal(got.Data, want))) {
 		f.Fatalf("ConfigMap %s is %v (%v), want the data %v", name, got, err, want)
 	}
 	return got
@@ -160,7 +160,8 @@ func TestDirectory(t *testing.T) {
 }
 
 func testChanges(f *fixture) {
-	if f.settle(nil); f.status() != nil || !f.w.due.IsZero() {
+	f.settle(nil)
+	if f.status() != nil || !f.w.due.IsZero() {
 		f.Fatal("a missing directory has a status or a retry")
 	}
 	f.write("a.yaml", settings("a", "color: red, size: big")+settings("dropped", "a: b"))
@@ -188,7 +189,8 @@ func testChanges(f *fixture) {
 	}
 
 	check(os.RemoveAll(f.w.Dir))
-	if f.settle(nil); f.status() != nil {
+	f.settle(nil)
+	if f.status() != nil {
 		f.Error("the status outlives the directory")
 	}
 	f.expect("other", texts{"a": "b"})
@@ -229,7 +231,8 @@ func testErrors(f *fixture) {
 	for _, name := range []string{"alias.yaml", "chart.yaml", "job.yaml", "secret.yaml"} {
 		check(os.Remove(f.path(name)))
 	}
-	if f.settle(nil); len(f.warnings()) > 0 || !f.w.due.IsZero() {
+	f.settle(nil)
+	if len(f.warnings()) > 0 || !f.w.due.IsZero() {
 		f.Errorf("after the corrections, the warnings are %q and a retry is due at %v", f.warnings(), f.w.due)
 	}
 }
@@ -317,7 +320,8 @@ func testDisabled(f *fixture) {
 	f.settle(texts{"a.yaml": "invalid YAML"})
 	config := f.w.Config
 	config.Dir = ""
-	if check(Run(f.Context(), config)); f.status() != nil {
+	check(Run(f.Context(), config))
+	if f.status() != nil {
 		f.Error("the status remains")
 	}
 }

@@ -78,7 +78,7 @@ func (f *file) status(stored manifeststatus.File, now time.Time) manifeststatus.
 		}
 		status.Error = warning.Truncate(status.Error)
 	}
-	if stored.Error != "" && status.Error != "" || stored.Error == status.Error && stored.Digest == status.Digest {
+	if (stored.Error != "" && status.Error != "") || (stored.Error == status.Error && stored.Digest == status.Digest) {
 		status.Since = stored.Since
 	}
 	return status
@@ -119,7 +119,8 @@ func (w *watcher) report(ctx context.Context, client *sdk.Client, outcomes map[s
 	if configMap, err = w.store(ctx, client, configMap, status); err != nil {
 		return err
 	}
-	if w.record(ctx, client, configMap, notes); repeat {
+	w.record(ctx, client, configMap, notes)
+	if repeat {
 		w.repeated = now
 	}
 	return nil
@@ -166,7 +167,7 @@ func (w *watcher) store(ctx context.Context, client *sdk.Client, old *corev1.Con
 		return old, sdk.MetadataOf(client, sdk.TypeName(old)).Delete(ctx, old.Namespace, old.Name, sdk.DeleteOptions{})
 	}
 	data, err := status.Data()
-	if err != nil || old != nil && maps.Equal(old.Data, data) {
+	if err != nil || (old != nil && maps.Equal(old.Data, data)) {
 		return old, err
 	}
 	return sdk.Apply[*corev1.ConfigMap](ctx, client, FieldManager, &corev1.ConfigMap{

@@ -103,7 +103,8 @@ func (s *scanner) directory(name string) error {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	if s.entries += len(children); s.entries > maxEntries {
+	s.entries += len(children)
+	if s.entries > maxEntries {
 		return errTooMany
 	}
 	slices.Sort(children)
@@ -185,18 +186,21 @@ func resolve(path string) (resolved string, err error) {
 		if err := checkWriters(next, info); err != nil {
 			return "", err
 		}
-		if rest = rest[1:]; info.Mode()&fs.ModeSymlink == 0 {
+		rest = rest[1:]
+		if info.Mode()&fs.ModeSymlink == 0 {
 			resolved = next
 			continue
 		}
-		if links++; links > maxSymlinks {
+		links++
+		if links > maxSymlinks {
 			return "", fmt.Errorf("resolve %s: %w", path, unix.ELOOP)
 		}
 		target, err := os.Readlink(next)
 		if err != nil {
 			return "", err
 		}
-		if rest = append(strings.Split(target, "/"), rest...); filepath.IsAbs(target) {
+		rest = append(strings.Split(target, "/"), rest...)
+		if filepath.IsAbs(target) {
 			resolved = "/"
 		}
 	}

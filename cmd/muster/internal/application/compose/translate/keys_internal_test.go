@@ -30,7 +30,8 @@ func TestEveryKeyHasARule(t *testing.T) {
 	rules, unused := rulesByKey(), rulesByKey()
 	walk("", reflect.TypeFor[types.Project](), func(key string, isLeaf bool) bool {
 		_, found := rules[key]
-		if delete(unused, key); isLeaf && !found {
+		delete(unused, key)
+		if isLeaf && !found {
 			t.Errorf("%s has no rule", key)
 		}
 		return found
@@ -57,7 +58,8 @@ func TestManualListsEveryKey(t *testing.T) {
 					if !strings.HasPrefix(key+".", join(section, name)+".") {
 						continue
 					}
-					if delete(missing, key); rule.support != support(row[3]) {
+					delete(missing, key)
+					if rule.support != support(row[3]) {
 						t.Errorf("%s: the manual says %s, and the code %s", key, row[3], rule.support)
 					}
 				}

@@ -41,7 +41,8 @@ func TestRetry(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			calls := 0
 			err := Retry(t.Context(), func() error {
-				if calls++; calls > c.failures {
+				calls++
+				if calls > c.failures {
 					return nil
 				}
 				return status.Error(c.failure, "failed")

@@ -217,7 +217,7 @@ func loadFiles(path, serverFile string) (config *clientcmdapi.Config, files stri
 		files = strings.Join(rules.GetLoadingPrecedence(), string(filepath.ListSeparator))
 	}
 	config, err = rules.Load()
-	if errors.Is(err, os.ErrNotExist) || err == nil && reflect.DeepEqual(config, clientcmdapi.NewConfig()) {
+	if errors.Is(err, os.ErrNotExist) || (err == nil && reflect.DeepEqual(config, clientcmdapi.NewConfig())) {
 		_, missing := os.Stat(serverFile)
 		if missing == nil && path == "" && os.Getenv(clientcmd.RecommendedConfigPathEnvVar) == "" {
 			return loadFiles(serverFile, "")
@@ -265,7 +265,7 @@ func access(config *clientcmdapi.Config, name string) (Access, error) {
 	if err != nil {
 		return Access{}, err
 	}
-	if user.Token != "" || user.TokenFile != "" || user.Exec != nil && user.ClientCertificate == "" && len(user.ClientCertificateData) == 0 {
+	if user.Token != "" || user.TokenFile != "" || (user.Exec != nil && user.ClientCertificate == "" && len(user.ClientCertificateData) == 0) {
 		return accessByToken(config, name, caPEM)
 	}
 	certPEM, err := content(user.ClientCertificateData, user.ClientCertificate)

@@ -78,7 +78,7 @@ func merge(path string, a Access) (Merged, error) {
 // read reads a file that will be rewritten. It rejects unknown fields, which would be lost.
 func read(path string) (*clientcmdapi.Config, error) {
 	raw, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(bytes.TrimSpace(raw)) == 0 {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(bytes.TrimSpace(raw)) == 0) {
 		return clientcmdapi.NewConfig(), nil
 	}
 	if err != nil {
@@ -156,7 +156,7 @@ func (a Access) freeCluster(config *clientcmdapi.Config, user string) string {
 	return numbered(a.Cluster, func(name string) bool {
 		cluster, context := config.Clusters[name], config.Contexts[name]
 		return (cluster == nil || a.isCluster(cluster)) &&
-			(context == nil || context.Cluster == name && context.AuthInfo == user)
+			(context == nil || (context.Cluster == name && context.AuthInfo == user))
 	})
 }
 

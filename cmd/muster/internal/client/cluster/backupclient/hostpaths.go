@@ -127,7 +127,8 @@ func AcceptHostPath(ctx context.Context, client *sdk.Client, path string) (chang
 		acceptOn[*corev1.Node], acceptOn[*corev1.Namespace], acceptOn[*corev1.PersistentVolume], acceptOn[*corev1.Pod],
 	} {
 		n, err := accept(ctx, client, path)
-		if changed += n; err != nil {
+		changed += n
+		if err != nil {
 			return changed, grpccall.Wrap("accept host path", err)
 		}
 	}

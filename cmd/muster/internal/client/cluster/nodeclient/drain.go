@@ -151,7 +151,7 @@ func PodsOn(ctx context.Context, client *sdk.Client, node string) ([]*corev1.Pod
 	return slices.DeleteFunc(page.Items, func(p *corev1.Pod) bool {
 		_, mirror := p.Annotations[corev1.MirrorPodAnnotationKey]
 		owner := metav1.GetControllerOf(p)
-		return mirror || owner != nil && controller.IsOfKind(owner, daemonSet)
+		return mirror || (owner != nil && controller.IsOfKind(owner, daemonSet))
 	}), nil
 }
 

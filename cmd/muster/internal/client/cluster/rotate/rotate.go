@@ -175,7 +175,8 @@ func Follow(ctx context.Context, out io.Writer, key Key, getStatus func(context.
 			_, err := fmt.Fprintln(out, strings.TrimSpace(fmt.Sprintf("Rotated %s; the old one is now rejected. %s", key.Name, key.after)))
 			return err
 		default:
-			if answered = time.Now(); phaseLine(s) != phase {
+			answered = time.Now()
+			if phaseLine(s) != phase {
 				phase, printed, began = phaseLine(s), "", answered
 				_, _ = fmt.Fprintln(out, phase)
 			}

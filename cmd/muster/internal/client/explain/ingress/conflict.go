@@ -71,7 +71,7 @@ func sharesListeners(winner, r *gatewayv1.HTTPRoute) bool {
 		if meta.IsStatusConditionTrue(existing.Conditions, "Accepted") && slices.ContainsFunc(r.Spec.ParentRefs, func(mine gatewayv1.ParentReference) bool {
 			o, _ := parentOf(r.Namespace, mine)
 			// Without a sectionName, a route gets the listeners that allow its namespace, which may differ for r.
-			named := section != nil && ptr.Equal(section, mine.SectionName) || section == nil && winner.Namespace == r.Namespace
+			named := (section != nil && ptr.Equal(section, mine.SectionName)) || (section == nil && winner.Namespace == r.Namespace)
 			return o == k && named && (port == nil || ptr.Equal(port, mine.Port))
 		}) {
 			return true

@@ -51,7 +51,7 @@ func (q *explainer) checkListening(ctx context.Context, s *corev1.Service, port 
 // they do.
 func (q *explainer) hintHealthCheck(s *corev1.Service, port corev1.ServicePort) {
 	check, _ := ingressconfig.CheckOf(s, port) // The controller warns of an invalid check.
-	if check == nil || q.foreign || q.settings.Passthrough || q.settings.ClusterIP && net.ParseIP(s.Spec.ClusterIP) != nil {
+	if check == nil || q.foreign || q.settings.Passthrough || (q.settings.ClusterIP && net.ParseIP(s.Spec.ClusterIP) != nil) {
 		return
 	}
 	q.hintf("the Service %s/%s has a health check of %s, and only the proxies know which endpoints fail it: if requests return 503, see `kubectl -n %s logs daemonset/proxy | grep 'health check'`",

@@ -157,7 +157,7 @@ func TestReadyEndpointsThatAreUnreachable(t *testing.T) {
 				c.annotations, c.spec, c.rules, cmp.Or(c.service, "web")))
 			e, err := ingress.Ingress(t.Context(), client, "a", "i")
 			only := func(got []string, want string) bool {
-				return len(got) == 0 && want == "" || len(got) == 1 && want != "" && strings.Contains(got[0], want)
+				return (len(got) == 0 && want == "") || (len(got) == 1 && want != "" && strings.Contains(got[0], want))
 			}
 			if err != nil || !only(e.Problems, c.problem) || !only(e.Hints, c.hint) {
 				t.Errorf("%s: %q and %q, %v; want %q and %q", name, e.Problems, e.Hints, err, c.problem, c.hint)

@@ -119,7 +119,7 @@ func (q *explainer) unused(at place) string {
 	case at.path != "" && q.excess[at.host]:
 		return "gets no requests: the host exceeds the host limit"
 	// rewrite-target does not apply to a default backend.
-	case q.settings.Route.Filters.Redirect != nil || q.settings.Location != nil && at.path != "":
+	case q.settings.Route.Filters.Redirect != nil || (q.settings.Location != nil && at.path != ""):
 		return "gets no requests: they are redirected"
 	}
 	return ""

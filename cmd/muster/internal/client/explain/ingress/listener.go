@@ -94,7 +94,7 @@ func hostOf(l gatewayv1.Listener) string { return string(ptr.Deref(l.Hostname, "
 // covers reports whether wide matches every name that narrow matches. "" matches all names.
 func covers(wide, narrow string) bool {
 	suffix, wildcard := strings.CutPrefix(wide, "*")
-	return wide == "" || wide == narrow || wildcard && strings.HasSuffix(narrow, suffix)
+	return wide == "" || wide == narrow || (wildcard && strings.HasSuffix(narrow, suffix))
 }
 
 func statusOf(g *gatewayv1.Gateway, l gatewayv1.Listener) gatewayv1.ListenerStatus {

@@ -49,7 +49,7 @@ func parentOf(namespace string, ref gatewayv1.ParentReference) (key, bool) {
 // group, so that no controller will ever process it. It returns "" for all other references.
 func Mistyped(ref gatewayv1.ParentReference) string {
 	k, known := parentOf("", ref)
-	if known || !strings.EqualFold(k.kind, "Gateway") && !strings.EqualFold(k.kind, "ListenerSet") {
+	if known || (!strings.EqualFold(k.kind, "Gateway") && !strings.EqualFold(k.kind, "ListenerSet")) {
 		return ""
 	}
 	return fmt.Sprintf("the parent %s has kind %s and group %q: use the kind Gateway or ListenerSet, and omit the group", ref.Name, k.kind, ptr.Deref(ref.Group, gatewayv1.GroupName))

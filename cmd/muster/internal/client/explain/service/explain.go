@@ -128,7 +128,7 @@ func (f *Facts) address(protocol, host string, port int32, nodePort bool) Addres
 // route returns the node's rule for an address, or nil.
 func (f *Facts) route(protocol, host string, port int32, nodePort bool) *agentv1.ServiceRoute {
 	for _, r := range f.Seen.GetRoutes() {
-		if at, number, err := net.SplitHostPort(r.GetAddress()); err == nil && (at == host || nodePort && isIPv6(at) == isIPv6(host)) &&
+		if at, number, err := net.SplitHostPort(r.GetAddress()); err == nil && (at == host || (nodePort && isIPv6(at) == isIPv6(host))) &&
 			r.GetProtocol() == protocol && r.GetNodePort() == nodePort && number == strconv.Itoa(int(port)) {
 			return r
 		}

@@ -43,7 +43,7 @@ func TestExplainLoadBalancer(t *testing.T) {
 			f := shop()
 			f.Service.Spec.Type = corev1.ServiceTypeLoadBalancer
 			tc.change(f.Service)
-			if got := service.Explain(f).LoadBalancer; !strings.Contains(got, tc.want) || tc.want == "" && got != "" {
+			if got := service.Explain(f).LoadBalancer; !strings.Contains(got, tc.want) || (tc.want == "" && got != "") {
 				t.Errorf("%q, want %q", got, tc.want)
 			}
 		})
@@ -99,7 +99,7 @@ func TestVerdictOnLoadBalancer(t *testing.T) {
 		lbpool.SetOwner(&f.Service.Status, "n1")
 		tc.change(&f)
 		e := service.Explain(f)
-		if e.Works == strings.HasPrefix(tc.verdict, inside) || !strings.HasPrefix(e.Verdict, tc.verdict) || tc.verdict == "" && e.Verdict != "works" {
+		if e.Works == strings.HasPrefix(tc.verdict, inside) || !strings.HasPrefix(e.Verdict, tc.verdict) || (tc.verdict == "" && e.Verdict != "works") {
 			t.Errorf("works %t: %s; want %q", e.Works, e.Verdict, tc.verdict)
 		}
 		if !slices.Equal(e.SourceRanges, []string{"10.0.0.0/8", "::/0"}) {

@@ -90,7 +90,7 @@ func writeJSON(out *bufio.Writer, l *logsv1.Line) {
 
 // isControl reports whether a character can control a terminal or reorder the text around it.
 func isControl(r rune) bool {
-	return r != '\t' && unicode.IsControl(r) || r >= utf8.RuneSelf && unicode.Is(unicode.Bidi_Control, r)
+	return (r != '\t' && unicode.IsControl(r)) || (r >= utf8.RuneSelf && unicode.Is(unicode.Bidi_Control, r))
 }
 
 // escape replaces control characters and invalid UTF-8 with Go's escape sequences.
@@ -101,7 +101,7 @@ func escape(text string) string {
 	var out strings.Builder
 	for text != "" {
 		r, n := utf8.DecodeRuneInString(text)
-		if isControl(r) || r == utf8.RuneError && n == 1 {
+		if isControl(r) || (r == utf8.RuneError && n == 1) {
 			out.WriteString(strings.Trim(strconv.QuoteToASCII(text[:n]), `"`))
 		} else {
 			out.WriteString(text[:n])

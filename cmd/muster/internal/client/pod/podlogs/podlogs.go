@@ -88,7 +88,7 @@ func Print(ctx context.Context, client logsv1.LogServiceClient, q *logsv1.Query,
 			return nil
 		case code == codes.Unimplemented:
 			return errors.New("the server's version of Muster cannot search logs: upgrade the cluster, or use kubectl logs")
-		case code != codes.Unavailable && code != codes.DeadlineExceeded || !s.caughtUp:
+		case (code != codes.Unavailable && code != codes.DeadlineExceeded) || !s.caughtUp:
 			return errors.New(escape(grpccall.Wrap("search logs", err).Error()))
 		case responded || !announced:
 			announced = true
@@ -128,7 +128,8 @@ func (s *session) print(response *logsv1.SearchResponse) error {
 		if !at.After(s.resumed[l.GetNode()]) {
 			continue
 		}
-		if s.printed[l.GetNode()] = at; at.After(s.newest) {
+		s.printed[l.GetNode()] = at
+		if at.After(s.newest) {
 			s.newest = at
 		}
 		if s.floor.IsZero() {
@@ -144,7 +145,8 @@ func (s *session) print(response *logsv1.SearchResponse) error {
 		s.notice("Warning: " + warning)
 	}
 	if c := response.GetCaughtUp(); c != nil && !s.caughtUp {
-		if s.caughtUp = true; len(s.printed) == 0 {
+		s.caughtUp = true
+		if len(s.printed) == 0 {
 			s.floor = c.GetTime().AsTime()
 			s.hint(explainEmpty(s.query, c.GetPods(), s.warned))
 		}
@@ -160,7 +162,8 @@ func (s *session) resume() *logsv1.Query {
 		since = s.floor
 	}
 	q := proto.CloneOf(s.query)
-	if q.Tail = nil; since.After(q.GetSince().AsTime()) {
+	q.Tail = nil
+	if since.After(q.GetSince().AsTime()) {
 		q.Since = timestamppb.New(since)
 	}
 	return q

@@ -101,7 +101,7 @@ func SameVersion(name, reported string) bool {
 	plain := func(text string) string {
 		return "." + separators.ReplaceAllString(leadingV.ReplaceAllString(text, "$1"), ".")
 	}
-	return plain(name) == plain(reported) || strings.HasPrefix(name, "0.0.0+") && strings.HasSuffix(plain(name), plain(reported))
+	return plain(name) == plain(reported) || (strings.HasPrefix(name, "0.0.0+") && strings.HasSuffix(plain(name), plain(reported)))
 }
 
 // DefaultTimeout is how long a machine has to become healthy when an upgrade sets no timeout.

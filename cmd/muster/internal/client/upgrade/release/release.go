@@ -111,7 +111,8 @@ func (p *Program) read(in io.Reader, checksum string) error {
 	if err != nil {
 		return errors.New("the file is neither a Linux binary nor a release's .tar.gz or .deb; install an .rpm with the package manager")
 	}
-	if p.Arch = architectures[header.Machine]; p.Arch == "" {
+	p.Arch = architectures[header.Machine]
+	if p.Arch == "" {
 		return fmt.Errorf("the binary is for %s; Muster runs on amd64 and arm64", header.Machine)
 	}
 	return nil

@@ -59,7 +59,8 @@ func (u *Client) reissue(ctx context.Context, skip []string, next func(Status) (
 func (u *Client) Abort(ctx context.Context) error {
 	err := u.submit(ctx, func(v Status) (order.Order, error) {
 		o, err := v.last()
-		if o.Aborted = true; err == nil && v.Board.Progress.Phase == upgradestatus.Done {
+		o.Aborted = true
+		if err == nil && v.Board.Progress.Phase == upgradestatus.Done {
 			err = errors.New("the last upgrade is done: there is nothing to abort")
 		}
 		return o, err

@@ -91,7 +91,8 @@ func (b *Board) Write(ctx context.Context, client *sdk.Client, now time.Time) er
 		return nil
 	}
 	changed, save := b.stored.DeepCopy(), sdk.Update[*corev1.ConfigMap]
-	if changed.Data = data; changed.ResourceVersion == "" {
+	changed.Data = data
+	if changed.ResourceVersion == "" {
 		save = sdk.Create[*corev1.ConfigMap]
 	}
 	stored, err := save(ctx, client, changed)

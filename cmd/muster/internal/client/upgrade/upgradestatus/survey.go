@@ -80,7 +80,7 @@ func Choose(o *order.Order, machines []Machine) error {
 		if !m.concerned(*o) {
 			continue
 		}
-		if slices.Contains(o.Skip, m.Name) || len(o.Only) > 0 && !slices.Contains(o.Only, m.Name) {
+		if slices.Contains(o.Skip, m.Name) || (len(o.Only) > 0 && !slices.Contains(o.Only, m.Name)) {
 			if m.Server && !o.Back {
 				behind = m.Name
 			}
@@ -104,7 +104,7 @@ func Choose(o *order.Order, machines []Machine) error {
 // concerned reports whether the order would change the machine. A machine in state Trying may end up with
 // either version, and one that waits for a package's version must discard it.
 func (m Machine) concerned(o order.Order) bool {
-	has := m.Report.Version == o.Version || m.Report.Version == "" && order.SameVersion(o.Version, m.Runs)
+	has := m.Report.Version == o.Version || (m.Report.Version == "" && order.SameVersion(o.Version, m.Runs))
 	return has == o.Back || m.Report.State == Trying || m.Report.State == Waiting
 }
 

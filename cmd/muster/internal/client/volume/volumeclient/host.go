@@ -26,7 +26,7 @@ func (o Operator) hostOf(ctx context.Context, node string) (string, error) {
 	host := access.HostLabel(node)
 	owner := access.HostOwner(host, nodes)
 	registered := slices.ContainsFunc(nodes, func(n *corev1.Node) bool { return n.Name == node })
-	if owner == nil || owner.Name == node || host == node && !registered {
+	if owner == nil || owner.Name == node || (host == node && !registered) {
 		return host, nil
 	}
 	return "", fmt.Errorf("node %s %w, because its name is shortened to the hostname label of node %s", node, errNoHost, owner.Name)

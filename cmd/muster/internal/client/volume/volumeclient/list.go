@@ -168,7 +168,8 @@ func (l *Listing) join(namespace string, claims []*corev1.PersistentVolumeClaim,
 }
 
 func (v *Volume) describe(pv *corev1.PersistentVolume) {
-	if v.Node = volumebinding.LocalHost(pv); v.Node == "" {
+	v.Node = volumebinding.LocalHost(pv)
+	if v.Node == "" {
 		return
 	}
 	placement, policy := localvolume.PlacementOf(pv), localvolume.PolicyOf(pv.Annotations)
@@ -194,7 +195,8 @@ func (v *Volume) describe(pv *corev1.PersistentVolume) {
 	s.Node, s.AutomaticFailover = placement.Standby, placement.Armed && !localvolume.Disarmed(pv)
 	switch {
 	case s.Node == "":
-		if s.Time = (time.Time{}); policy.Standby {
+		s.Time = (time.Time{})
+		if policy.Standby {
 			s.State = missing
 		}
 	case v.PVC == "": // Only a PVC has the time of the copy.

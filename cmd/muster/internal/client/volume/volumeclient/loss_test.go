@@ -58,7 +58,8 @@ func TestListShowsCurrentProblems(t *testing.T) {
 				Message:        "The copy on node n2 was not updated: " + name, LastTimestamp: metav1.NewTime(time.Now().Add(-ago)),
 			}))
 		}
-		if failed("old", time.Minute); strings.Contains(f.list(), "ReplicationFailed") {
+		failed("old", time.Minute)
+		if strings.Contains(f.list(), "ReplicationFailed") {
 			t.Errorf("a failure from before the last update is listed:\n%s", f.list())
 		}
 		failed("new", time.Second)
@@ -80,7 +81,8 @@ func TestMoveStandbys(t *testing.T) {
 		requested := func(want string) {
 			t.Helper()
 			node, err := sdk.Get[*corev1.Node](f.t.Context(), f.Client, "", "n2")
-			if f.must(node, err); node.Annotations[localvolume.AnnotationNoStandbys] != want {
+			f.must(node, err)
+			if node.Annotations[localvolume.AnnotationNoStandbys] != want {
 				t.Errorf("the node has the annotations %v", node.Annotations)
 			}
 		}

@@ -63,8 +63,8 @@ func (o Operator) move(ctx context.Context, pv *corev1.PersistentVolume, to stri
 
 // deleting reports whether a volume's node is about to delete its data.
 func deleting(pv *corev1.PersistentVolume) bool {
-	return pv.DeletionTimestamp != nil && !slices.Contains(pv.Finalizers, volumebinding.VolumeProtection) ||
-		pv.Status.Phase == corev1.VolumeReleased && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete
+	return (pv.DeletionTimestamp != nil && !slices.Contains(pv.Finalizers, volumebinding.VolumeProtection)) ||
+		(pv.Status.Phase == corev1.VolumeReleased && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete)
 }
 
 // abandoned reports whether a volume has no PVC, no data and no standby.

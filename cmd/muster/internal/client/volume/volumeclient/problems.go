@@ -55,7 +55,7 @@ func (l *Listing) addNodeFailures(ctx context.Context, c *sdk.Client) {
 		return
 	}
 	for _, v := range l.Volumes {
-		if v.Node == "" || v.Standby.Node != "" || v.Standby.State != none && v.Standby.State != missing {
+		if v.Node == "" || v.Standby.Node != "" || (v.Standby.State != none && v.Standby.State != missing) {
 			continue
 		}
 		if node := access.HostOwner(v.Node, nodes); node == nil {

@@ -52,7 +52,8 @@ func (o Operator) Find(ctx context.Context, namespace, name string) (*corev1.Per
 		if claim, err = sdk.Get[*corev1.PersistentVolumeClaim](ctx, o.Client, namespace, strings.TrimPrefix(name, "pvc/")); err != nil {
 			return nil, fmt.Errorf("find the PVC in namespace %s: %w", namespace, err)
 		}
-		if name = claim.Spec.VolumeName; name == "" {
+		name = claim.Spec.VolumeName
+		if name == "" {
 			return nil, fmt.Errorf("PVC %s/%s has no volume yet", namespace, claim.Name)
 		}
 	}
@@ -179,7 +180,8 @@ func (o Operator) follow(ctx context.Context, pv *corev1.PersistentVolume, r req
 			return nil, context.Cause(ctx)
 		}
 		var next *corev1.PersistentVolume
-		if next, unreachable = o.get(ctx, pv.Name); unreachable == nil {
+		next, unreachable = o.get(ctx, pv.Name)
+		if unreachable == nil {
 			pv = next
 		} else if !sdk.IsRetryable(unreachable) && !sdk.OutcomeUnknown(unreachable) { // A timeout must not cancel a long move.
 			return nil, unreachable

@@ -39,7 +39,8 @@ func (l *Listing) Print(out io.Writer) error {
 		}
 		for _, remark := range []string{v.Problem, v.Backup.remark()} {
 			if remark != "" {
-				if subjects[remark] = append(subjects[remark], name); len(subjects[remark]) == 1 {
+				subjects[remark] = append(subjects[remark], name)
+				if len(subjects[remark]) == 1 {
 					remarks = append(remarks, remark)
 				}
 			}

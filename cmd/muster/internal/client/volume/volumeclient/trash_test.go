@@ -13,7 +13,8 @@ import (
 func TestTrashSelection(t *testing.T) {
 	entry := func(id, namespace, name string, reason trashv1.Reason) *trashv1.Entry {
 		e := &trashv1.Entry{Id: id, Reason: reason, EarlierNamespace: id == "earlier", Claim: &trashv1.Claim{Namespace: namespace, Name: name}}
-		if e.Claim.Labels = map[string]string{"project": name}; reason != trashv1.Reason_REASON_ORPHANED {
+		e.Claim.Labels = map[string]string{"project": name}
+		if reason != trashv1.Reason_REASON_ORPHANED {
 			e.Expires = timestamppb.Now()
 		}
 		return e

@@ -98,7 +98,7 @@ func (f *fixture) start(command func() error) func(wantError string, want ...str
 	time.Sleep(1100 * time.Millisecond)
 	return func(wantError string, want ...string) {
 		f.t.Helper()
-		if err := <-done; (err != nil) != (wantError != "") || err != nil && !strings.Contains(err.Error(), wantError) {
+		if err := <-done; (err != nil) != (wantError != "") || (err != nil && !strings.Contains(err.Error(), wantError)) {
 			f.t.Errorf("got error %v, want %q", err, wantError)
 		}
 		for _, text := range want {

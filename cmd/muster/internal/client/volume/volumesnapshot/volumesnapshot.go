@@ -39,7 +39,8 @@ func ParseTarget(arg string) (Target, error) {
 	if !qualified {
 		kind, name = "pod", arg
 	}
-	switch kind = strings.TrimSuffix(strings.ToLower(kind), "s"); {
+	kind = strings.TrimSuffix(strings.ToLower(kind), "s")
+	switch {
 	case name == "":
 	case kind == "pod" || kind == "po":
 		return Target{Pod: name}, nil
@@ -97,7 +98,8 @@ func Create(ctx context.Context, client *sdk.Client, namespace string, claims []
 	for _, claim := range claims {
 		s := &snapshotv1.VolumeSnapshot{
 			Namespace: namespace, Name: claim + "-" + set, Labels: map[string]string{volumebinding.LabelSnapshotSet: set}}
-		if s.Spec.Source.PersistentVolumeClaimName = &claim; class != "" {
+		s.Spec.Source.PersistentVolumeClaimName = &claim
+		if class != "" {
 			s.Spec.VolumeSnapshotClassName = &class
 		}
 		tx.Create(s)

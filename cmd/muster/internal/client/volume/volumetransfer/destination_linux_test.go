@@ -56,7 +56,7 @@ func TestExportOfReadOnlyDirectories(t *testing.T) {
 			return in.Read(p)
 		}))
 		left, _ := os.ReadDir(parent)
-		if info, _ := os.Stat(path); (err != nil) != taken || len(left) != 1 || !taken && info.Mode().Perm() != 0o555 {
+		if info, _ := os.Stat(path); (err != nil) != taken || len(left) != 1 || (!taken && info.Mode().Perm() != 0o555) {
 			t.Errorf("the export returned %v, and left %v", err, left)
 		}
 		if err := errors.Join(os.Chmod(path, 0o700), os.Chmod(filepath.Join(path, "sub"), 0o700)); err != nil {

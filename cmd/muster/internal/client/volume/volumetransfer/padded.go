@@ -24,7 +24,8 @@ func (p *padded) Read(data []byte) (n int, err error) {
 	if p.err != nil {
 		return 0, p.err
 	}
-	if n, p.err = p.decoder.Read(data); afterStream(p.err) && p.onlyZerosFollow() {
+	n, p.err = p.decoder.Read(data)
+	if afterStream(p.err) && p.onlyZerosFollow() {
 		p.err = io.EOF
 	}
 	return n, p.err

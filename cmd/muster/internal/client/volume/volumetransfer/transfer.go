@@ -56,7 +56,8 @@ func Import(ctx context.Context, client transferv1.TransferServiceClient, start 
 		if err != nil {
 			return result, explain(ctx, err)
 		}
-		if result.Node = response.GetNode(); result.Node == "" {
+		result.Node = response.GetNode()
+		if result.Node == "" {
 			progress.Note("Waiting for " + response.GetWaiting())
 		}
 	}

@@ -64,7 +64,8 @@ func TestImportCommitsOnlyACompleteSource(t *testing.T) {
 		}
 		server := &importer{result: c.result}
 		_, err = volumetransfer.Import(t.Context(), server, &transferv1.ImportStart{}, source, progress)
-		if stop(); server.committed != c.committed || !strings.Contains(fmt.Sprint(err), c.want) {
+		stop()
+		if server.committed != c.committed || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("got %v and committed %t, want %q and %t", err, server.committed, c.want, c.committed)
 		}
 	}

@@ -131,7 +131,7 @@ func member(dataDir string) (access, error) {
 		if m.Kind == datadir.Node {
 			a.nodeName, a.agentDir = m.Name, filepath.Join(m.Dir, "agent")
 		}
-		a.plugins = a.plugins || m.Kind == datadir.Node && network.HasPlugins(a.agentDir)
+		a.plugins = a.plugins || (m.Kind == datadir.Node && network.HasPlugins(a.agentDir))
 		*is, a.KeyPair, a.GRPC, a.plan = true, pair, m.APIAddresses, m.Networking
 	}
 	return a, nil
@@ -199,7 +199,7 @@ func (a access) endpoints(servers []*clusterv1.Member, nodes []*corev1.Node) []E
 		}
 	}
 	isServer := map[string]bool{}
-	gossips := a.server || a.node && !slices.ContainsFunc(nodes, func(n *corev1.Node) bool { return n.Name == a.nodeName && nodelink.Of(n).Tunnel })
+	gossips := a.server || (a.node && !slices.ContainsFunc(nodes, func(n *corev1.Node) bool { return n.Name == a.nodeName && nodelink.Of(n).Tunnel }))
 	for _, s := range servers {
 		add(s.GetId(), s.GetApiAddress())
 		add(s.GetId(), s.GetRestAddress())

@@ -53,7 +53,8 @@ func evaluateFirewall(plan firewall.Plan) Finding {
 	if len(detail) == 0 {
 		return passed("No active firewall drops Muster's traffic by default. Rules for single addresses or ports are not evaluated.")
 	}
-	if f.Detail, f.Remedy = lines(detail...), lines(remedy...); f.Status == OK && len(remedy) > 0 {
+	f.Detail, f.Remedy = lines(detail...), lines(remedy...)
+	if f.Status == OK && len(remedy) > 0 {
 		f.Status = Warning
 	}
 	return f
@@ -74,7 +75,8 @@ func evaluateForwarding(plan firewall.Plan) Finding {
 			f.Status, detail = Failed, append(detail, c.Firewall+" drops pod traffic.")
 		}
 	}
-	if f.Detail = lines(detail...); len(detail) > 0 {
+	f.Detail = lines(detail...)
+	if len(detail) > 0 {
 		return f
 	}
 	if len(plan.Docker) > 0 {

@@ -135,7 +135,8 @@ func kernelAt(root, release string) Kernel {
 	k := Kernel{Release: release, Modules: map[string]bool{}}
 	installed := filepath.Join(root, "lib/modules", release)
 	for _, file := range []string{filepath.Join(root, "proc/config.gz"), filepath.Join(root, "boot/config-"+release), filepath.Join(installed, "config")} {
-		if k.Options = readOptions(file); k.Options != nil {
+		k.Options = readOptions(file)
+		if k.Options != nil {
 			break
 		}
 	}

@@ -63,7 +63,7 @@ func This(c Config) Machine {
 	if joined {
 		m.Certificates, m.Failures = readCertificates(c.DataDir), readFailures(c.DataDir)
 	}
-	if c.Kubeconfig != "" || c.Context != "" || err == nil && here.KeyPair == nil && os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != "" {
+	if c.Kubeconfig != "" || c.Context != "" || (err == nil && here.KeyPair == nil && os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != "") {
 		here.Access, err = kubeconfig.LoadContext(c.Kubeconfig, c.Context)
 	}
 	switch {

@@ -139,7 +139,7 @@ const (
 // listening parses a line of /proc/net/tcp or a similar file; see proc_pid_net(5).
 func listening(line string) (address netip.AddrPort, inode string, ok bool) {
 	f := strings.Fields(line)
-	if len(f) < 10 || f[3] != tcpListen && f[3] != udpOpen {
+	if len(f) < 10 || (f[3] != tcpListen && f[3] != udpOpen) {
 		return netip.AddrPort{}, "", false
 	}
 	host, port, _ := strings.Cut(f[1], ":")

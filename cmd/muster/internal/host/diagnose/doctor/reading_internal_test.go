@@ -71,7 +71,7 @@ func TestListening(t *testing.T) {
 		"  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode                     ": "",
 	} {
 		address, inode, ok := listening(line)
-		if ok != (want != "") || ok && (address.String() != want || inode != "1136") {
+		if ok != (want != "") || (ok && (address.String() != want || inode != "1136")) {
 			t.Errorf("%q: %s %s %v", line, address, inode, ok)
 		}
 	}

@@ -72,7 +72,7 @@ func runsNode(service, pid string) bool {
 	}
 	args := strings.Split(string(cmdline), "\x00")
 	return service == "muster.service" || service == "muster-agent.service" ||
-		len(args) > 1 && filepath.Base(args[0]) == "muster" && (args[1] == "start" || args[1] == "agent")
+		(len(args) > 1 && filepath.Base(args[0]) == "muster" && (args[1] == "start" || args[1] == "agent"))
 }
 
 // inspectUnit examines the process as well as the file, because a process keeps its sandbox when

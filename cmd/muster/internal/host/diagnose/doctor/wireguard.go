@@ -95,7 +95,8 @@ func (a access) readWireGuard(ctx context.Context) (w WireGuard, err error) {
 	if err != nil {
 		return w, err
 	}
-	if w.Implementation = "the kernel's WireGuard"; device.Type == wgtypes.Userspace {
+	w.Implementation = "the kernel's WireGuard"
+	if device.Type == wgtypes.Userspace {
 		w.Implementation = "wireguard-go, through /dev/net/tun"
 	}
 	_, links, unlisted := a.listNodes(ctx) // The members check reports a failure.
@@ -150,7 +151,8 @@ func probeRelay(ctx context.Context, address string, size int, timeout time.Dura
 	for range relayAttempts {
 		attempt, cancel := context.WithTimeout(ctx, timeout)
 		reply, err = wgwire.ProbeRelay(attempt, conn, size)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			break
 		}
 	}

@@ -103,7 +103,8 @@ func parse(line string) record {
 			return out
 		}
 		var value string
-		if value, line, ok = cutWord(rest, " "); !ok {
+		value, line, ok = cutWord(rest, " ")
+		if !ok {
 			return out
 		}
 		out = append(out, attribute{name, value})
@@ -133,7 +134,8 @@ func parseJSON(line string) record {
 		next, err := in.Token()
 		name, _ := next.(string)
 		var raw json.RawMessage
-		if name = strings.ReplaceAll(name, " ", "-"); err != nil || in.Decode(&raw) != nil || !key.MatchString(name) {
+		name = strings.ReplaceAll(name, " ", "-")
+		if err != nil || in.Decode(&raw) != nil || !key.MatchString(name) {
 			break
 		}
 		var value string

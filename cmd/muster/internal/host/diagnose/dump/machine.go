@@ -33,7 +33,8 @@ func (d *Dump) thisMachine(ctx context.Context) {
 	findings := d.config.Doctor(ctx)
 	for i := range findings {
 		f := &findings[i]
-		if f.Detail, f.Remedy = redact(f.Detail), redact(f.Remedy); f.Status != doctor.OK {
+		f.Detail, f.Remedy = redact(f.Detail), redact(f.Remedy)
+		if f.Status != doctor.OK {
 			d.addProblem(machines, "this machine: %s: %s", f.Check, f.Detail)
 		}
 	}
@@ -77,7 +78,8 @@ func (d *Dump) health(ctx context.Context) {
 func (d *Dump) noteHealth(r health.Report) {
 	for i := range r.Checks {
 		c := &r.Checks[i]
-		if c.Detail = redact(c.Detail); c.Status != health.OK {
+		c.Detail = redact(c.Detail)
+		if c.Status != health.OK {
 			d.addProblem(machines, "%s %s: %s: %s", r.Part, r.Name, c.Name, c.Detail)
 		}
 	}

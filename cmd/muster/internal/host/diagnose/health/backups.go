@@ -57,7 +57,8 @@ func EvaluateBackups(status *backupv1.GetStatusResponse, server string) (Backups
 			result = "has had no test restore"
 		}
 		b.Detail = fmt.Sprintf("the last backup, from %s, %s", files[0].GetTaken().AsTime().Local().Format(time.DateTime), result)
-		if b.Unfetched = status.GetKeyFetched() == nil; b.Unfetched {
+		b.Unfetched = status.GetKeyFetched() == nil
+		if b.Unfetched {
 			b.Detail += "; " + backup.Reminder
 		}
 	}

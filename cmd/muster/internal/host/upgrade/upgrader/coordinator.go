@@ -56,7 +56,8 @@ func (s *nodeCoordinator) read(ctx context.Context, seen int64) (v view, err err
 	if s.own, err = sdk.Get[*corev1.Node](ctx, s.client, "", s.node); err != nil || upgradestatus.OrderOf(s.own) == "" {
 		return v, err
 	}
-	if v.order, s.refused = order.Open(upgradestatus.OrderOf(s.own), s.pair); s.refused == nil {
+	v.order, s.refused = order.Open(upgradestatus.OrderOf(s.own), s.pair)
+	if s.refused == nil {
 		s.refused = v.order.Current(seen, time.Now())
 	}
 	if s.refused != nil && s.stale() {

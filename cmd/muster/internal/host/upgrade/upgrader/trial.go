@@ -72,7 +72,8 @@ func (u *upgrader) finishTrial(ctx context.Context) error {
 }
 
 func (u *upgrader) try(ctx context.Context, t *trial) error {
-	if t.Starts++; t.Starts > maxStarts {
+	t.Starts++
+	if t.Starts > maxStarts {
 		return fmt.Errorf("its health check period was interrupted %d times", maxStarts)
 	}
 	if err := u.save(); err != nil {
@@ -147,7 +148,8 @@ func (u *upgrader) awaitHealthy(ctx context.Context, version string, timeout tim
 			u.Logger.Info("the new version is not healthy yet", "version", version, "cause", err)
 			logged = now
 		}
-		switch before = pids; {
+		before = pids
+		switch {
 		case dead && now.Sub(alive) >= deadTimeout:
 			return err
 		case err != nil && now.Sub(begun) >= timeout:

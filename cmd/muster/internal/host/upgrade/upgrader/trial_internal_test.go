@@ -32,7 +32,8 @@ type model struct {
 }
 
 func (m *model) tick() {
-	if m.calls--; m.calls == 0 {
+	m.calls--
+	if m.calls == 0 {
 		m.cut()
 	}
 }
@@ -47,7 +48,8 @@ func (m *model) services(context.Context) ([]string, error) {
 func (m *model) stopped(context.Context, string) bool { return m.state == "inactive" }
 
 func (m *model) restart(ctx context.Context, _ string) (err error) {
-	if m.tick(); ctx.Err() != nil {
+	m.tick()
+	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	m.since = time.Now()

@@ -77,7 +77,8 @@ func Run(ctx context.Context, config Config) error {
 	}
 	for step := u.step; ; {
 		busy, err := step(ctx)
-		if step = u.step; !busy && err == nil {
+		step = u.step
+		if !busy && err == nil {
 			step = u.stepOrStandBy
 		}
 		switch {

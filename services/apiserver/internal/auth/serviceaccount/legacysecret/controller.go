@@ -163,7 +163,7 @@ func (c *Controller) populate(ctx context.Context, secret *corev1.Secret) error 
 	account := new(corev1.ServiceAccount)
 	e, ok := c.config.Store.View().Get(state.Key{Resource: "serviceaccounts", Namespace: secret.Namespace, Name: secret.Annotations[corev1.ServiceAccountNameKey]})
 	uid := types.UID(secret.Annotations[corev1.ServiceAccountUIDKey])
-	if !ok || account.Unmarshal(e.Value()) != nil || uid != "" && uid != account.UID {
+	if !ok || account.Unmarshal(e.Value()) != nil || (uid != "" && uid != account.UID) {
 		_, err := c.config.Objects.Delete(ctx, target, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &secret.UID}})
 		return err
 	}
@@ -183,7 +183,8 @@ func (c *Controller) populate(ctx context.Context, secret *corev1.Secret) error 
 			return err
 		}
 		secret.Data[corev1.ServiceAccountTokenKey] = []byte(token)
-		if delete(secret.Annotations, serviceaccount.FormerToken); outdated {
+		delete(secret.Annotations, serviceaccount.FormerToken)
+		if outdated {
 			secret.Annotations[serviceaccount.FormerToken] = serviceaccount.Digest(had)
 		}
 	}

@@ -49,7 +49,7 @@ func TestMessagesOfAProblem(t *testing.T) {
 			set.Prune([]string{"r"}, now)
 			batch := set.Due(alert.Audience{ID: "r"}, nil, now)
 			set.Attempt(batch, "r")
-			if i < len(c.down) && c.down[i] == 'x' || !batch.HasNews() {
+			if (i < len(c.down) && c.down[i] == 'x') || !batch.HasNews() {
 				got += " "
 				continue
 			}

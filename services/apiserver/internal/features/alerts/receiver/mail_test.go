@@ -49,7 +49,8 @@ func (m *mailbox) Auth(mechanism string) (sasl.Server, error) {
 
 // Next implements the server's side of LOGIN.
 func (m *mailbox) Next(response []byte) ([]byte, bool, error) {
-	if m.responses = append(m.responses, string(response)); len(m.responses) < 3 {
+	m.responses = append(m.responses, string(response))
+	if len(m.responses) < 3 {
 		return []byte("Next:"), false, nil
 	}
 	return nil, true, checkPassword("", m.responses[1], m.responses[2])
@@ -97,7 +98,8 @@ func TestEmail(t *testing.T) {
 		}
 		go func() { _ = server.Serve(listener) }()
 		err = parse(t, receiver.Spec{URL: c.url, CA: certificateOf(certified)}).Send(t.Context(), dialing(listener), message(2, hostile))
-		if server.Close(); !strings.Contains(fmt.Sprint(err), c.want) {
+		server.Close()
+		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s with %s and %s: got %v, want %s", c.url, c.security, c.mechanism, err, c.want)
 		} else if err == nil || errors.Is(err, receiver.ErrPartial) {
 			checkMail(t, <-box.received)

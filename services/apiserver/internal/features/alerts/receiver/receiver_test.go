@@ -60,7 +60,8 @@ func request(t *testing.T, kind string, m receiver.Message) (got *http.Request, 
 	}))
 	r := parse(t, receiver.Spec{URL: strings.Replace(server.URL, "//", "//u:p@", 1) + "/botT?chat_id=-7", Type: kind})
 	err := r.Send(t.Context(), dialing(server.Listener), m)
-	if server.Close(); err != nil {
+	server.Close()
+	if err != nil {
 		t.Fatal(err)
 	}
 	return got, body
@@ -205,7 +206,8 @@ func TestFailuresHaveAReasonAndNoPartOfTheURL(t *testing.T) {
 		r := parse(t, receiver.Spec{URL: strings.Replace(server.URL, "//", "//u1:secret1@", 1) + "/secret%202?key=secret3",
 			Type: receiver.Slack})
 		err := r.Send(t.Context(), dialing(server.Listener), message(1, ""))
-		if server.Close(); err == nil || !strings.Contains(err.Error(), want) {
+		server.Close()
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Fatalf("got %v, want %q", err, want)
 		}
 		for _, part := range []string{"secret", "dTE6c2VjcmV0MQ", "127.0.0.1"} {
@@ -261,12 +263,14 @@ func TestALargeBatchIsSplitAndLosesNoNews(t *testing.T) {
 			bodies = append(bodies, string(content))
 		}))
 		err := parse(t, receiver.Spec{URL: server.URL, Type: kind}).Send(t.Context(), dialing(server.Listener), m)
-		if server.Close(); err != nil {
+		server.Close()
+		if err != nil {
 			t.Fatal(err)
 		}
 		alerts := 0
 		for _, body := range bodies {
-			if alerts += strings.Count(body, "startsAt"); len(body) > 600<<10 {
+			alerts += strings.Count(body, "startsAt")
+			if len(body) > 600<<10 {
 				t.Errorf("%s gets %d bytes", kind, len(body))
 			}
 		}

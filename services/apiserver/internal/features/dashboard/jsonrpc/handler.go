@@ -127,7 +127,8 @@ func (h *Handler) serve(c *call) (err error) {
 	if c.ctx, err = h.contextOf(c.r); err != nil {
 		return err
 	}
-	if c.streams = m.streams; c.streams {
+	c.streams = m.streams
+	if c.streams {
 		c.deadline(c.control.SetWriteDeadline, 0)
 	}
 	if err := m.serve(c); err != nil {

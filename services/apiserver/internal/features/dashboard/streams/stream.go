@@ -24,7 +24,7 @@ const failurePrefix = `{"kind":"Status","apiVersion":"v1","metadata":{},"status"
 func (s *socket) serve(ctx context.Context, r request) (failure *metav1.Status) {
 	inner, err := http.NewRequestWithContext(ctx, r.Method, r.Path, bytes.NewReader(r.Body))
 	if err != nil || !strings.HasPrefix(r.Path, "/") || inner.Host != "" ||
-		!rest.IsWatch(inner) && (inner.Method != http.MethodPost || !jsonrpc.IsStream(inner.URL.Path)) {
+		(!rest.IsWatch(inner) && (inner.Method != http.MethodPost || !jsonrpc.IsStream(inner.URL.Path))) {
 		return rpc.StatusOf(apierrors.NewBadRequest("a stream must be a GET with the path of a watch, or a POST with the path of a streaming method"))
 	}
 	inner.RemoteAddr, inner.Host, inner.RequestURI = s.opener.RemoteAddr, s.opener.Host, inner.URL.RequestURI()

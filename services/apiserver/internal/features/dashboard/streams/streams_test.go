@@ -122,7 +122,8 @@ func (c client) expect(want string) {
 			Error metav1.Status
 		}
 		err, closed := c.ReadJSON(&f), (*websocket.CloseError)(nil)
-		switch end = f.End || err != nil; {
+		end = f.End || err != nil
+		switch {
 		case errors.As(err, &closed):
 			got += fmt.Sprint("closed ", closed.Code)
 		case end:
@@ -172,7 +173,8 @@ func TestLimits(t *testing.T) {
 		c = s.connect()
 		c.watch(1, strings.Repeat("a", 64<<10))
 		c.expect("closed 1009")
-		if synctest.Wait(); s.running.Load() != 0 {
+		synctest.Wait()
+		if s.running.Load() != 0 {
 			s.t.Errorf("%d streams outlive their connection", s.running.Load())
 		}
 	})
@@ -209,7 +211,8 @@ func TestStalledClientBlocksOnlyItself(t *testing.T) {
 		if s.running.Load() != 1 {
 			s.t.Error("the stalled stream has already ended")
 		}
-		if time.Sleep(33 * time.Second); s.running.Load() != 0 {
+		time.Sleep(33 * time.Second)
+		if s.running.Load() != 0 {
 			s.t.Error("the stalled client is still connected")
 		}
 	})

@@ -142,7 +142,8 @@ var (
 func lastLines(text string) []string {
 	var lines []string
 	for line := range strings.Lines(text) {
-		if line = plain(line); line != "" {
+		line = plain(line)
+		if line != "" {
 			lines = append(lines, line)
 		}
 	}

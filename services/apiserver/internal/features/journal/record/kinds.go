@@ -127,7 +127,8 @@ func (r *Recorder) workloadOf(namespace string, of reference, depth int) workloa
 		return w
 	}
 	var o object
-	if o.parse(entry.Value()); o.controlled() {
+	o.parse(entry.Value())
+	if o.controlled() {
 		w = r.workloadOf(namespace, o.controller, depth+1)
 	}
 	r.remember(namespace, o.uid, w)

@@ -33,8 +33,11 @@ func first(message []byte) field {
 		if value, n := protowire.ConsumeBytes(message); n >= 0 {
 			return field{number, value, message[n:]}
 		}
-	} else if n = protowire.ConsumeFieldValue(number, kind, message); n >= 0 {
-		return field{number, message[:n], message[n:]}
+	} else {
+		n = protowire.ConsumeFieldValue(number, kind, message)
+		if n >= 0 {
+			return field{number, message[:n], message[n:]}
+		}
 	}
 	return field{}
 }
@@ -90,7 +93,8 @@ func (o *object) parse(value []byte) {
 			o.terminating = true
 		case wire.OwnerReferences:
 			uid := find(f.value, ownerUIDField)
-			if o.owners = append(o.owners, uid); bytes.Equal(find(f.value, ownerControllerField), []byte{1}) {
+			o.owners = append(o.owners, uid)
+			if bytes.Equal(find(f.value, ownerControllerField), []byte{1}) {
 				o.controller = reference{find(f.value, ownerKindField), find(f.value, ownerNameField), uid}
 			}
 		}

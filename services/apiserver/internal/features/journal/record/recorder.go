@@ -43,7 +43,7 @@ func (r *Recorder) Trim() {
 func (r *Recorder) Record(e state.Event, time int64) {
 	about := cmp.Or(e.Entry, e.Prev)
 	resource := about.Key.Resource
-	if e.Entry == nil && (resource == Events || resource == forgottenTable) || resource != forgottenTable && ignored(resource) {
+	if (e.Entry == nil && (resource == Events || resource == forgottenTable)) || (resource != forgottenTable && ignored(resource)) {
 		return
 	}
 	out, author := &r.record, e.Origin.Author
@@ -137,7 +137,7 @@ func (r *Recorder) action(e state.Event, k kind) historyv1.Action {
 		return historyv1.Action_ACTION_CREATE
 	case e.Entry == nil && r.before.terminating:
 		return historyv1.Action_ACTION_REMOVE
-	case e.Entry == nil || r.after.terminating && !r.before.terminating:
+	case e.Entry == nil || (r.after.terminating && !r.before.terminating):
 		return historyv1.Action_ACTION_DELETE
 	case !bytes.Equal(r.before.meta, r.after.meta):
 		return historyv1.Action_ACTION_UPDATE
@@ -153,7 +153,7 @@ func (r *Recorder) action(e state.Event, k kind) historyv1.Action {
 
 func classOf(r *historyv1.Record, routine bool) historyv1.Class {
 	// The user is unknown below feature level 3.
-	automated := r.Component || r.User == "" || r.Impersonator == "" && strings.HasPrefix(r.User, access.ServiceAccountPrefix)
+	automated := r.Component || r.User == "" || (r.Impersonator == "" && strings.HasPrefix(r.User, access.ServiceAccountPrefix))
 	switch {
 	case !automated:
 		return historyv1.Class_CLASS_PEOPLE

@@ -60,7 +60,8 @@ func revealing(before, after *corev1.Secret) (keys []string) {
 	versions, signs := []*corev1.Secret{before, after}, []string{`"data"`, `"stringData"`, "data:", "stringData:"}
 	for _, secret := range versions {
 		for _, value := range secret.Data {
-			if value = bytes.TrimSpace(value[:min(len(value), maxAnnotation)]); len(value) > 0 {
+			value = bytes.TrimSpace(value[:min(len(value), maxAnnotation)])
+			if len(value) > 0 {
 				// The last characters in base64 depend on what follows.
 				encoded := base64.RawStdEncoding.EncodeToString(value)
 				signs = append(signs, string(value), encoded[:len(value)*4/3])

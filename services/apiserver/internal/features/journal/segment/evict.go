@@ -41,7 +41,8 @@ func fairShare(sizes []int64, limit int64) int64 {
 // files are not rewritten for every block.
 func (l *Log) excess(limit int64) map[Bucket]int64 {
 	size, target := l.Size(), limit/10*9
-	if l.shrinking = size > limit || l.shrinking && size > target; !l.shrinking {
+	l.shrinking = size > limit || (l.shrinking && size > target)
+	if !l.shrinking {
 		return nil
 	}
 	sizes, total := map[Bucket]int64{}, int64(0)

@@ -112,7 +112,8 @@ func boxesOf(file []byte) (boxes [][]byte, err error) {
 	data, ok := bytes.CutPrefix(file, []byte(magic))
 	for ok && len(data) > 0 {
 		var box []byte
-		if box, data, ok = nextBox(data); ok {
+		box, data, ok = nextBox(data)
+		if ok {
 			boxes = append(boxes, box)
 		}
 	}

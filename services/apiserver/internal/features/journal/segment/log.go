@@ -165,7 +165,8 @@ func (l *Log) complete(f *file) error {
 // release closes the open file, if there is one.
 func (l *Log) release() error {
 	out := l.out
-	if l.out = nil; out == nil {
+	l.out = nil
+	if out == nil {
 		return nil
 	}
 	return out.Close()

@@ -53,7 +53,8 @@ func revisions(t *testing.T, l *segment.Log) map[segment.Bucket][]uint64 {
 	out := map[segment.Bucket][]uint64{}
 	for through := uint64(math.MaxUint64); ; {
 		content, err := l.Read(through, func(*segment.Summary) bool { return true })
-		if must(t, err); content == nil {
+		must(t, err)
+		if content == nil {
 			return out
 		}
 		for r, err := range content.Newest() {
@@ -69,7 +70,8 @@ func tidy(t *testing.T, l *segment.Log, p segment.Policy) {
 	t.Helper()
 	for range 1000 {
 		more, err := l.Tidy(p)
-		if must(t, err); !more {
+		must(t, err)
+		if !more {
 			return
 		}
 	}

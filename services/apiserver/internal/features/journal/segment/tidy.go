@@ -49,7 +49,7 @@ func (l *Log) Tidy(p Policy) (bool, error) {
 
 func (l *Log) due(f *file, p Policy, evict map[Bucket]int64) bool {
 	open := l.out != nil && f == l.files[len(l.files)-1]
-	if !f.complete && !open || f.key != l.config.Keys.Current().ID || f.Oldest != 0 && f.Oldest < p.Cutoff-expiryDelay {
+	if (!f.complete && !open) || f.key != l.config.Keys.Current().ID || (f.Oldest != 0 && f.Oldest < p.Cutoff-expiryDelay) {
 		return true
 	}
 	for b, u := range f.Usage {
@@ -156,7 +156,7 @@ func (w *rewriter) copyBlock(block *historyv1.Block) {
 	}
 	for _, r := range block.GetRecords() {
 		switch b := bucketOf(r); {
-		case r.GetTimeUnixNano() < w.policy.Cutoff || w.policy.Forgotten != nil && w.policy.Forgotten(r):
+		case r.GetTimeUnixNano() < w.policy.Cutoff || (w.policy.Forgotten != nil && w.policy.Forgotten(r)):
 		case w.evict[b] > 0:
 			w.drop(b.owned(), int64(r.SizeVT()), r.GetRevision(), r.GetTimeUnixNano())
 		default:

@@ -79,7 +79,7 @@ func (q *querier) route(ctx context.Context, mint, maxt int64, s selector) []Mem
 	slices.Sort(nodes)
 	hostOnly := !s.may("__name__", not(prefixed("node_"))) // Their instance is the node.
 	for _, name := range slices.Compact(nodes) {
-		if !s.accepts("node", name) || hostOnly && !s.accepts("instance", name) {
+		if !s.accepts("node", name) || (hostOnly && !s.accepts("instance", name)) {
 			continue
 		}
 		if m, ok := q.members.Node(name); ok {

@@ -71,16 +71,19 @@ func checkCost(s *parser.EvalStmt) (worst labelCost, err error) {
 	check = func(node parser.Node, span float64, cost labelCost) error {
 		switch n := node.(type) {
 		case *parser.VectorSelector:
-			if selectors++; selectors > maxSelectors {
+			selectors++
+			if selectors > maxSelectors {
 				return fmt.Errorf("the query exceeds the limit of %d selectors", maxSelectors)
 			}
 		case *parser.SubqueryExpr:
 			step := cmp.Or(n.Step, defaultSubqueryStep)
-			if span += n.Range.Seconds(); step < time.Millisecond || span/step.Seconds() > maxSubqueryPoints {
+			span += n.Range.Seconds()
+			if step < time.Millisecond || span/step.Seconds() > maxSubqueryPoints {
 				return fmt.Errorf("a subquery exceeds the limit of %d points for each series; increase its step", maxSubqueryPoints)
 			}
 		case *parser.Call:
-			if cost = cost.around(n); cost.growth > maxLabelGrowth {
+			cost = cost.around(n)
+			if cost.growth > maxLabelGrowth {
 				return fmt.Errorf("label_replace and label_join exceed the limit of %d bytes of added text or %d copies of a label",
 					maxLabelText, maxLabelGrowth)
 			}

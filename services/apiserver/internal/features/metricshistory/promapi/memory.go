@@ -42,7 +42,8 @@ func withinMemory(ctx context.Context, heap func() uint64, work func(context.Con
 			case <-ticks:
 			}
 			now := heap()
-			if lowest = min(lowest, now); now-lowest > maxHeapGrowth {
+			lowest = min(lowest, now)
+			if now-lowest > maxHeapGrowth {
 				exceeded <- true
 				return
 			}

@@ -19,14 +19,16 @@ func TestCPUBudget(t *testing.T) {
 			run := func(tenant string) error {
 				return q.run(t.Context(), tenant, func(context.Context) error { return nil })
 			}
-			if q.cpu.Charge("a", credit-0.1); run("a") != nil {
+			q.cpu.Charge("a", credit-0.1)
+			if run("a") != nil {
 				t.Errorf("a %s is rejected below the credit", q.tenants)
 			}
 			q.cpu.Charge("a", 0.2)
 			if err := run("a"); err == nil || !strings.Contains(err.Error(), "share of the server's CPU time") || run("b") != nil {
 				t.Errorf("above the credit, a %s gets %v, and another %v", q.tenants, err, run("b"))
 			}
-			if time.Sleep(time.Second); run("a") != nil {
+			time.Sleep(time.Second)
+			if run("a") != nil {
 				t.Errorf("a %s does not recover", q.tenants)
 			}
 		}
@@ -64,7 +66,8 @@ func TestHeapGrowth(t *testing.T) {
 func TestCheapQuerySurvivesTheGrowthOfAnother(t *testing.T) {
 	for failures, want := range []error{nil, nil, errMemory} {
 		err := newQueue("user", 1, 1, time.Minute).run(t.Context(), "a", func(context.Context) error {
-			if failures--; failures >= 0 {
+			failures--
+			if failures >= 0 {
 				return errMemory
 			}
 			return nil

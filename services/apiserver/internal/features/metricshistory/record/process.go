@@ -54,7 +54,7 @@ func Process(server, component string, metrics prometheus.Gatherer, add Add) {
 		name := family.GetName()
 		kept, ok := processMetrics[name]
 		// All components share the process.
-		if !ok || job != "apiserver" && (strings.HasPrefix(name, "process_") || strings.HasPrefix(name, "go_")) {
+		if !ok || (job != "apiserver" && (strings.HasPrefix(name, "process_") || strings.HasPrefix(name, "go_"))) {
 			continue
 		}
 		for _, m := range family.GetMetric() {

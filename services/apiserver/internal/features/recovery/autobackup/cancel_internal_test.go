@@ -32,11 +32,13 @@ func TestObsoleteTransfersStop(t *testing.T) {
 				}
 				w.addVolume("a", "n")
 				s, _ := w.start("s1", t.TempDir(), 0, true)
-				if w.now(s); running.Load() != 1 {
+				w.now(s)
+				if running.Load() != 1 {
 					t.Fatal("the transfer has not started")
 				}
 				obsolete(w, s)
-				if w.pass(10 * time.Second); running.Load() != 0 {
+				w.pass(10 * time.Second)
+				if running.Load() != 0 {
 					t.Error("the transfer continues")
 				}
 			})

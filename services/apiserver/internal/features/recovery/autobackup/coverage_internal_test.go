@@ -23,7 +23,8 @@ func TestCoverageHasClaimsWithoutAVolume(t *testing.T) {
 		w.deleteVolume("lost")
 		for name, annotation := range map[string]string{"lost": volumehelper.AnnBindCompleted, "waits": localvolume.AnnotationRestore, "new": "other"} {
 			claim := &corev1.PersistentVolumeClaim{Namespace: "shop", Name: name, Annotations: map[string]string{annotation: "x"}}
-			if claim.UID = "u"; name == "lost" {
+			claim.UID = "u"
+			if name == "lost" {
 				claim.UID, claim.Spec.VolumeName = "lost", "pvc-lost"
 			} else if name == "new" {
 				claim.UID = "new"

@@ -17,7 +17,8 @@ func TestFailedCaptureNamesItsPVC(t *testing.T) {
 		w.now(s)
 		failure := &remote.VolumeError{Handle: "pvc-b", Err: errors.New("too many files")}
 		w.broken["pvc-a"], w.broken["pvc-b"] = failure, failure
-		if w.now(s); !strings.HasPrefix(w.record("a").Error, "shop/b: ") {
+		w.now(s)
+		if !strings.HasPrefix(w.record("a").Error, "shop/b: ") {
 			t.Error(w.record("a").Error)
 		}
 	})

@@ -40,7 +40,8 @@ func TestTwoNodesAtATime(t *testing.T) {
 		w.delayBackups(func(string) time.Duration { started.Add(1); return time.Minute })
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.now(s)
-		if w.pass(30 * time.Second); started.Load() != 2 {
+		w.pass(30 * time.Second)
+		if started.Load() != 2 {
 			t.Errorf("%d backups have started", started.Load())
 		}
 		w.pass(2 * time.Minute)

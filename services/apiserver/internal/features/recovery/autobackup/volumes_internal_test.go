@@ -68,7 +68,8 @@ func (w *volumeWorld) backUp(ctx context.Context, _ *corev1.Node, volumes []remo
 	time.Sleep(w.delay)
 	for _, v := range volumes {
 		r := remote.Result{Err: w.broken[v.Handle]}
-		if group += strings.TrimPrefix(v.Handle, "pvc-"); r.Err == nil {
+		group += strings.TrimPrefix(v.Handle, "pvc-")
+		if r.Err == nil {
 			r.Snapshot, r.Total, r.Err = v.Repository.Backup(ctx, w.disk, restic.Snapshot{Parent: v.Snapshot})
 		}
 		results = append(results, r)
@@ -164,7 +165,8 @@ func TestVolumeCoverage(t *testing.T) {
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.now(s)
 		w.expect(s, "a=PROTECTED b=PROTECTED c=PROTECTED d=PROTECTED e=UNPROTECTED f=FAILED g=EXCLUDED h=UNPROTECTED i=PENDING j=UNPROTECTED")
-		if slices.Sort(w.groups); fmt.Sprint(w.groups) != "[acd b]" {
+		slices.Sort(w.groups)
+		if fmt.Sprint(w.groups) != "[acd b]" {
 			t.Errorf("the groups are %v", w.groups)
 		}
 		if p := places(s)[0]; !strings.Contains(p.GetProblem(), "shop/f: node gone does not exist") || p.GetFiles()[0].GetVolumes() != 4 {
@@ -218,7 +220,8 @@ func TestFailedGroupKeepsItsLastSnapshots(t *testing.T) {
 		}
 		clear(w.broken)
 		w.now(s)
-		if w.expect(s, "a=PROTECTED b=PROTECTED c=PROTECTED"); places(s)[0].GetProblem() != "" {
+		w.expect(s, "a=PROTECTED b=PROTECTED c=PROTECTED")
+		if places(s)[0].GetProblem() != "" {
 			t.Error(places(s))
 		}
 	})
@@ -231,7 +234,8 @@ func TestStalledDestinationEndsTheVolumes(t *testing.T) {
 		w.broken["pvc-a"] = storage.ErrStalled
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.now(s)
-		if w.expect(s, "a=FAILED b=FAILED"); len(w.groups) != 1 || len(places(s)[0].GetFiles()) != 1 {
+		w.expect(s, "a=FAILED b=FAILED")
+		if len(w.groups) != 1 || len(places(s)[0].GetFiles()) != 1 {
 			t.Errorf("the destination is %v after backups of %v", places(s), w.groups)
 		}
 	})
@@ -256,7 +260,8 @@ func TestDeletedVolumeExpiresWithItsBackups(t *testing.T) {
 			t.Fatal("the snapshot of a retained backup was pruned")
 		}
 		must(0, os.WriteFile(w.path("truncated.txt"), []byte(kept), 0o600))
-		if w.now(s); len(w.snapshots("deleted")) != 1 || !strings.Contains(places(s)[0].GetProblem(), "truncated.txt is damaged") {
+		w.now(s)
+		if len(w.snapshots("deleted")) != 1 || !strings.Contains(places(s)[0].GetProblem(), "truncated.txt is damaged") {
 			t.Fatalf("pruning ignored a damaged inventory: %v", places(s))
 		}
 		must(0, os.Remove(w.path("truncated.txt")))

@@ -26,7 +26,8 @@ func (p *planner) stoppedTarget(o *Object) string {
 		key := Key{kind, o.GetNamespace(), text(o, "spec", "scaleTargetRef", "name")}
 		target := p.deleted.byKey[key]
 		if target == nil {
-			if target = p.peek(key); target == nil || !atZero(target) {
+			target = p.peek(key)
+			if target == nil || !atZero(target) {
 				continue
 			}
 		}

@@ -139,7 +139,7 @@ func (p *planner) neededClaims(namespace string) map[Key]bool {
 	needed := map[Key]bool{}
 	for _, o := range p.deleted.all {
 		// Pods and old ReplicaSets follow their controller, whereas an operator's workload shows what the operator needs.
-		if ref := metav1.GetControllerOf(o); finished(o) || ref != nil && (o.GetKind() == podKind || o.GetKind() == "ReplicaSet") {
+		if ref := metav1.GetControllerOf(o); finished(o) || (ref != nil && (o.GetKind() == podKind || o.GetKind() == "ReplicaSet")) {
 			continue
 		}
 		running := o
@@ -184,7 +184,8 @@ func (p *planner) omitEarlier(c choice, base string, harmless bool) {
 	}
 	p.missing(key, "Not restored, because it was deleted before the newest backup, and no workload uses it. "+
 		"To restore it with the objects of its time, add --from %s. To restore only the PVC, add --pvc %s.", c.backup, key.Name)
-	if p.lastNote().Harmless = harmless; !harmless {
+	p.lastNote().Harmless = harmless
+	if !harmless {
 		p.lastNote().Message += fmt.Sprintf(" If you deleted it on purpose, add --from %s.", base)
 	}
 }

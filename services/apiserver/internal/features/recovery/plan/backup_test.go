@@ -52,7 +52,7 @@ func runRestores(t *testing.T, scenarios map[string]restoreScenario) {
 			p, err := plan.NewRestore(s.Restore, w)
 			fails := err != nil
 			for _, n := range p.Notes {
-				fails = fails || n.Missing && !n.Harmless
+				fails = fails || (n.Missing && !n.Harmless)
 			}
 			if fails != s.fails {
 				t.Errorf("fails: %t", fails)

@@ -84,7 +84,8 @@ func (p *planner) collectContents(container Delta, pattern Key) {
 	// The period ends with the removal, and in any case before the name is used again.
 	period, complete := Query{Key: pattern}, false
 	p.later(Query{Key: key}, func(c Change, d Delta) bool {
-		if complete = d.After == nil && d.Before.GetUID() == uid; complete || d.Before == nil {
+		complete = d.After == nil && d.Before.GetUID() == uid
+		if complete || d.Before == nil {
 			period.BeforeID = c.ID
 		}
 		return !complete

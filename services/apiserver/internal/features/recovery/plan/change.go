@@ -92,7 +92,7 @@ func (d Delta) Key() Key { return KeyOf(d.object()) }
 
 // Deletes reports whether the object was removed or marked for deletion.
 func (d Delta) Deletes() bool {
-	return d.Before != nil && (d.After == nil || d.After.GetDeletionTimestamp() != nil && !d.Terminating())
+	return d.Before != nil && (d.After == nil || (d.After.GetDeletionTimestamp() != nil && !d.Terminating()))
 }
 
 // Terminating reports whether an earlier change had already marked the object for deletion.

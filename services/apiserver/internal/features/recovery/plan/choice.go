@@ -136,7 +136,7 @@ func replacesOnPurpose(newer, older version) bool {
 	named := text(newer.claim, "spec", "volumeName") != "" && newer.claim.GetAnnotations()[volumebinding.AnnotationBoundByController] == ""
 	source := field(newer.claim, "spec", "dataSource")
 	// The data source of a StatefulSet's template is the same each time.
-	return newer.data.Restored || named || source != nil && !reflect.DeepEqual(source, field(older.claim, "spec", "dataSource"))
+	return newer.data.Restored || named || (source != nil && !reflect.DeepEqual(source, field(older.claim, "spec", "dataSource")))
 }
 
 // has reports whether a snapshot is one of the PVC's.

@@ -95,12 +95,12 @@ func (p *planner) keep(live *Object) *Saved {
 		pv = typed[corev1.PersistentVolume](volume)
 	}
 	awaited, marked := p.backup.Awaited[key.Name], markedFor(live, volume)
-	if c.has(awaited) || awaited == "" && marked != "" && marked == c.data.Snapshot {
+	if c.has(awaited) || (awaited == "" && marked != "" && marked == c.data.Snapshot) {
 		p.intact[key] = true
 		return &c.data
 	}
 	original, whole := sameVolume(live, c.claim), p.backup.Claim == ""
-	replaced := !original || c.rival != nil && !sameVolume(live, c.rival.claim)
+	replaced := !original || (c.rival != nil && !sameVolume(live, c.rival.claim))
 	restoredFrom := pv.Annotations[AnnotationRestoredFrom]
 	switch {
 	case awaited != "" && name != "":
@@ -156,7 +156,7 @@ func (p *planner) keep(live *Object) *Saved {
 // mayBind reports whether a volume is free, or is bound to or reserved for a PVC.
 func mayBind(pv *corev1.PersistentVolume, claim *Object) bool {
 	ref := pv.Spec.ClaimRef
-	return ref == nil || ref.Namespace == claim.GetNamespace() && ref.Name == claim.GetName() && (ref.UID == "" || ref.UID == claim.GetUID())
+	return ref == nil || (ref.Namespace == claim.GetNamespace() && ref.Name == claim.GetName() && (ref.UID == "" || ref.UID == claim.GetUID()))
 }
 
 // alternatives returns sentences that say how to get the saved data of an existing PVC.

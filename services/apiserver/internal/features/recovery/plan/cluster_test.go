@@ -124,7 +124,7 @@ func (w world) Later(q plan.Query) iter.Seq2[plan.Change, error] {
 			d, c := w.history[i], w.change(i)
 			key := d.Key()
 			matches := (q.Kind == "" || q.Kind == key.Kind) && (q.Namespace == "" || q.Namespace == key.Namespace) && (q.Name == "" || q.Name == key.Name)
-			if matches && (!q.Deletions || d.Deletes() && !d.Terminating()) && (q.BeforeID == 0 || c.ID < q.BeforeID) && !yield(c, nil) {
+			if matches && (!q.Deletions || (d.Deletes() && !d.Terminating())) && (q.BeforeID == 0 || c.ID < q.BeforeID) && !yield(c, nil) {
 				return
 			}
 		}
@@ -171,7 +171,7 @@ func check(t *testing.T, got string, want ...string) {
 	t.Helper()
 	if !slices.EqualFunc(strings.Split(got, "\n"), want, func(got, want string) bool {
 		prefix, cut := strings.CutSuffix(want, "…")
-		return got == want || cut && strings.HasPrefix(got, prefix)
+		return got == want || (cut && strings.HasPrefix(got, prefix))
 	}) {
 		t.Errorf("got\n%s\nwant\n%s", got, strings.Join(want, "\n"))
 	}

@@ -227,7 +227,8 @@ func (p *planner) fit() {
 			operations++
 		}
 		encoded, _ := json.Marshal(s.written()) // It was decoded from JSON.
-		if bytes += len(encoded); fitting == 0 || operations <= MaxOperations && bytes <= MaxBytes {
+		bytes += len(encoded)
+		if fitting == 0 || (operations <= MaxOperations && bytes <= MaxBytes) {
 			fitting++
 		}
 	}
@@ -300,7 +301,8 @@ func (p *planner) later(q Query, visit func(Change, Delta) bool) {
 		return
 	}
 	for c, err := range p.cluster.Later(q) {
-		if p.err = cmp.Or(p.err, err); p.err != nil {
+		p.err = cmp.Or(p.err, err)
+		if p.err != nil {
 			return
 		}
 		for _, d := range c.Objects {

@@ -105,7 +105,8 @@ func (p *planner) restore(key Key, was *Object) {
 		p.warn(key, "Not restored, because a node's agent registers it.")
 		return
 	case volumeKind:
-		if ok = retained(was); !ok {
+		ok = retained(was)
+		if !ok {
 			p.skip(o, "Not restored, because its reclaim policy deleted the data.")
 		}
 	case snapshotKind, contentKind:
@@ -153,7 +154,8 @@ func (p *planner) requireNamespace(key Key) {
 	}
 	// The transaction makes the same check for a caller who may not read the namespace.
 	if live, err := p.cluster.Get(namespace, "v1"); live == nil && !apierrors.IsForbidden(err) {
-		if p.err = err; err == nil {
+		p.err = err
+		if err == nil {
 			p.reject("the namespace of %s no longer exists: run `muster undo %s --only %[1]s`", key, namespace)
 		}
 	}

@@ -59,10 +59,10 @@ func (d *deletedSet) latestRollout(workload *Object) (latest *Object, open *roll
 		return nil, nil
 	}
 	s := rollout.StateOf(latest)
-	if s == nil || s.Stable == "" || s.Stable == latest.GetName() || s.Revision != 0 && s.Revision != revisionNumber(latest) {
+	if s == nil || s.Stable == "" || s.Stable == latest.GetName() || (s.Revision != 0 && s.Revision != revisionNumber(latest)) {
 		return latest, nil
 	}
-	if s.Phase == rollout.Promoting || s.Phase == rollout.Succeeded && !s.Partial {
+	if s.Phase == rollout.Promoting || (s.Phase == rollout.Succeeded && !s.Partial) {
 		return latest, nil
 	}
 	return latest, s
@@ -98,7 +98,7 @@ func (p *planner) useProvenRevision(o, was *Object) (danger string) {
 	latest, open := p.deleted.latestRollout(was)
 	proven := p.deleted.provenRevision(was)
 	if proven == nil {
-		if open != nil || checked(was) && slices.ContainsFunc(items(was, "status", "conditions"), unproven) {
+		if open != nil || (checked(was) && slices.ContainsFunc(items(was, "status", "conditions"), unproven)) {
 			return "its template had not passed the rollout's checks, and the stable revision is unknown"
 		}
 		if heldAtPartition(was) {
@@ -113,7 +113,7 @@ func (p *planner) useProvenRevision(o, was *Object) (danger string) {
 	p.warn(KeyOf(o), "It gets the template of its stable revision %s, because its own template had not passed the rollout's checks. "+
 		"Applying that template again starts a new rollout.", proven.GetName())
 	// A rollout halts instead of rolling back if the old version may be unable to read what the new version has written.
-	touched := open != nil && (len(open.Touched) > 0 || open.Phase == rollout.Halted && latest.GetKind() == "ReplicaSet")
+	touched := open != nil && (len(open.Touched) > 0 || (open.Phase == rollout.Halted && latest.GetKind() == "ReplicaSet"))
 	if touched && proven != latest && len(claimsOf(o)) > 0 {
 		return "revision " + latest.GetName() + " may have changed its data, and the stable revision may be unable to read that data"
 	}

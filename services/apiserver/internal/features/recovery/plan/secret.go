@@ -53,7 +53,7 @@ func secretsIn(value any, parent string) (names []string) {
 		}
 	case map[string]any:
 		for key, child := range value {
-			if name, ok := child.(string); ok && (key == "secretName" || key == "name" && strings.Contains(strings.ToLower(parent), "secret")) {
+			if name, ok := child.(string); ok && (key == "secretName" || (key == "name" && strings.Contains(strings.ToLower(parent), "secret"))) {
 				names = append(names, name)
 			}
 			names = append(names, secretsIn(child, key)...)

@@ -18,7 +18,8 @@ func (p *planner) takeFromTrash(claim, was *Object) (taken bool, reason string) 
 		return false, ""
 	}
 	var pv *corev1.PersistentVolume
-	if pv, reason, p.err = p.FromTrash(typed[corev1.PersistentVolumeClaim](claim), was.GetUID()); pv == nil || p.peek(key) != nil {
+	pv, reason, p.err = p.FromTrash(typed[corev1.PersistentVolumeClaim](claim), was.GetUID())
+	if pv == nil || p.peek(key) != nil {
 		return false, reason
 	}
 	pv.APIVersion, pv.Kind = "v1", volumeKind

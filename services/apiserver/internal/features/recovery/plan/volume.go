@@ -70,7 +70,8 @@ func (p *planner) retainedVolume(claim *Object) (volume *Object, reason string) 
 	if key.Name == "" || claim.GetAnnotations()[localvolume.AnnotationRestore] != "" {
 		return nil, "it was still waiting for a backup's data"
 	}
-	switch volume = p.get(key, "v1"); {
+	volume = p.get(key, "v1")
+	switch {
 	case apierrors.IsForbidden(p.err):
 		p.err, reason = nil, "you may not read %s. If the volume was retained, an administrator can bind it again by undoing the same ID"
 	case volume == nil || volume.GetDeletionTimestamp() != nil:
@@ -131,7 +132,7 @@ func (p *planner) restoredFromBackup(claim *Object) bool {
 	if name := text(claim, "spec", "volumeName"); name != "" {
 		volume = p.peek(Key{Kind: volumeKind, Name: name})
 	}
-	return markedFor(claim, volume) != "" || volume != nil && volume.GetAnnotations()[AnnotationRestoredFrom] != ""
+	return markedFor(claim, volume) != "" || (volume != nil && volume.GetAnnotations()[AnnotationRestoredFrom] != "")
 }
 
 // markedFor returns the snapshot that a PVC's pods wait for, or "". The volume may be nil. Anyone may annotate a PVC, or
@@ -151,7 +152,7 @@ func (p *planner) hasData(key Key) bool {
 	}
 	live, was := p.get(key, "v1"), p.deleted.byKey[key]
 	if p.backup != nil {
-		return p.intact[key] || p.backup.KeepExisting && was == nil && live != nil
+		return p.intact[key] || (p.backup.KeepExisting && was == nil && live != nil)
 	}
 	if live != nil && p.deleted.hasOwnerOf(live) {
 		p.rejectTerminating(live) // The garbage collector is about to delete it. Its volume may be retained.
@@ -166,7 +167,7 @@ func (p *planner) hasData(key Key) bool {
 		return true
 	}
 	if was != nil {
-		return neverHadData(was) || text(was, "spec", "volumeName") == volume && volume != ""
+		return neverHadData(was) || (text(was, "spec", "volumeName") == volume && volume != "")
 	}
 	// A PVC that was created after the change has old data only if it asked for its volume by name.
 	if volume != "" && live.GetAnnotations()[volumebinding.AnnotationBoundByController] == "" {

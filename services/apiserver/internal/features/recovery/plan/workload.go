@@ -29,7 +29,7 @@ func podSpecPath(kind string) []string {
 func claimsOf(o *Object) (claims []Key) {
 	path := podSpecPath(KeyOf(o).Kind)
 	replicas, scalable := field(o, "spec", "replicas").(int64)
-	if path == nil || scalable && replicas == 0 || field(o, "spec", "suspend") == true {
+	if path == nil || (scalable && replicas == 0) || field(o, "spec", "suspend") == true {
 		return nil
 	}
 	for _, volume := range items(o, append(path, "volumes")...) {

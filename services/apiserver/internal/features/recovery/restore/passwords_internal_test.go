@@ -19,7 +19,8 @@ func TestPasswordsAreOnlyInTablesThatUnencryptedSnapshotsOmit(t *testing.T) {
 				t.Errorf("%s has the password", table)
 			}
 		}
-		if w.run(); len(w.filled) != 1 || w.view().Count(cluster.RestorePasswordsTable, "") > 0 {
+		w.run()
+		if len(w.filled) != 1 || w.view().Count(cluster.RestorePasswordsTable, "") > 0 {
 			t.Errorf("filled %v, or a password remains", w.filled)
 		}
 	})

@@ -114,7 +114,8 @@ func TestPendingRestoreSurvivesReplacedObjects(t *testing.T) {
 			t.Errorf("binding to another volume: %v", err)
 		}
 		w.provision("default", "new", corev1.PersistentVolumeReclaimDelete)
-		if w.strip(w.volume("default")); !w.waits("default") {
+		w.strip(w.volume("default"))
+		if !w.waits("default") {
 			t.Error("the volume no longer waits")
 		}
 		w.expectEnd(r, true)
@@ -125,7 +126,8 @@ func TestMissingAnnotationIsNoSuccess(t *testing.T) {
 	inGuardedWorld(t, func(t *testing.T, w *world) {
 		r := w.dormant()
 		w.force(func(s step) { s.claim.Annotations = nil })
-		if w.run(); !volumebinding.Restores(w.claim("default")) {
+		w.run()
+		if !volumebinding.Restores(w.claim("default")) {
 			t.Error("the PVC no longer waits")
 		}
 		w.provision("default", "new", corev1.PersistentVolumeReclaimDelete)
@@ -153,7 +155,8 @@ func TestBindingToAnotherVolumeCancelsTheRestore(t *testing.T) {
 		pv.Name, pv.Annotations = "reserved", nil
 		w.create(pv)
 		w.force(func(s step) { s.claim.Spec.VolumeName = pv.Name })
-		if w.expectEnd(r, false); !w.reported("RestoreCancelled") {
+		w.expectEnd(r, false)
+		if !w.reported("RestoreCancelled") {
 			t.Error("no warning")
 		}
 	})
@@ -165,7 +168,8 @@ func TestRecreatedClaim(t *testing.T) {
 			inGuardedWorld(t, func(t *testing.T, w *world) {
 				w.dormant()
 				old, ctx := w.claim("default"), administrator()
-				if w.destroy(old); !continues {
+				w.destroy(old)
+				if !continues {
 					ctx = w.ctx()
 				}
 				claim := &corev1.PersistentVolumeClaim{Namespace: "default", Name: "data", Spec: old.Spec}
@@ -173,7 +177,8 @@ func TestRecreatedClaim(t *testing.T) {
 				must(t, err)
 				w.strip(w.claim("default"))
 				w.provision("default", "new", corev1.PersistentVolumeReclaimDelete)
-				if w.run(); (len(w.filled) == 1) != continues || w.reported("RestoreCancelled") == continues || w.waits("default") {
+				w.run()
+				if (len(w.filled) == 1) != continues || w.reported("RestoreCancelled") == continues || w.waits("default") {
 					t.Errorf("filled %v: %v", w.filled, w.volume("default"))
 				}
 			})
@@ -186,17 +191,20 @@ func TestVolumeWithoutBackupIsFoundOnAnotherNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inGuardedWorld(t, func(t *testing.T, w *world) {
 				w.forgetBackup()
-				if w.restoreCluster(false); !w.waits("default") {
+				w.restoreCluster(false)
+				if !w.waits("default") {
 					t.Fatal("the pods do not wait")
 				}
 				if late {
-					if w.run(); w.waits("default") || !w.reported("RestoreIncomplete") {
+					w.run()
+					if w.waits("default") || !w.reported("RestoreIncomplete") {
 						t.Errorf("a volume that may be empty: %v", w.volume("default"))
 					}
 				}
 				w.holder = "new"
 				w.addNode("new")
-				if w.run(); volumebinding.LocalHost(w.volume("default")) != "new" || w.waits("default") || w.view().Count(table, "") > 0 {
+				w.run()
+				if volumebinding.LocalHost(w.volume("default")) != "new" || w.waits("default") || w.view().Count(table, "") > 0 {
 					t.Errorf("the volume: %v", w.volume("default"))
 				}
 			})
@@ -214,7 +222,8 @@ func TestVolumeWithoutBackupGetsNoEmptyReplacement(t *testing.T) {
 			t.Errorf("output: %s", &out)
 		}
 		w.addNode("new")
-		if w.run(); w.volume("default") == nil || !w.waits("default") || !w.reported("RestoreIncomplete") {
+		w.run()
+		if w.volume("default") == nil || !w.waits("default") || !w.reported("RestoreIncomplete") {
 			t.Errorf("the volume: %v", w.volume("default"))
 		}
 	})
@@ -278,7 +287,8 @@ func TestPendingRestoreSurvivesASecondRestore(t *testing.T) {
 func TestPendingCloneSurvivesAReplacedVolume(t *testing.T) {
 	inGuardedWorld(t, func(t *testing.T, w *world) {
 		w.force(func(s step) { localvolume.SetSource(s.volume, localvolume.Source{Volume: "other"}) })
-		if w.strip(w.volume("default")); !w.waits("default") {
+		w.strip(w.volume("default"))
+		if !w.waits("default") {
 			t.Error("the volume no longer waits")
 		}
 	})

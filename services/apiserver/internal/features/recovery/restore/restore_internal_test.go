@@ -196,7 +196,8 @@ func TestARestoreWaitsForANodeThatHasNotRejoined(t *testing.T) {
 		w.run()
 		var waited bool
 		for e := range stored.List[corev1.Event](w.view(), "events", "default") {
-			if waited = true; e.Reason != "RestoreWaiting" || !strings.Contains(e.Message, "rejoin") || strings.Contains(e.Message, "\x1b") {
+			waited = true
+			if e.Reason != "RestoreWaiting" || !strings.Contains(e.Message, "rejoin") || strings.Contains(e.Message, "\x1b") {
 				t.Errorf("event %s: %q", e.Reason, e.Message)
 			}
 		}
@@ -212,7 +213,8 @@ func TestOnlyANodeWithDataStartsWithoutTheBackup(t *testing.T) {
 		must(t, os.RemoveAll(w.from.Location))
 		w.restoreCluster(false)
 		for _, w.holder = range []string{"", "old"} {
-			if w.run(); w.waits("default") != (w.holder == "") || len(w.filled) > 0 {
+			w.run()
+			if w.waits("default") != (w.holder == "") || len(w.filled) > 0 {
 				t.Errorf("with data on %q: filled %v: %v", w.holder, w.filled, w.volume("default"))
 			}
 		}
@@ -232,7 +234,8 @@ func TestNamespaceIsRestoredIntoAnotherAndNothingIsOverwritten(t *testing.T) {
 				return nil
 			}
 			must(t, n.extract(w.view(), "b", &backup.Summary{Server: "s"}))
-			if must(t, n.restore(w.ctx())); len(n.requested) != want {
+			must(t, n.restore(w.ctx()))
+			if len(n.requested) != want {
 				t.Fatalf("into %s: requested %v", into, n.requested)
 			}
 		}
@@ -255,7 +258,8 @@ func TestAVolumeThatHasMovedSinceTheBackupKeepsItsData(t *testing.T) {
 				must(t, err)
 			}
 			w.holder, w.silent = "new", "new"
-			if w.run(); w.volume("default") == nil || !w.waits("default") || len(w.filled) > 0 {
+			w.run()
+			if w.volume("default") == nil || !w.waits("default") || len(w.filled) > 0 {
 				t.Fatalf("the restore did not wait for the other node: filled %v: %v", w.filled, w.volume("default"))
 			}
 			w.silent = ""

@@ -112,7 +112,7 @@ func (t *Trash) visible(ctx context.Context, entries []*trashv1.Entry, namespace
 		expires := e.GetExpires() != nil
 		e.EarlierNamespace = expires && e.GetClaim().GetRevision() < created[name]
 		owned := expires && created[name] > 0 && !e.GetEarlierNamespace()
-		if everything || owned && (namespace == "" || namespace == name) {
+		if everything || (owned && (namespace == "" || namespace == name)) {
 			visible = append(visible, e)
 		}
 	}

@@ -185,7 +185,8 @@ func (r *restorer) chooseVolume(ctx context.Context, existing *claim) (created b
 	free := (reason == trashv1.Reason_REASON_DELETED || reason == trashv1.Reason_REASON_ORPHANED) && len(validation.IsDNS1123Subdomain(r.volume)) == 0
 	for _, pv := range volumes {
 		if source, _ := localvolume.SourceOf(pv); source.Trash == r.entry.GetId() && pv.DeletionTimestamp == nil {
-			if r.volume = pv.Name; existing == nil || !volumebinding.ClaimedBy(pv, existing) {
+			r.volume = pv.Name
+			if existing == nil || !volumebinding.ClaimedBy(pv, existing) {
 				return false, rejection("the data is already being restored to PersistentVolume %s", pv.Name)
 			}
 			return true, nil

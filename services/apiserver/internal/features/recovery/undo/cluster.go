@@ -201,7 +201,7 @@ func (c *cluster) Later(q plan.Query) iter.Seq2[plan.Change, error] {
 			if err == nil && c.parts.Has(change.ID) {
 				continue
 			}
-			if q.IfAllowed && status.Code(err) == codes.PermissionDenied || !yield(change, err) {
+			if (q.IfAllowed && status.Code(err) == codes.PermissionDenied) || !yield(change, err) {
 				return
 			}
 		}
@@ -218,9 +218,9 @@ func (c *cluster) changes(r *historyv1.ListChangesRequest) iter.Seq2[plan.Change
 				yield(plan.Change{}, err)
 				return
 			}
-			c.gap = c.gap || r.GetAfterId() > 0 && slices.ContainsFunc(page.GetGaps(), func(g *historyv1.Gap) bool {
+			c.gap = c.gap || (r.GetAfterId() > 0 && slices.ContainsFunc(page.GetGaps(), func(g *historyv1.Gap) bool {
 				return g.GetThroughRevision() > c.id && (!g.GetControllersOnly() || r.GetUntil() != nil)
-			})
+			}))
 			for _, recorded := range page.GetChanges() {
 				if change, err := c.change(recorded); !yield(change, err) || err != nil {
 					return
@@ -271,7 +271,8 @@ func (c *cluster) decode(encoded []byte) (*plan.Object, error) {
 	if len(encoded) == 0 {
 		return nil, nil
 	}
-	if c.unread -= len(encoded); c.unread < 0 {
+	c.unread -= len(encoded)
+	if c.unread < 0 {
 		return nil, status.Errorf(codes.ResourceExhausted, "planning the undo exceeds the limit of %d MiB of objects: undo single objects, or restore a backup", maxReadBytes>>20)
 	}
 	o := &plan.Object{}

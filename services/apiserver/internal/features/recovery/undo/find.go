@@ -157,7 +157,7 @@ func (c *cluster) newest(namespace string, object *undov1.Selector) (found plan.
 				return found, err
 			}
 			// Removing a finalizer is part of the deletion.
-			if len(change.Objects) > 0 && change.Objects[0].Terminating() || object != nil && change.SteersRollout() {
+			if (len(change.Objects) > 0 && change.Objects[0].Terminating()) || (object != nil && change.SteersRollout()) {
 				continue
 			}
 			if change.ID > found.ID {

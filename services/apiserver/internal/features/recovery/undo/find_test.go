@@ -19,7 +19,7 @@ func (longCommand) ListChanges(_ context.Context, q *historyv1.ListChangesReques
 	page := &historyv1.ListChangesResponse{}
 	for id := uint64(100); id > 0; id-- {
 		name := fmt.Sprint(id)
-		if q.GetId() != 0 && q.GetId() != id || q.GetName() != "" && q.GetName() != name {
+		if (q.GetId() != 0 && q.GetId() != id) || (q.GetName() != "" && q.GetName() != name) {
 			continue
 		}
 		created := fmt.Appendf(nil, `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":%q}}`, name)

@@ -25,7 +25,7 @@ type policy struct {
 }
 
 func (b *behavior) toV2() *autoscalingv2.HorizontalPodAutoscalerBehavior {
-	if b == nil || b.ScaleUp == nil && b.ScaleDown == nil {
+	if b == nil || (b.ScaleUp == nil && b.ScaleDown == nil) {
 		return nil
 	}
 	return &autoscalingv2.HorizontalPodAutoscalerBehavior{ScaleUp: b.ScaleUp.toV2(), ScaleDown: b.ScaleDown.toV2()}

@@ -79,7 +79,8 @@ func validateConditions(conditions []metav1.Condition, path *field.Path) field.E
 			errs = append(errs, field.NotSupported(at.Child("type"), c.Type, final))
 			continue
 		}
-		if count++; count > 1 {
+		count++
+		if count > 1 {
 			errs = append(errs, field.Invalid(at.Child("type"), c.Type, `There may be at most one condition with type "Issued", "Denied", or "Failed"`))
 		}
 		if c.Status != metav1.ConditionTrue {
@@ -168,7 +169,8 @@ func validateNames(leaf *x509.Certificate, path *field.Path) field.ErrorList {
 func parseChain(rest []byte) (leaf *x509.Certificate, wrong string) {
 	for {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			break
 		}
 		if block.Type != "CERTIFICATE" {

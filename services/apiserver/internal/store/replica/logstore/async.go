@@ -88,7 +88,8 @@ func (a *asyncLog) write() {
 		a.mu.Unlock()
 		err := a.backend.StoreLogs(logs)
 		a.mu.Lock()
-		if a.err = err; err == nil {
+		a.err = err
+		if err == nil {
 			a.pending = a.pending[len(logs):]
 		}
 		a.notify()

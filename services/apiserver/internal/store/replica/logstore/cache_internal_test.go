@@ -47,7 +47,7 @@ func TestRecentEntries(t *testing.T) {
 		for i := first; i <= last; i++ {
 			var entry raft.Log
 			log.reads = 0
-			if err := c.GetLog(i, &entry); err != nil || entry.Index != i || len(entry.Data) > 0 && entry.Data[0] != byte(i) {
+			if err := c.GetLog(i, &entry); err != nil || entry.Index != i || (len(entry.Data) > 0 && entry.Data[0] != byte(i)) {
 				t.Fatalf("entry %d: %v, %v", i, entry.Index, err)
 			}
 			n += 1 - log.reads

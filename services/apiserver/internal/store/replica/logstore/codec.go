@@ -36,7 +36,8 @@ func (c *logCodec) ID() uint64 {
 
 // reuse resets the buffer after the encoded entries have been written.
 func (c *logCodec) reuse() {
-	if c.used = 0; len(c.memory) > maxBufferKept {
+	c.used = 0
+	if len(c.memory) > maxBufferKept {
 		c.memory = nil
 	}
 }

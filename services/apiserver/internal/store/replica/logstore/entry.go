@@ -46,7 +46,8 @@ func decodeEntry(log *raft.Log, ring *keyring.Ring) (err error) {
 		return fmt.Errorf("%w: log entry has no checksum", datadir.ErrDamaged)
 	}
 	want := binary.LittleEndian.Uint32(log.Extensions)
-	if log.Extensions = log.Extensions[crc32.Size:]; len(log.Extensions) == 0 {
+	log.Extensions = log.Extensions[crc32.Size:]
+	if len(log.Extensions) == 0 {
 		log.Extensions = nil
 	}
 	if checksum(log) != want {

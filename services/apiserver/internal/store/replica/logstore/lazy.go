@@ -52,7 +52,8 @@ func (s lazyLog) FillRequest(request *raft.AppendEntriesRequest) error {
 		if _, data, ok := s.large.get(log.Index); ok {
 			size = data
 		}
-		if bytes += size; i > 0 && bytes > maxAppendBytes {
+		bytes += size
+		if i > 0 && bytes > maxAppendBytes {
 			request.Entries = request.Entries[:i]
 			return nil
 		}
@@ -69,7 +70,8 @@ func (s lazyLog) EntriesToReach(bytes int, last, limit uint64) uint64 {
 	s.large.mu.Lock()
 	defer s.large.mu.Unlock()
 	for n := range min(last, limit) {
-		if bytes -= s.large.entries[last-n].size; bytes <= 0 {
+		bytes -= s.large.entries[last-n].size
+		if bytes <= 0 {
 			return n + 1
 		}
 	}

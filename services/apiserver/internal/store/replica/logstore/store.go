@@ -210,7 +210,8 @@ func verifyEntries(j *diskLog, first, last uint64) error {
 			from := first + uint64(i)*share
 			for index := from; index < from+share && index <= last; index++ {
 				var entry raft.Log
-				if errs[i] = j.read(index, &entry); errs[i] != nil {
+				errs[i] = j.read(index, &entry)
+				if errs[i] != nil {
 					return
 				}
 				j.large.note(&entry)

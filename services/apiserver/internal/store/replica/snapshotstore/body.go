@@ -108,7 +108,8 @@ func (e *encrypter) Write(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if e.begun = true; key != nil {
+		e.begun = true
+		if key != nil {
 			e.stream = key.Encrypt(e.to, e.name)
 			e.to = e.stream
 		}

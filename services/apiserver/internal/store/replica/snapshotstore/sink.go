@@ -44,7 +44,8 @@ func (k *sink) Write(p []byte) (int, error) {
 	failpoint.Hit("replica/snapshot/block")
 	n, err := k.buffer.Write(p)
 	k.meta.Size += int64(n)
-	if k.unsynced += n; err == nil && k.unsynced >= syncEvery {
+	k.unsynced += n
+	if err == nil && k.unsynced >= syncEvery {
 		k.unsynced = 0
 		err = errors.Join(k.buffer.Flush(), k.file.Sync())
 		failpoint.Hit("replica/snapshot/part-synced")

@@ -63,13 +63,15 @@ func (c *cork) hold() {
 func (c *cork) release() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.holds--; c.holds > 0 || len(c.kept) == 0 {
+	c.holds--
+	if c.holds > 0 || len(c.kept) == 0 {
 		return nil
 	}
 	c.flushing.Store(true)
 	_, err := c.Conn.Write(c.kept)
 	c.flushing.Store(false)
-	if c.kept = c.kept[:0]; cap(c.kept) > maxCorkBuffer {
+	c.kept = c.kept[:0]
+	if cap(c.kept) > maxCorkBuffer {
 		c.kept = nil
 	}
 	return err

@@ -114,7 +114,8 @@ func (p *pipeline) note(request *raft.AppendEntriesRequest) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.last = &last; len(request.Entries) > 0 {
+	p.last = &last
+	if len(request.Entries) > 0 {
 		now := time.Now()
 		p.pace, p.sent = now.Sub(p.sent), now
 	}

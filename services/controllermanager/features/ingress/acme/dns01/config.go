@@ -48,7 +48,8 @@ type Config struct {
 // settings parse the DNS-01 keys of an issuer's Secret. Users see the errors, so errors must not contain values.
 var settings = map[string]func(*Config, string) error{
 	"dns-provider": func(c *Config, v string) error {
-		if c.Provider = v; providers[v].open == nil {
+		c.Provider = v
+		if providers[v].open == nil {
 			return errors.New("must be one of " + strings.Join(slices.Sorted(maps.Keys(providers)), ", "))
 		}
 		return nil
@@ -176,7 +177,7 @@ func parseAddress(text string) (string, error) {
 		host, port = strings.Trim(text, "[]"), dnsPort
 	}
 	_, notIP := netip.ParseAddr(host)
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || notIP != nil && len(validation.IsDNS1123Subdomain(normalize(host))) > 0 {
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || (notIP != nil && len(validation.IsDNS1123Subdomain(normalize(host))) > 0) {
 		return "", errors.New("must have the form HOST or HOST:PORT")
 	}
 	return net.JoinHostPort(host, port), nil

@@ -130,7 +130,8 @@ func TestLocate(t *testing.T) {
 		{"away.a.test", "acme.test", " ", "is not delegated"},
 	} {
 		r, err := configure(t, keysFor(server.Addr, "challenge-zones="+c.zones)...).Locate(t.Context(), c.host, "v")
-		if expect(t, err, c.problem); r.Zone+" "+r.Name != c.want {
+		expect(t, err, c.problem)
+		if r.Zone+" "+r.Name != c.want {
 			t.Errorf("%+v: got %+v", c, r)
 		}
 	}

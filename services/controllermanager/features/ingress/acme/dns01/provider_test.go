@@ -88,7 +88,8 @@ func TestErrorsOmitCredentials(t *testing.T) {
 				return status, `{"errors": [{"message": "invalid ` + token + strings.Repeat(" padding", 1000) + `"}]}`
 			}).install(t)
 			err := httpProvider(t, name).Create(t.Context(), challenge)
-			if expect(t, err, remedy); err == nil || strings.Contains(err.Error(), token[:8]) || len(err.Error()) > 2*maxErrorBytes {
+			expect(t, err, remedy)
+			if err == nil || strings.Contains(err.Error(), token[:8]) || len(err.Error()) > 2*maxErrorBytes {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

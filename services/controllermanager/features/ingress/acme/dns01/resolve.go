@@ -41,7 +41,8 @@ func (c *Config) Locate(ctx context.Context, host, value string) (Record, error)
 		if err != nil {
 			return Record{}, &Error{fmt.Sprintf("look up the CNAME record of %s: %v", name, err), remedyResolvers}
 		}
-		if name = aliasTarget(response, name); name == "" {
+		name = aliasTarget(response, name)
+		if name == "" {
 			break
 		}
 	}

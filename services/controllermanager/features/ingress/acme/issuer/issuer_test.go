@@ -45,7 +45,7 @@ func TestFor(t *testing.T) {
 		{"own", described("directory", url, "eab-key-id", "k", "eab-hmac-key", "!"), "must be base64-encoded"},
 	} {
 		i, err := For("shop", c.name, c.secret)
-		if err != nil && !strings.Contains(err.Error(), c.want) || err == nil && i.Directory != c.want {
+		if (err != nil && !strings.Contains(err.Error(), c.want)) || (err == nil && i.Directory != c.want) {
 			t.Errorf("got %+v, %v; want %s", i, err, c.want)
 		}
 	}
@@ -104,7 +104,8 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 			tr, began := &transport{next: &c.answer}, time.Now()
 			request := httptest.NewRequest(http.MethodGet, "https://ca.test/", nil)
 			for _, _ = tr.RoundTrip(request); ; time.Sleep(30 * time.Second) {
-				if _, _ = tr.RoundTrip(request); c.calls > 1 {
+				_, _ = tr.RoundTrip(request)
+				if c.calls > 1 {
 					break
 				}
 			}

@@ -154,7 +154,8 @@ func Merge(secret string, requesters []*Requester) *Certificate {
 }
 
 func (c *Certificate) add(a *Requester, e Entry) {
-	if c.Issuer = cmp.Or(c.Issuer, e.Issuer); e.Issuer != c.Issuer {
+	c.Issuer = cmp.Or(c.Issuer, e.Issuer)
+	if e.Issuer != c.Issuer {
 		c.Rejections[a.Object] = fmt.Sprintf("it is already requested from issuer %s: use the same issuer, or another Secret", c.Issuer)
 		return
 	}

@@ -90,7 +90,8 @@ func TestGateway(t *testing.T) {
 			listeners := "listeners: [{name: plain}, {name: l, " + c.listener + "}]"
 			check(t, request.OfGateway(object[gatewayv1.Gateway](t, c.annotations, listeners)), c.entries, c.refusal)
 			set := request.OfListenerSet(object[gatewayv1.ListenerSet](t, c.annotations, "parentRef: {namespace: infra, name: g}, "+listeners))
-			if check(t, set, c.entries, c.refusal); set != nil && set.Frontend != ingressconfig.GatewayFrontend("infra", "g") {
+			check(t, set, c.entries, c.refusal)
+			if set != nil && set.Frontend != ingressconfig.GatewayFrontend("infra", "g") {
 				t.Errorf("the set's front is %s", set.Frontend)
 			}
 		})

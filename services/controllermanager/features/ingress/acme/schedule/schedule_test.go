@@ -56,7 +56,8 @@ func (w *world) pass(d time.Duration) {
 			w.order()
 		case plan.Step == schedule.QueryRenewal:
 			var from, to time.Time
-			if w.asked++; w.window != nil {
+			w.asked++
+			if w.window != nil {
 				from, to = w.window(w.held.Leaf)
 			}
 			w.record = w.record.Advised(w.now, w.held.Leaf, from, to, time.Time{})
@@ -101,7 +102,8 @@ func TestRenewsAtTwoThirdsWithJitter(t *testing.T) {
 		gaps := map[time.Duration]bool{}
 		for i, at := range w.orders[1:] {
 			gap := at - w.orders[i]
-			if gaps[gap] = true; gap > life*2/3 || gap < life*19/30 {
+			gaps[gap] = true
+			if gap > life*2/3 || gap < life*19/30 {
 				t.Errorf("a certificate for %v was renewed after %v", life, gap)
 			}
 		}
@@ -120,7 +122,8 @@ func TestFollowsTheIssuersWindow(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.window = func(l *x509.Certificate) (_, _ time.Time) { return l.NotBefore.Add(c.from), l.NotBefore.Add(c.to) }
-		if w.pass(89 * day); w.orders[1] < c.earliest || w.orders[1] > c.latest {
+		w.pass(89 * day)
+		if w.orders[1] < c.earliest || w.orders[1] > c.latest {
 			t.Errorf("%s: renewed after %v", name, w.orders[1])
 		}
 	}
@@ -128,7 +131,8 @@ func TestFollowsTheIssuersWindow(t *testing.T) {
 
 func TestNoticesARecallWithinHours(t *testing.T) {
 	w := newWorld(t)
-	if w.pass(5*day + time.Hour); w.asked != 21 {
+	w.pass(5*day + time.Hour)
+	if w.asked != 21 {
 		t.Errorf("asked %d times in five days", w.asked)
 	}
 	first := w.held.Leaf
@@ -162,7 +166,8 @@ func TestTriesHarderBeforeTheEnd(t *testing.T) {
 	w.failing = true
 	w.pass(89*day - time.Hour)
 	w.orders = nil
-	if w.pass(time.Hour); len(w.orders) < 3 || len(w.orders) > 4 {
+	w.pass(time.Hour)
+	if len(w.orders) < 3 || len(w.orders) > 4 {
 		t.Errorf("attempts in the last hour: %v", w.orders)
 	}
 }

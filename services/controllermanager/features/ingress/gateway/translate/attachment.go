@@ -71,7 +71,8 @@ func (a *attachment) count(by int) {
 	}
 	g := a.rules.gateway
 	for _, p := range a.policies {
-		if p.ancestors[g] += by; p.ancestors[g] == 0 {
+		p.ancestors[g] += by
+		if p.ancestors[g] == 0 {
 			delete(p.ancestors, g)
 		}
 	}
@@ -79,7 +80,8 @@ func (a *attachment) count(by int) {
 
 // setAttached stores a host's attachments after one was added or removed.
 func (l *listener) setAttached(host string, attached []*attachment) {
-	if l.attached[host] = attached; len(attached) == 0 {
+	l.attached[host] = attached
+	if len(attached) == 0 {
 		delete(l.attached, host)
 	}
 	if touched := l.parent.gateway.touched; touched != nil {

@@ -65,7 +65,7 @@ func (g *gateway) unsupported() *fault {
 func (g *gateway) readAddresses() *fault {
 	for _, a := range g.Spec.Addresses {
 		ip, err := netip.ParseAddr(a.Value)
-		if ptr.Deref(a.Type, gatewayv1.IPAddressType) != gatewayv1.IPAddressType || err != nil && a.Value != "" {
+		if ptr.Deref(a.Type, gatewayv1.IPAddressType) != gatewayv1.IPAddressType || (err != nil && a.Value != "") {
 			return faultf(gatewayv1.GatewayReasonUnsupportedAddress, "spec.addresses: %q is not supported: use an IP address with the type IPAddress", a.Value)
 		}
 		if err == nil {
@@ -84,7 +84,7 @@ func (g *gateway) missing(frontend Frontend) []string {
 func (l *listener) unreachable(frontend Frontend) *fault {
 	g := l.parent.gateway
 	unserved := g.unserved(frontend)
-	if unserved == nil || g.rejected == nil && len(g.missing(frontend)) == 0 && slices.Contains(frontend.Open, l.port()) {
+	if unserved == nil || (g.rejected == nil && len(g.missing(frontend)) == 0 && slices.Contains(frontend.Open, l.port())) {
 		return nil
 	}
 	return faultf(gatewayv1.ListenerReasonPending, "%s", unserved.message)

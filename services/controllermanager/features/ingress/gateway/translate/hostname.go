@@ -10,7 +10,7 @@ import (
 // covers reports whether wide matches every name that narrow matches. "" matches all names.
 func covers(wide, narrow string) bool {
 	suffix, wildcard := strings.CutPrefix(wide, "*")
-	return wide == "" || wide == narrow || wildcard && strings.HasSuffix(narrow, suffix)
+	return wide == "" || wide == narrow || (wildcard && strings.HasSuffix(narrow, suffix))
 }
 
 // intersect returns the pattern for the names that both patterns match.

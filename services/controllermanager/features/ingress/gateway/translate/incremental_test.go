@@ -125,7 +125,8 @@ func TestIncrementalEqualsFullTranslation(t *testing.T) {
 				}
 			}
 			// Not every round's statuses can be written.
-			if changed = nil; r.IntN(4) > 0 {
+			changed = nil
+			if r.IntN(4) > 0 {
 				for name, obj := range updates {
 					w.objects[name], changed = obj, append(changed, name)
 				}
@@ -186,7 +187,8 @@ func (w *world) changer() func() {
 	w.add(name, "spec: {parentRefs: [{name: door}], hostnames: [new.example], rules: [{"+toWeb+"}]}")
 	route, there := w.objects[name], false
 	return func() {
-		if w.objects[name], there = route, !there; !there {
+		w.objects[name], there = route, !there
+		if !there {
 			delete(w.objects, name)
 		}
 		for changed := []string{name}; len(changed) > 0; changed = w.round(t) {

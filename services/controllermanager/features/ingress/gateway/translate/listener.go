@@ -79,7 +79,8 @@ func (t *Translation) addListeners(p *parent, specs []gatewayv1.Listener) {
 		if protocols[l.protocol] == nil {
 			continue
 		}
-		if l.conflict = l.conflictWith(l.samePort()); l.conflict == nil {
+		l.conflict = l.conflictWith(l.samePort())
+		if l.conflict == nil {
 			left = append(left, l)
 		}
 	}

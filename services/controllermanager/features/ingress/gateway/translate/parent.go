@@ -50,7 +50,7 @@ func (t *Translation) addListenerSet(set *gatewayv1.ListenerSet) {
 // admits reports whether an object in the namespace own allows the other object to attach.
 func (t *Translation) admits(from gatewayv1.FromNamespaces, selector *metav1.LabelSelector, own string, other reference) bool {
 	if from != gatewayv1.NamespacesFromSelector {
-		return from == gatewayv1.NamespacesFromAll || from == gatewayv1.NamespacesFromSame && own == other.namespace
+		return from == gatewayv1.NamespacesFromAll || (from == gatewayv1.NamespacesFromSame && own == other.namespace)
 	}
 	selected, err := metav1.LabelSelectorAsSelector(selector)
 	namespace := t.namespace(other)

@@ -150,9 +150,9 @@ type parsed struct {
 
 // isFor reports whether a certificate is valid for a host, or for some name under a wildcard.
 func (p parsed) isFor(host string) bool {
-	return p.leaf.VerifyHostname(host) == nil || strings.HasPrefix(host, "*") && slices.ContainsFunc(p.leaf.DNSNames, func(name string) bool {
+	return p.leaf.VerifyHostname(host) == nil || (strings.HasPrefix(host, "*") && slices.ContainsFunc(p.leaf.DNSNames, func(name string) bool {
 		return covers(host, strings.ToLower(name))
-	})
+	}))
 }
 
 // Parsed returns the cache entries that this translation used.
@@ -162,7 +162,8 @@ func (t *Translation) parse(of Object, key string, read func() parsed) parsed {
 	f := field{of, key}
 	p, ok := t.parsed[f]
 	if !ok {
-		if p, ok = t.cluster.Parsed[f]; !ok {
+		p, ok = t.cluster.Parsed[f]
+		if !ok {
 			p = read()
 		}
 		t.parsed[f] = p

@@ -79,7 +79,8 @@ func (t *Translation) addRoute(obj Object) {
 		}
 		r.parentStatuses = append(r.parentStatuses, v)
 	}
-	if r.warnings = t.routeWarnings(r); len(r.warnings) > 0 {
+	r.warnings = t.routeWarnings(r)
+	if len(r.warnings) > 0 {
 		t.warned[r] = true
 	}
 }

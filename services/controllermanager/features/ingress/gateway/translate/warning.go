@@ -90,7 +90,7 @@ func hasStatus(conditions []metav1.Condition) bool {
 func (t *Translation) parentless(obj Object, ref gatewayv1.ParentReference) []Warning {
 	to := referenceTo("Gateway", obj).with(ref.Group, ref.Kind, ref.Namespace, ref.Name)
 	_, watched := t.cluster.Releases[to.kind]
-	if to.group != gatewayv1.GroupName || to.kind != "Gateway" && to.kind != "ListenerSet" || !watched || t.has(to) {
+	if to.group != gatewayv1.GroupName || (to.kind != "Gateway" && to.kind != "ListenerSet") || !watched || t.has(to) {
 		return nil
 	}
 	advice := "create it, or correct the reference"

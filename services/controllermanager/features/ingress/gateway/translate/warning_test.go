@@ -61,10 +61,11 @@ func TestWarnings(t *testing.T) {
 		w.add(c[0], c[1])
 		expectSameCauses(t, w.translate())
 		got := warnings(w.translate())
-		if len(got) != min(len(c[2]), 1) || c[2] != "" && (!strings.HasPrefix(got[0], c[0]) || !strings.Contains(got[0], c[2])) {
+		if len(got) != min(len(c[2]), 1) || (c[2] != "" && (!strings.HasPrefix(got[0], c[0]) || !strings.Contains(got[0], c[2]))) {
 			t.Errorf("%s %s: %q; want %q", c[0], c[1], got, c[2])
 		}
-		if w.disabled = true; len(warnings(w.translate())) > 0 {
+		w.disabled = true
+		if len(warnings(w.translate())) > 0 {
 			t.Errorf("%s %s: it warns while it is turned off", c[0], c[1])
 		}
 	}
