@@ -1,25 +1,20 @@
-// Command stepcheck rejects statements that are folded together, in the Go code that has changed since a commit.
-// Run it in the repository's root.
-//
-//	stepcheck -since COMMIT    checks the lines that were added or changed
-//	stepcheck PATH...          checks all lines of the files in these paths
+// Command stepcheck rejects statements that are folded together, in the Go files below the working directory that Git does not ignore.
 package main
 
 import (
-	"flag"
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"maps"
+	"io/fs"
 	"os"
-	"slices"
+	"os/exec"
+	"strings"
 )
 
 func main() {
-	since := flag.String("since", "", "check only the lines that have changed since this `commit`")
-	flag.Parse()
-	reports, err := run(*since, flag.Args())
+	reports, err := run()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "stepcheck:", err)
 		os.Exit(2)
@@ -32,14 +27,19 @@ func main() {
 	}
 }
 
-func run(since string, paths []string) (reports []string, err error) {
-	selected, err := selectLines(since, paths)
+func run() (reports []string, err error) {
+	list := exec.Command("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", "*.go")
+	list.Stderr = os.Stderr
+	names, err := list.Output()
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("list the Go files: %w", err)
 	}
 	files := token.NewFileSet()
-	for _, name := range slices.Sorted(maps.Keys(selected)) {
+	for name := range strings.FieldsFuncSeq(string(names), func(r rune) bool { return r == 0 }) {
 		file, err := parser.ParseFile(files, name, nil, parser.ParseComments|parser.SkipObjectResolution)
+		if errors.Is(err, fs.ErrNotExist) { // The file's deletion is not staged yet.
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -47,10 +47,7 @@ func run(since string, paths []string) (reports []string, err error) {
 			continue
 		}
 		for _, f := range foldsIn(file) {
-			at := files.Position(f.node.Pos())
-			if selected[name].overlaps(at.Line, files.Position(f.node.End()).Line) {
-				reports = append(reports, fmt.Sprintf("%s: %s", at, f.advice))
-			}
+			reports = append(reports, fmt.Sprintf("%s: %s", files.Position(f.node.Pos()), f.advice))
 		}
 	}
 	return reports, nil
