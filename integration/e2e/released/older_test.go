@@ -9,7 +9,7 @@ import (
 )
 
 // firstRecordedLevel is the lowest feature level that has a cluster.tar.gz.
-const firstRecordedLevel = 6
+const firstRecordedLevel = 4
 
 // TestOlderClustersOpen is TestReleasedClusterOpens for the releases before the previous release.
 func TestOlderClustersOpen(t *testing.T) {
