@@ -13,6 +13,10 @@ import (
 	"github.com/musterhq/muster/internal/security/pki"
 )
 
+// imageVolumesLevel is the first feature level whose Compose services keep an image's VOLUME in a PVC. Earlier releases keep
+// it with the container, which an archive omits.
+const imageVolumesLevel = 5
+
 // readerPod mounts the PVC with its name.
 const readerPod = `{apiVersion: v1, kind: Pod, metadata: {name: %[1]s}, spec: {restartPolicy: Never,
   containers: [{name: c, image: busybox, command: [cat, /data/file], volumeMounts: [{name: data, mountPath: /data}]}],
@@ -72,8 +76,11 @@ func (c recordedCluster) checkApplications() {
 
 func (c recordedCluster) checkFiles(project string) {
 	c.Helper()
-	const files = "cat /data/own /data/db/own /cache/own /files/own /files/uploaded; hostname"
-	c.expect(inDeployment(project, "db", files), fmt.Sprintf("%[1]s:/data %[1]s:/data/db %[1]s:/cache %[1]s:/files uploaded database", project))
+	const files = "cat /data/own /files/own /files/uploaded; hostname"
+	c.expect(inDeployment(project, "db", files), fmt.Sprintf("%[1]s:/data %[1]s:/files uploaded database", project))
+	if c.release.Level >= imageVolumesLevel {
+		c.expect(inDeployment(project, "db", "cat /data/db/own /cache/own"), fmt.Sprintf("%[1]s:/data/db %[1]s:/cache", project))
+	}
 	c.expect(inDeployment(project, "queue", `[ "$(hostname)" = "$(cat /data/hostname)" ] && echo same || hostname`), "same")
 }
 
