@@ -79,7 +79,7 @@ func (m *Manager) updateEncryptedPeers(ctx context.Context, net *podnetwork.Netw
 	}
 	e.verdicts, e.blocked = verdicts, blocked
 	e.holdBack(ctx, peers, net.WireGuard())
-	err = net.SyncPeers(ctx, peers)
+	err = m.applyPeers(ctx, net, peers)
 	// A peer without a key counts too. Otherwise the servers could take the switch for finished in the moment in which that peer gets its key.
 	isUnencrypted := func(p podnetwork.Peer) bool { return p.Pending || p.Key == (wgtypes.Key{}) }
 	if settled := err == nil && !slices.ContainsFunc(peers, isUnencrypted); settled != e.settled {

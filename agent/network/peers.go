@@ -103,13 +103,24 @@ func (m *Manager) updatePeers(ctx context.Context, net *podnetwork.Network) erro
 	if m.overlay.encryption != nil {
 		errs = append(errs, m.updateEncryptedPeers(ctx, net, self, nodes))
 	} else {
-		errs = append(errs, net.SyncPeers(ctx, plainPeers(nodes, m.cfg.NodeName, m.podCIDR, m.cfg.Plan, m.cfg.Overlay)))
+		errs = append(errs, m.applyPeers(ctx, net, plainPeers(nodes, m.cfg.NodeName, m.podCIDR, m.cfg.Plan, m.cfg.Overlay)))
 	}
 	if fault := m.overlay.findUnencrypted(nodes); fault != m.overlay.Unencrypted() {
 		m.overlay.unencrypted.Store(&fault)
 		wait.Notify(m.monitor.healthChanged)
 	}
 	return errors.Join(errs...)
+}
+
+// applyPeers uses no client tunnel while the cluster can be rolled back, because that would end the tunnel's connections.
+// The servers name no overlay until then.
+func (m *Manager) applyPeers(ctx context.Context, net *podnetwork.Network, peers []podnetwork.Peer) error {
+	if m.cfg.traffic().Overlay == "" {
+		for i := range peers {
+			peers[i].HasClientTunnel = false
+		}
+	}
+	return net.SyncPeers(ctx, peers)
 }
 
 // plainPeers returns the peers of a node without encryption. A node can choose its pod CIDR when it registers, so it

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/musterhq/muster/agent/network/nft"
+	"github.com/musterhq/muster/agent/network/podnetwork"
 	policies "github.com/musterhq/muster/agent/network/policy/nftables"
 	"github.com/musterhq/muster/agent/network/proxy"
 	"github.com/musterhq/muster/agent/network/proxy/ipvs"
@@ -113,6 +114,9 @@ func (r *repairer) newApplier(set ruleSet) (proxy.Applier, error) {
 	cfg := nftables.Config{IPv6: r.cfg.Plan.IsIPv6() != isSecondary, Ledger: r.ledger, Logger: r.cfg.Logger}
 	switch set {
 	case primaryHostPorts, secondaryHostPorts:
+		if r.cfg.CNIDir == "" {
+			cfg.ReturnPaths = []string{podnetwork.DefaultBridge, podnetwork.ClientsDevice}
+		}
 		return nftables.NewHostPorts(cfg)
 	case secondaryServices:
 		return nftables.New(cfg)

@@ -30,7 +30,8 @@ func (n *member) publish(t *testing.T, at, endpoint netip.Addr) {
 		})
 	}
 	n.apply(t, func() (proxy.Applier, error) {
-		return proxytables.NewHostPorts(proxytables.Config{IPv6: at.Is6(), Logger: slog.New(slog.DiscardHandler)})
+		returnPaths := []string{podnetwork.DefaultBridge, podnetwork.ClientsDevice}
+		return proxytables.NewHostPorts(proxytables.Config{IPv6: at.Is6(), ReturnPaths: returnPaths, Logger: slog.New(slog.DiscardHandler)})
 	}, rules)
 }
 
@@ -69,6 +70,16 @@ func TestNodeReachesAPublishedPortFromAnotherInterface(t *testing.T) {
 	m.sync(t)
 	a.publish(t, public, b.podIP)
 	openEcho(t, b.pod, public)()
+}
+
+// In an upgrade or a rollback, the table muster-network is that of another version for a moment.
+func TestPublishedPortNeedsNoOtherTable(t *testing.T) {
+	t.Parallel()
+	m, outside := newMesh(t, false, clusternetwork.OverlayVXLAN, 2)
+	a, b := m[0], m[1]
+	a.publish(t, a.peer.NodeIP, b.podIP)
+	a.Shell(t, "nft delete table ip muster-network")
+	reach(t, outside, a.peer.NodeIP, a.peer.PodCIDR.Addr())
 }
 
 func TestOlderPeerGetsAMasqueradedClient(t *testing.T) {

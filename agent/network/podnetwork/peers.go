@@ -106,7 +106,8 @@ func (n *Network) SyncPeers(ctx context.Context, peers []Peer) error {
 
 // applyPeers writes n.peers to the kernel. It accepts a peer's packets before it sends any. The caller holds n.mu.
 func (n *Network) applyPeers() error {
-	errs := []error{n.applyNetworkRules(), n.syncVXLAN(), n.syncRoutes()}
+	// The client tunnel's routes precede the rules that select them, so that no connection changes its path.
+	errs := []error{n.syncClientTunnel(), n.applyNetworkRules(), n.syncVXLAN(), n.syncRoutes()}
 	switch {
 	case n.isEncrypted():
 		errs = append(errs, n.syncWireGuard())
@@ -118,7 +119,7 @@ func (n *Network) applyPeers() error {
 	if !n.needsVXLAN() { // Its routes have been replaced.
 		errs = append(errs, deleteLink(vxlanDevice))
 	}
-	errs = append(errs, n.removeRoutes(n.peers), n.syncClientTunnel())
+	errs = append(errs, n.removeRoutes(n.peers))
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("sync peers: %w", err)
 	}

@@ -81,13 +81,10 @@ func (n *Network) applyNetworkRules() error {
 func (n *Network) addMasquerade(c chains, r Ranges) {
 	f, reg := nft.FamilyOf(r.PodCIDR.Addr()), nft.Reg(0)
 	leaving := nft.Exprs(f.SourceAddr(reg), nft.In(reg, r.PodCIDR), f.DestAddr(reg), nft.NotIn(reg, r.ClusterCIDR), nft.OutNot(reg, n.cfg.Bridge))
-	// A pod on another node must reply through this node. Only the client tunnel does that for a foreign source.
-	relayed := nft.Exprs(nft.Translated(reg), f.SourceAddr(reg), nft.NotIn(reg, r.ClusterCIDR), f.DestAddr(reg), nft.In(reg, r.ClusterCIDR),
-		nft.OutNot(reg, n.cfg.Bridge), nft.OutNot(reg, ClientsDevice), nft.ClearMark(reg))
 	// Suppose that a process binds to the node's address. The pod's reply would bypass the tunnel, and the perimeter would drop it.
 	tunnelled := nft.Exprs(nft.OutIs(reg, vxlanDevice), f.SourceAddr(reg), nft.NotIn(reg, r.ClusterCIDR), nft.ClearMark(reg))
 	c.hook("postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
-		nft.Exprs(leaving, nft.Masquerade()), nft.Exprs(relayed, nft.Masquerade()), nft.Exprs(tunnelled, nft.Masquerade()))
+		nft.Exprs(leaving, nft.Masquerade()), nft.Exprs(tunnelled, nft.Masquerade()))
 }
 
 func (n *Network) applyLoopbackFilter() error {

@@ -20,6 +20,9 @@ import (
 type Config struct {
 	// IPv6 selects IPv6 rules instead of IPv4 rules.
 	IPv6 bool
+	// ReturnPaths, if set, are the only interfaces behind which a pod replies to a foreign address through this node. A
+	// connection that reaches a pod through any other interface is masqueraded.
+	ReturnPaths []string
 	// Ledger is shared within the network namespace; nil creates a private one.
 	Ledger *nft.Ledger
 	Logger *slog.Logger
@@ -35,7 +38,9 @@ type Applier struct {
 	inCluster *InCluster
 	// inside makes the table ignore traffic from outside the cluster.
 	inside bool
-	last   proxy.Rules
+	// returnPaths is Config.ReturnPaths.
+	returnPaths []string
+	last        proxy.Rules
 	// parts are those of the last Sync.
 	parts []*part
 }
@@ -66,7 +71,7 @@ func newApplier(cfg Config, name string, priority *nftables.ChainPriority) (*App
 		return nil, fmt.Errorf("new nftables applier: %w", err)
 	}
 	table.Share(cfg.Ledger)
-	return &Applier{family: f, table: table, priority: priority}, nil
+	return &Applier{family: f, table: table, priority: priority, returnPaths: cfg.ReturnPaths}, nil
 }
 
 // Mode implements proxy.Applier.
@@ -110,6 +115,7 @@ func (a *Applier) apply(rules proxy.Rules) error {
 		Elements: map[string]nft.Elements{setAddresses: addresses},
 		Parts:    make([]*nft.Part, 0, len(a.parts)),
 	}
+	a.family.addRelay(content.Chains, a.returnPaths, rules.ClusterCIDR)
 	chains := map[endpointChain]bool{}
 	for _, p := range a.parts {
 		content.Parts = append(content.Parts, &p.Part)
