@@ -70,7 +70,7 @@ func TestUpgradeWithApplications(t *testing.T) {
 	}
 	c.run(first, "cd store && muster compose exec -T files sh -c 'echo upgraded >>/data/index.html'")
 	changeVersion("muster upgrade rollback", harness.LatestRelease().Commit)
-	changeVersion("muster upgrade "+version, version)
+	changeVersion("new upgrade "+version, version) // The release's own command crashes at its end without --from.
 
 	c.run(first, "muster upgrade confirm", fmt.Sprint("feature level ", level.Max))
 	c.run(first, redeploy+containers, before)

@@ -66,7 +66,7 @@ func newUpgrade() *cobra.Command {
 			}
 			o.Version, o.Skip = version, flags.skip
 			err = flags.run(c, func(ctx context.Context, u *upgradeclient.Client) error { return u.Start(ctx, o, sources) })
-			if err == nil {
+			if err == nil && len(sources) > 0 {
 				machine.RememberRelease(sources[0].Location)
 			}
 			return err
