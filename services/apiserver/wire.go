@@ -52,9 +52,9 @@ func (s *Server) openReplica() (err error) {
 }
 
 // migrate prepares the state for a higher feature level.
-func (s *Server) migrate(ctx context.Context, from, to uint32) error {
-	target := migrate.Cluster{Objects: s.objects, View: s.replica.Store().View(), Logger: s.logger}
-	return migrate.Run(access.AsServer(ctx, s.config.Name, ""), target, from, to)
+func (s *Server) migrate(ctx context.Context, _, to uint32) error {
+	target := migrate.Cluster{Objects: s.objects, Store: s.replica, View: s.replica.Store().View(), Logger: s.logger}
+	return migrate.BeforeRaise(access.AsServer(ctx, s.config.Name, ""), target, to)
 }
 
 // wire creates the Kubernetes API on top of the replica, then the features, and then the servers for both.

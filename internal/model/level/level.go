@@ -5,6 +5,8 @@ package level
 // The range of levels. A member that reports no level has the first.
 const (
 	First = 1
+	// Floor is the lowest level at which a server serves, and the lowest that an agent must support to get new work.
+	Floor = 6
 	Max   = 7
 )
 

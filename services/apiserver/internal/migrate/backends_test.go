@@ -70,7 +70,7 @@ func TestBackendsInUseAreShared(t *testing.T) {
 		},
 	)
 	for range 2 {
-		c.migrate(level.NamespaceBoundary-1, level.NamespaceBoundary)
+		c.beforeRaise(level.NamespaceBoundary)
 		for name, grantees := range want {
 			if got := c.sharedWith("namespace", "", name); got != grantees {
 				t.Errorf("%s is shared with %q, want %q", name, got, grantees)

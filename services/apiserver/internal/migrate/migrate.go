@@ -1,6 +1,8 @@
-// Package migrate records what an existing cluster uses, just before a feature level makes a default stricter. The steps
-// write only labels and annotations, which older versions store like any other metadata. A step therefore needs no
-// marker: it can be repeated, and the level alone says whether the stricter default applies.
+// Package migrate brings the stored state of an older release up to date. No other package knows an old form.
+//
+// ToFloor converts the forms of releases before level.Floor. BeforeRaise records what a cluster uses, just before a
+// feature level makes a default stricter. Every step can be repeated, and writes only what the servers of the current
+// level understand. The steps therefore need no marker: the feature level says whether they have run.
 package migrate
 
 import (
@@ -12,6 +14,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -20,24 +23,39 @@ import (
 // Cluster is what the steps read and write.
 type Cluster struct {
 	Objects *objects.Service
-	// View is the leader's state before the first step.
+	Store   Store
+	// View is the state before the first step.
 	View   state.View
 	Logger *slog.Logger
 }
 
-// step prepares for one feature level. It must be idempotent.
+// step is one change to the state. It must be idempotent.
 type step struct {
-	level uint32
-	what  string
-	run   func(context.Context, Cluster) error
+	what string
+	run  func(context.Context, Cluster) error
 }
 
-// Run runs the steps of the levels above from, up to and including to. It writes as the user in ctx.
-func Run(ctx context.Context, c Cluster, from, to uint32) error {
-	for _, s := range steps() {
-		if s.level <= from || s.level > to {
-			continue
+// ToFloor converts the forms of releases before level.Floor, in a cluster that has reached that level. It does nothing
+// above the floor, because BeforeRaise has then run the same steps. After an error, call it again with a new view.
+func ToFloor(ctx context.Context, c Cluster) error {
+	if c.View.Level() != level.Floor {
+		return nil
+	}
+	return c.run(ctx, floorSteps())
+}
+
+// BeforeRaise prepares the state for a raise from its level to a higher one. It writes as the user in ctx.
+func BeforeRaise(ctx context.Context, c Cluster, to uint32) error {
+	for next := c.View.Level() + 1; next <= to; next++ {
+		if err := c.run(ctx, stepsBefore(next)); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func (c Cluster) run(ctx context.Context, steps []step) error {
+	for _, s := range steps {
 		if err := s.run(ctx, c); err != nil {
 			return fmt.Errorf("%s: %w", s.what, err)
 		}

@@ -64,10 +64,14 @@ func (c oldCluster) finish(namespace, name string) {
 	}
 }
 
-func (c oldCluster) migrate(from, to uint32) {
+// current returns the cluster with its current view.
+func (c oldCluster) current() migrate.Cluster {
+	return migrate.Cluster{Objects: c.Service, Store: c.replica, View: c.replica.Store().View(), Logger: slog.New(slog.DiscardHandler)}
+}
+
+func (c oldCluster) beforeRaise(to uint32) {
 	c.t.Helper()
-	cluster := migrate.Cluster{Objects: c.Service, View: c.replica.Store().View(), Logger: slog.New(slog.DiscardHandler)}
-	if err := migrate.Run(objectstest.As(pki.ServerIdentity("s1")), cluster, from, to); err != nil {
+	if err := migrate.BeforeRaise(objectstest.As(pki.ServerIdentity("s1")), c.current(), to); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -131,13 +135,12 @@ func TestOnlyNamespacesThatNeedItBecomePrivileged(t *testing.T) {
 	}
 	c.finish("finished", "a")
 
-	c.migrate(level.First, level.NamespaceBoundary-1)
-	c.migrate(level.NamespaceBoundary, level.NamespaceBoundary+1)
+	c.beforeRaise(level.NamespaceBoundary - 1)
 	if got := c.enforced("pod"); got != "" {
 		t.Errorf("another level's raise set the label %q", got)
 	}
 	for range 2 {
-		c.migrate(level.First, level.NamespaceBoundary)
+		c.beforeRaise(level.NamespaceBoundary)
 		for name, test := range cases {
 			if got := c.enforced(name); got != test.want {
 				t.Errorf("namespace %s enforces %q, want %q", name, got, test.want)

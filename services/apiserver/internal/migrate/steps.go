@@ -2,10 +2,23 @@ package migrate
 
 import "github.com/musterhq/muster/internal/model/level"
 
-// steps returns all steps, in the order in which they run.
-func steps() []step {
+// floorSteps returns the steps that convert the forms of releases before level.Floor. They write to the store directly,
+// because a server runs them before it is ready, when an admission webhook may be unreachable.
+func floorSteps() []step {
 	return []step{
-		{level.NamespaceBoundary, "label the namespaces whose users run privileged pods", labelPrivileged},
-		{level.NamespaceBoundary, "share the backends that routes of other namespaces use", shareBackends},
+		// Objects.
+
+		// The records of features.
 	}
+}
+
+// stepsBefore returns the steps that run before a cluster reaches a level, in their order.
+func stepsBefore(next uint32) []step {
+	if next != level.NamespaceBoundary {
+		return nil
+	}
+	return append(floorSteps(),
+		step{"label the namespaces whose users run privileged pods", labelPrivileged},
+		step{"share the backends that routes of other namespaces use", shareBackends},
+	)
 }
