@@ -71,15 +71,15 @@ setup-cluster setup-volumes setup-machines setup-clients setup-lint setup-vm: se
 build: muster kubectl ## Build bin/muster (static, version stamped) and bin/kubectl; BUILD=release optimizes fully
 
 modules: setup-go
-	@scripts/go-download ./cmd/muster
+	@scripts/build/download ./cmd/muster
 
 muster: modules
-	@scripts/embed-log-writer build/log-writer
-	@scripts/go-build bin/muster ./cmd/muster -overlay build/log-writer/overlay.json -ldflags '$(LDFLAGS)'
+	@scripts/build/log-writer build/log-writer
+	@scripts/build/compile bin/muster ./cmd/muster -overlay build/log-writer/overlay.json -ldflags '$(LDFLAGS)'
 
 kubectl: setup-go
-	@scripts/go-download ./integration/cmd/kubectl
-	@scripts/go-build bin/kubectl ./integration/cmd/kubectl -ldflags '-s -w $(KUBECTL)'
+	@scripts/build/download ./integration/cmd/kubectl
+	@scripts/build/compile bin/kubectl ./integration/cmd/kubectl -ldflags '-s -w $(KUBECTL)'
 
 example-programs: setup-go
 	@go build -ldflags '-s -w' -o build/images/ ./deploy/examples/{whoami,queue}
@@ -88,13 +88,13 @@ example-programs: setup-go
 muster: example-programs
 
 example-images: setup-cluster muster example-programs
-	@scripts/images
+	@scripts/build/images
 
 images: example-images kubectl ## Build the binaries, and the images of deploy/examples into build/images
 
 package: setup-go ## Build the .deb, .rpm, archive and install script for ARCH='amd64 arm64' into build/packages
 	@OUT='$(or $(OUT),build/packages)' URL='$(URL)' VERSION='$(VERSION)' DATE='$(DATE)' LDFLAGS='$(LDFLAGS) $(RELEASE_URL)' KUBECTL='$(KUBECTL)' \
-		NFPM="$$($(TOOL) -n nfpm)" scripts/package $(or $(PLATFORMS),$(addprefix linux/,$(or $(ARCH),amd64 arm64)))
+		NFPM="$$($(TOOL) -n nfpm)" scripts/build/package $(or $(PLATFORMS),$(addprefix linux/,$(or $(ARCH),amd64 arm64)))
 
 install: setup-go ## Build the package, install it and start a cluster; ARGS='--join TOKEN' joins one; needs root
 	@$(MAKE) package ARCH=$$(go env GOARCH) OUT=build/packages
@@ -125,7 +125,7 @@ test-unit-quick: ## The unit tests of make test
 test-unit-slow: ## The unit tests that make test omits
 test-unit-quick test-unit-slow: test-unit-%: setup-go
 	@packages=$$(scripts/unit-packages $*); \
-	scripts/go-download -test $$packages; \
+	scripts/build/download -test $$packages; \
 	echo "Compiling and testing $$(wc -w <<<"$$packages") packages. The first result can take a minute."; \
 	GOGC=400 scripts/go-test $@ - $$packages -- -timeout 15m $(ARGS)
 
@@ -188,28 +188,28 @@ lint: setup-go lint-clients ## Lint and type-check every Go, TypeScript and Pyth
 	@scripts/lint
 
 lint-clients: setup-lint grpc-examples
-	@scripts/lint-clients
+	@scripts/check/clients
 
 check-compatibility: setup-go ## Fail if the SDK, protos, commands or flags break a program that follows the release's manual
-	@scripts/check-compatibility
+	@scripts/check/compatibility
 
-check-size: muster ## Fail if bin/muster exceeds its budget in scripts/budgets.txt
-	@scripts/check-size
+check-size: muster ## Fail if bin/muster exceeds its budget in scripts/check/budgets.txt
+	@scripts/check/size
 
 proto: setup-go ## Regenerate the protobuf code, the OpenAPI markers, the command reference and the dashboard's assets
 	$(GENERATE)
 
 export-protos: OUT = build/protos
 export-protos: setup-go ## Copy the protos, with the Kubernetes types that they carry, into OUT=build/protos
-	@scripts/kubernetes-protos '$(OUT)'
+	@scripts/build/kubernetes-protos '$(OUT)'
 	@(cd proto && tar -c muster/*/*/*.proto) | tar -x -C '$(OUT)'
 	@echo 'export-protos: wrote $(OUT)'
 
 grpc-examples: setup-clients ## Generate and compile the Python and TypeScript programs of sdk/examples
 	@$(MAKE) export-protos OUT=build/protos
 	@sdk/examples/python/generate build/protos
-	@scripts/npm sdk/examples/typescript run generate -- '$(CURDIR)/build/protos'
-	@scripts/npm sdk/examples/typescript run build
+	@scripts/build/npm sdk/examples/typescript run generate -- '$(CURDIR)/build/protos'
+	@scripts/build/npm sdk/examples/typescript run build
 
 check-generated: setup-go ## Fail if a generated file is out of date
 	@before=$$($(GENERATED) | xargs sha256sum); \
@@ -221,10 +221,10 @@ check-generated: setup-go ## Fail if a generated file is out of date
 	@echo 'check-generated: up to date'
 
 site: ## Build the manual as a website into build/site, and fail on dead links; SITE_BASE=/muster/ sets its URL path
-	@scripts/npm site run build
+	@scripts/build/npm site run build
 
 site-preview: site ## Build the website and serve it on port 4173
-	@scripts/npm site run preview
+	@scripts/build/npm site run preview
 
 recording: example-images ## Record docs/images/terminal.svg on a temporary cluster; needs root
 	@command -v python3 >/dev/null || scripts/setup python3
@@ -235,19 +235,19 @@ browser:
 	@scripts/dashboard
 
 debian-docker:
-	@scripts/debian-unpack docker docker.io iptables
+	@scripts/debian/unpack docker docker.io iptables
 
 debian-kubectl:
-	@scripts/debian-file kubernetes-client usr/bin/kubectl
+	@scripts/debian/file kubernetes-client usr/bin/kubectl
 
 debian-nginx:
-	@scripts/debian-file nginx usr/sbin/nginx
+	@scripts/debian/file nginx usr/sbin/nginx
 
 debian-servers:
-	@scripts/debian-unpack servers postgresql-15 postgresql-client-15 redis-server redis-tools nginx
+	@scripts/debian/unpack servers postgresql-15 postgresql-client-15 redis-server redis-tools nginx
 
 debian-sshd:
-	@scripts/debian-unpack sshd openssh-server libwrap0
+	@scripts/debian/unpack sshd openssh-server libwrap0
 
 released-latest: setup-go
 	@scripts/released "$$(awk '/^v/ {commit = $$2} END {print commit}' scripts/releases.txt)" >/dev/null

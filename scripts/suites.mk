@@ -35,32 +35,32 @@ test-wan: setup-machines images ## Clusters behind NAT and on slow links, in a s
 	go test -tags e2e,long -skip '^TestConformance$$' -count 1 -v -timeout 60m ./integration/e2e/wan -soak 10m $(ARGS)
 
 test-closed: setup-machines images released-latest ## What an installed cluster exposes, and its switch to WireGuard; ARGS=-guest runs one node with IPVS under QEMU; needs root
-	@$(if $(findstring -guest,$(ARGS)),$(MAKE) setup-vm && scripts/setup mmdebstrap && scripts/vm-host amd64)
+	@$(if $(findstring -guest,$(ARGS)),$(MAKE) setup-vm && scripts/setup mmdebstrap && scripts/vm/host amd64)
 	go test -tags e2e,long -count 1 -v -timeout 60m ./integration/e2e/closed $(ARGS)
 
 test-ssh: setup-machines images debian-docker debian-sshd ## Build clusters with muster machine over OpenSSH, and interrupt each step; ARGS='-run TestFive -keep' keeps the machines; needs root
-	@scripts/setup openssh-client && scripts/debian-unpack ufw ufw iptables && scripts/debian-unpack sudo sudo && scripts/debian-unpack tcsh tcsh
+	@scripts/setup openssh-client && scripts/debian/unpack ufw ufw iptables && scripts/debian/unpack sudo sudo && scripts/debian/unpack tcsh tcsh
 	go test -tags e2e,long -count 1 -v -timeout 60m ./integration/e2e/ssh $(ARGS)
 
 bench-wan: setup-machines images ## Measure the time from a change of a node's public address until its pods are reachable; needs root
 	go test -tags e2e,long -run '^$$' -bench AddressChange -benchtime 10x -timeout 20m ./integration/e2e/wan $(ARGS)
 
 test-vm: setup setup-vm images ## IPVS, cgroup v2, project quotas and the quick start on Debian's kernel, under QEMU
-	scripts/test-vm
+	scripts/vm/test
 
 HOSTS = go test -tags e2e,long -count 1 -parallel 2 -v -timeout 120m ./integration/e2e/hosts
 
 test-hosts: setup setup-vm images debian-docker ## The quick start and a traffic matrix on each kind of host; ARCH=amd64 ARGS='-run Hosts/ufw' runs a part; needs root
-	@scripts/setup mmdebstrap qemu-system-arm && scripts/debian-unpack ufw ufw iptables && scripts/debian-unpack firewalld firewalld dbus
+	@scripts/setup mmdebstrap qemu-system-arm && scripts/debian/unpack ufw ufw iptables && scripts/debian/unpack firewalld firewalld dbus
 	@GOWORK=off GOBIN='$(CURDIR)/build/hosts/containerd2' go install -tags no_cri github.com/containerd/containerd/v2/cmd/containerd{,-shim-runc-v2}@v2.4.2
-	@for arch in $(or $(ARCH),amd64 arm64); do scripts/vm-host $$arch; GOARCH=$$arch go build -o build/hosts/whoami-$$arch ./deploy/examples/whoami; done
+	@for arch in $(or $(ARCH),amd64 arm64); do scripts/vm/host $$arch; GOARCH=$$arch go build -o build/hosts/whoami-$$arch ./deploy/examples/whoami; done
 	@$(MAKE) package OUT=build/hosts/release >/dev/null
 	$(HOSTS) -run TestHosts $(ARGS)
 
 test-distros: setup setup-vm images ## Test how Ubuntu, RHEL, Alpine, a Raspberry Pi and Tailscale differ, with Debian's packages; needs root
-	@scripts/setup mmdebstrap qemu-system-arm socat && scripts/vm-host amd64-apparmor && scripts/vm-host arm64-16k
-	@scripts/debian-unpack dnf dnf rpm createrepo-c && scripts/debian-unpack needrestart needrestart && scripts/debian-unpack dnsmasq dnsmasq-base
-	@SUITE=sid scripts/debian-unpack rust rust-coreutils sudo-rs
+	@scripts/setup mmdebstrap qemu-system-arm socat && scripts/vm/host amd64-apparmor && scripts/vm/host arm64-16k
+	@scripts/debian/unpack dnf dnf rpm createrepo-c && scripts/debian/unpack needrestart needrestart && scripts/debian/unpack dnsmasq dnsmasq-base
+	@SUITE=sid scripts/debian/unpack rust rust-coreutils sudo-rs
 	@$(TOOL) -n nfpm >/dev/null && GOARCH=arm64 go build -ldflags '$(LDFLAGS)' -o build/hosts/muster-arm64 ./cmd/muster
 	go test -tags e2e,long -count 1 -v -timeout 60m ./integration/e2e/distros $(ARGS)
 
@@ -71,14 +71,14 @@ test-all: ## The same as qualify, without the benchmarks
 	@$(MAKE) qualify ARGS='-skip ^bench'
 
 test-power: setup setup-vm ## Cut the power of a machine in QEMU that runs a cluster, and check what remains
-	scripts/test-vm power
+	scripts/vm/test power
 
 test-package: setup setup-vm images ## Install the .deb on a Debian with systemd under QEMU, use it, upgrade and remove it
-	@scripts/setup mmdebstrap && scripts/test-package
+	@scripts/setup mmdebstrap && scripts/vm/package
 
 test-containers-vm: setup setup-vm images ## Test the cluster in containers with cgroup v2 and IPVS on Debian's kernel, under QEMU; slow
 	@scripts/setup mmdebstrap && deploy/compose/images base
-	scripts/vm-compose
+	scripts/vm/compose
 
 test-databases test-helm test-login test-monitoring test-operators test-plugins: test-%: setup-volumes setup-machines images
 	@scripts/go-test $@ long integration/thirdparty/$* -- -tags long -p 1 -count 1 -timeout 60m $(ARGS)
@@ -95,7 +95,7 @@ test-flux: setup images ## Build Flux's controllers, and follow the guide to Flu
 	@scripts/go-test $@ long integration/thirdparty/operators/flux -- -tags long -count 1 -timeout 60m $(ARGS)
 
 debian-docker-sid: setup-machines
-	@scripts/debian-unpack builders podman buildah iptables
+	@scripts/debian/unpack builders podman buildah iptables
 	@integration/thirdparty/dockercompose/testdata/unpack-docker build/hosts/docker-sid
 
 test-compose-sequences: debian-docker-sid images ## Play random commands, edits and crashes with Docker Compose and with Muster: SEED=1 COUNT=200, or SCRIPT='...'; needs root and docker-compose
@@ -115,17 +115,17 @@ test-envtest: setup-cluster build ## Run other projects' envtest suites on Muste
 	go test -tags long -count 1 -parallel 3 -v -bench Start -benchtime 9x -timeout 120m ./integration/thirdparty/envtest $(ARGS)
 
 test-clients: images ## Run the Python and JavaScript clients and kopf on Muster and on Kubernetes, and compare; CLIENTS_BIN=DIR has their python3 and node; needs root and micromamba
-	@scripts/npm integration/thirdparty/clients/testdata/javascript
+	@scripts/build/npm integration/thirdparty/clients/testdata/javascript
 	@PATH=$${CLIENTS_BIN:+$$CLIENTS_BIN:}$$PATH FORMAT=$${FORMAT:-standard-verbose} scripts/go-test $@ long integration/thirdparty/clients -- -tags long -count 1 -timeout 30m $(ARGS)
 
 test-promql: setup-go ## Run Prometheus' PromQL test suite against the metrics history store
 	GOWORK=off go -C integration/conformance/promql test -count 1 . $(ARGS)
 
 test-repeat: setup-go ## Find flaky tests: run the quick tests COUNT=10 times with new seeds; PACKAGES=./sdk/..., RUN=REGEXP, BUSY=2 busy loops
-	@scripts/test-repeat $(if $(filter command line,$(origin PACKAGES)),$(PACKAGES))
+	@scripts/suites/repeat $(if $(filter command line,$(origin PACKAGES)),$(PACKAGES))
 
 fuzz: setup-go ## Fuzz every decoder and parser for DURATION=30s each; ONLY=Patch selects targets (make test-unit runs the seeds)
-	@scripts/fuzz $(or $(DURATION),30s) "$(ONLY)"
+	@scripts/suites/fuzz $(or $(DURATION),30s) "$(ONLY)"
 
 # With PROFILE=DIR, these four targets measure a build with a profiler, and save the profiles of each case.
 BENCH = $(if $(PROFILE),go build -ldflags '$(LDFLAGS)' -overlay integration/bench/controlplane/testdata/overlay.json -o bin/muster-profiled ./cmd/muster &&) \
@@ -171,7 +171,7 @@ bench-store: setup-go ## Compare the store with etcd; ARGS='-run put/members=3 -
 
 bench-ingress: setup-cluster build ## Compare the ingress proxy with nginx, HAProxy, Caddy, Traefik and BASELINE=COMMIT; ARGS='-run http/64 -rounds 1'; needs root and micromamba
 	@scripts/setup wrk nghttp2-client liblua5.3-0 libopentracing-c-wrapper0
-	@scripts/debian-file nginx usr/sbin/nginx && scripts/debian-file haproxy usr/sbin/haproxy && scripts/debian-file caddy usr/bin/caddy
+	@scripts/debian/file nginx usr/sbin/nginx && scripts/debian/file haproxy usr/sbin/haproxy && scripts/debian/file caddy usr/bin/caddy
 	go run ./integration/cmd/bench-ingress $(ARGS) \
 		$(if $(BASELINE),-baseline "$(BASELINE)=$$(scripts/released $(BASELINE) $(BUILD) integration/cmd/bench-ingress)")
 
@@ -196,32 +196,32 @@ chaos-containers: containers-engine build ## Inject faults into the cluster in c
 
 conformance: setup-cluster $(if $(SUITE),,build) ## Run Kubernetes' conformance suite: FOCUS='\[sig-cli\]', ARGS=-plugins; SUITE=DIR reuses a build; slow, needs root
 	@scripts/setup mmdebstrap
-	@scripts/conformance -focus '$(FOCUS)' $(ARGS)
+	@scripts/conformance/kubernetes -focus '$(FOCUS)' $(ARGS)
 
 conformance-sample: setup-cluster build ## Run a sample of the conformance specs
 	@scripts/setup mmdebstrap
-	@scripts/conformance -sample
+	@scripts/conformance/kubernetes -sample
 
 conformance-wan: setup-cluster setup-machines build ## Run the sample, or the specs in FOCUS, on a public server and two nodes behind NAT; SUITE=DIR reuses a build; needs root
-	@[ -n '$(SUITE)' ] || { scripts/setup mmdebstrap && scripts/conformance -build; }
+	@[ -n '$(SUITE)' ] || { scripts/setup mmdebstrap && scripts/conformance/kubernetes -build; }
 	SUITE='$(abspath $(or $(SUITE),build/conformance))' go test -tags e2e,long -run TestConformance -count 1 -v -timeout 60m ./integration/e2e/wan
 
 conformance-ipvs: setup setup-vm build ## Run the sample and the Service specs, or the specs in FOCUS, with IPVS and cgroup v2 under QEMU; SUITE=DIR reuses a build; needs root
-	@scripts/setup mmdebstrap && scripts/vm-host amd64 && { [ -n '$(SUITE)' ] || scripts/conformance -build; }
+	@scripts/setup mmdebstrap && scripts/vm/host amd64 && { [ -n '$(SUITE)' ] || scripts/conformance/kubernetes -build; }
 	@$(MAKE) package ARCH=amd64 OUT=build/hosts/release >/dev/null
 	SUITE='$(abspath $(or $(SUITE),build/conformance))' $(HOSTS) -run TestConformance
 
 cyclonus: setup-cluster build ## Run the Cyclonus NetworkPolicy suite; ARGS=-sample runs a subset
-	@scripts/cyclonus $(ARGS)
+	@scripts/conformance/cyclonus $(ARGS)
 
 gateway-conformance: setup-cluster build ## Run Gateway API's conformance suite; ARGS='-test.run /HTTPRouteCORS' runs a subset; needs root
-	@scripts/gateway-conformance $(ARGS)
+	@scripts/conformance/gateway $(ARGS)
 
 debian-alerts: debian-prometheus
-	@scripts/debian-unpack alerts msmtp-mta prometheus-alertmanager
+	@scripts/debian/unpack alerts msmtp-mta prometheus-alertmanager
 
 debian-prometheus:
-	@scripts/debian-file prometheus usr/bin/prometheus && scripts/debian-file prometheus usr/bin/promtool && scripts/debian-file busybox-static bin/busybox
+	@scripts/debian/file prometheus usr/bin/prometheus && scripts/debian/file prometheus usr/bin/promtool && scripts/debian/file busybox-static bin/busybox
 
 database-images: build
-	@scripts/setup mmdebstrap && scripts/databases
+	@scripts/setup mmdebstrap && scripts/build/database-image

@@ -1,4 +1,4 @@
-# The .deb and the .rpm; scripts/package sets the variables and fills $STAGE.
+# The .deb and the .rpm; scripts/build/package sets the variables and fills $STAGE.
 name: muster
 arch: ${ARCH}
 version: ${PACKAGE_VERSION}

@@ -13,8 +13,9 @@ import (
 const createOrigin = `
 git init -q -b main origin
 cd origin
-mkdir scripts
-cp ../unit-packages ../changed-files scripts
+mkdir -p scripts/check
+cp ../unit-packages scripts
+cp ../changed-files scripts/check
 echo ./listed >scripts/quick-tests.txt
 echo 'module github.com/musterhq/muster' >go.mod
 for package in listed a a/inner b integration/sim services tagged nested; do
@@ -37,12 +38,12 @@ commit() { edit "$@"; git commit -qam edit; }
 
 func TestUnitPackagesAddsTheChangedPackages(t *testing.T) {
 	template := t.TempDir()
-	for _, name := range []string{"unit-packages", "changed-files"} {
+	for _, name := range []string{"unit-packages", "check/changed-files"} {
 		script, err := os.ReadFile(filepath.Join("../../scripts", name))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(filepath.Join(template, name), script, 0o700); err != nil {
+		if err := os.WriteFile(filepath.Join(template, filepath.Base(name)), script, 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}

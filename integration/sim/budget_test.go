@@ -24,22 +24,22 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-// checkBudget compares a count with its line in scripts/budgets.txt.
+// checkBudget compares a count with its line in scripts/check/budgets.txt.
 func checkBudget(t *testing.T, name string, count int) {
 	t.Helper()
-	budgets, err := os.ReadFile("../../scripts/budgets.txt")
+	budgets, err := os.ReadFile("../../scripts/check/budgets.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var budget int
 	_, line, _ := strings.Cut(string(budgets), "\n"+name+" ")
 	if _, err := fmt.Sscan(line, &budget); err != nil {
-		t.Fatalf("scripts/budgets.txt has no number for %s: %v", name, err)
+		t.Fatalf("scripts/check/budgets.txt has no number for %s: %v", name, err)
 	}
 	t.Logf("%s: %d, budget %d", name, count, budget)
 	if count > budget {
 		t.Errorf(`%s exceeds its budget. To find the cause, see "Stay within the budgets" in CONTRIBUTING.md. `+
-			"If the growth is necessary, set %[1]s to %d in scripts/budgets.txt, and say why in the commit message.", name, count*105/100+2)
+			"If the growth is necessary, set %[1]s to %d in scripts/check/budgets.txt, and say why in the commit message.", name, count*105/100+2)
 	}
 }
 

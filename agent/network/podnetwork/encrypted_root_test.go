@@ -54,7 +54,7 @@ type member struct {
 
 type mesh []*member
 
-// hasKernelWireGuard is true in the VM (scripts/test-vm).
+// hasKernelWireGuard is true in the VM (scripts/vm/test).
 func hasKernelWireGuard(t testing.TB) bool {
 	return nettest.New(t, "trial").Try(func() error {
 		return netlink.LinkAdd(&netlink.Wireguard{Name: "trial"})

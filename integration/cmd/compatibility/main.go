@@ -1,5 +1,5 @@
 // Command compatibility fails if the working tree breaks a program that follows the previous release's manual, and the
-// changelog has no upgrade step for the change. Run it through scripts/check-compatibility, which prepares its input.
+// changelog has no upgrade step for the change. Run it through scripts/check/compatibility, which prepares its input.
 //
 //	compatibility VERSION RELEASE_DIR LISTINGS_DIR
 package main

@@ -56,7 +56,7 @@ func run(ctx context.Context) error {
 // options reads the flags. The specs of the sample are returned beside them, if it is asked for.
 func options() (conformance.Options, []conformance.Skip, error) {
 	var o conformance.Options
-	flag.StringVar(&o.Suite, "suite", "build/conformance/e2e.test", "path of the test binary, built by scripts/conformance")
+	flag.StringVar(&o.Suite, "suite", "build/conformance/e2e.test", "path of the test binary, built by scripts/conformance/kubernetes")
 	flag.StringVar(&o.Ginkgo, "ginkgo", "build/conformance/ginkgo", "path of the ginkgo binary")
 	flag.IntVar(&o.Procs, "procs", 4, "number of specs to run in parallel; serial specs always run alone")
 	flag.StringVar(&o.Kubectl, "kubectl", "bin/kubectl", "path of the kubectl binary that the suite uses")

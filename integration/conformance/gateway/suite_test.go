@@ -1,5 +1,5 @@
 // Package gateway_test runs the Gateway API conformance suite against the cluster in KUBECONFIG. It is a
-// separate module, to keep the suite's dependencies out of the other modules. scripts/gateway-conformance
+// separate module, to keep the suite's dependencies out of the other modules. scripts/conformance/gateway
 // starts a cluster for it.
 package gateway_test
 

@@ -13,7 +13,7 @@ import (
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
-var guest = flag.Bool("guest", false, "run the third node under QEMU, with IPVS and the kernel's WireGuard; needs scripts/vm-host amd64")
+var guest = flag.Bool("guest", false, "run the third node under QEMU, with IPVS and the kernel's WireGuard; needs scripts/vm/host amd64")
 
 // The ports on which a node may respond to other machines.
 var (

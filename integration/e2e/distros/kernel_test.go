@@ -10,7 +10,7 @@ import (
 	"github.com/musterhq/muster/integration/framework/machines"
 )
 
-// joinGuest boots an image of scripts/vm-host, runs a script on it, and joins it to a new server as the node host.
+// joinGuest boots an image of scripts/vm/host, runs a script on it, and joins it to a new server as the node host.
 func joinGuest(t *testing.T, image, prepare string, kernelArgs ...string) (server, guest *machines.Shell) {
 	t.Helper()
 	binary := "bin/muster"

@@ -25,7 +25,7 @@ const guestLimit = 10 * poll.Limit
 const emulated = "quiet mitigations=off norandmaps cryptomgr.notests init_on_alloc=0 nowatchdog " +
 	"systemd.show_status=error systemd.default_timeout_start_sec=10min"
 
-// emulators has the command and the console of each image of scripts/vm-host.
+// emulators has the command and the console of each image of scripts/vm/host.
 var emulators = map[string]struct{ command, console string }{
 	"amd64": {"qemu-system-x86_64", "ttyS0"},
 	"arm64": {"qemu-system-aarch64 -machine virt -cpu cortex-a72", "ttyAMA0"},
@@ -34,14 +34,14 @@ var emulators = map[string]struct{ command, console string }{
 	"arm64-16k":      {"qemu-system-aarch64 -machine virt -cpu cortex-a76", "ttyAMA0"},
 }
 
-// BootGuest boots Debian 13 with its own kernel under QEMU, from the image that scripts/vm-host has
+// BootGuest boots Debian 13 with its own kernel under QEMU, from the image that scripts/vm/host has
 // built for the architecture. The guest has neither Muster nor the repository. It runs until the test
 // ends, and its journal is logged if the test fails.
 func (s *Site) BootGuest(t testing.TB, name, address, arch string, kernelArgs ...string) *Shell {
 	t.Helper()
 	image := filepath.Join(harness.Root(), "build/vm/host-"+arch)
 	if _, err := os.Stat(image + "/made"); err != nil {
-		t.Fatalf("%v: run scripts/vm-host %s", err, arch)
+		t.Fatalf("%v: run scripts/vm/host %s", err, arch)
 	}
 	runIn(t, s.netns, fmt.Sprintf("ip tuntap add %[1]s mode tap; ip link set %[1]s master br0 up", name))
 	socket := filepath.Join(harness.ShortTempDir(t), "agent")

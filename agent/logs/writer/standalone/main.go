@@ -1,5 +1,5 @@
 // Command standalone is `muster container-log` without the rest of Muster, which needs less than half the memory.
-// scripts/embed-log-writer embeds it in the muster binary.
+// scripts/build/log-writer embeds it in the muster binary.
 package main
 
 import (

@@ -1,7 +1,7 @@
 // Command listflags prints what scripts and configuration files may rely on in Muster's command
 // line, as the JSON that integration/cmd/compatibility reads.
 //
-// scripts/check-compatibility runs this file in both the released and the current source tree,
+// scripts/check/compatibility runs this file in both the released and the current source tree,
 // so it must compile in both.
 package main
 

@@ -3,7 +3,7 @@ package node
 import _ "embed" // for go:embed
 
 // standaloneLogWriter is the binary of agent/logs/writer/standalone. The committed file is empty, and
-// scripts/embed-log-writer overlays it. After a plain `go install`, the muster binary therefore writes the logs.
+// scripts/build/log-writer overlays it. After a plain `go install`, the muster binary therefore writes the logs.
 //
 //go:embed logwriter.gz
 var standaloneLogWriter string

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-//go:generate ../../../../../scripts/descriptors
+//go:generate ../../../../../scripts/build/descriptors
 
-// kubernetes is a FileDescriptorSet, made by scripts/descriptors from the protos of
+// kubernetes is a FileDescriptorSet, made by scripts/build/descriptors from the protos of
 // k8s.io/api and k8s.io/apimachinery.
 //
 //go:embed kubernetes.binpb.gz

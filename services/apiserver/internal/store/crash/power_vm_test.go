@@ -103,7 +103,7 @@ type machine struct {
 
 func newMachine(t *testing.T, options string) *machine {
 	t.Helper()
-	out, err := exec.Command("../../../../../scripts/vm-kernel").Output()
+	out, err := exec.Command("../../../../../scripts/vm/kernel").Output()
 	if err != nil {
 		t.Fatalf("prepare a kernel: %v", err)
 	}
