@@ -24,7 +24,7 @@ INPLACE    := $(foreach p,muster/store muster/api muster/cluster/v1/replica.prot
 GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/endpoints/openapi ./services/apiserver/internal/endpoints/descriptors \
 	./services/apiserver/internal/features/alerts/receiver/typelist ./cmd/muster/internal/{application/apply/gatewayapi,application/apply/snapshotapi,docgen} \
 	./services/apiserver/internal/features/dashboard/jsonrpc/typegen && scripts/dashboard run build
-GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/endpoints/openapi/markers.txt; echo services/apiserver/internal/endpoints/descriptors/kubernetes.binpb.gz; ls cmd/muster/internal/application/apply/{gatewayapi/standard,snapshotapi/crds}.yaml.gz; ls docs/reference/{annotations,commands,commands/*,compatibility-policy,configuration}.md; \
+GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/endpoints/openapi/markers.txt; echo services/apiserver/internal/endpoints/descriptors/kubernetes.binpb.gz; ls cmd/muster/internal/application/apply/{gatewayapi/standard,snapshotapi/crds}.yaml.gz; ls docs/reference/{annotations,commands,commands/*,configuration}.md; \
 	find cmd/muster/internal/cli/alerts_types.go dashboard/src/api/{messages,receiverTypes}.ts services/apiserver/internal/features/dashboard/dist -type f; } | sort
 # The slowest packages come first, so that they do not run alone at the end.
 PACKAGES   := ./integration/sim ./cmd/muster/internal/cli ./integration/... ./...

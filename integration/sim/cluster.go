@@ -19,6 +19,7 @@ import (
 
 	"github.com/musterhq/muster/integration/framework/memnet"
 	"github.com/musterhq/muster/internal/model/lbpool"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
@@ -81,11 +82,16 @@ func NewDistant(t *testing.T, servers, nodes int, link memnet.Link) *Cluster {
 	return start(t, servers, nodes, true, 0, link)
 }
 
-// NewReleased starts servers that support feature level 1 only, as the first released
-// version does.
+// NewReleased starts servers that support only the feature level of the previous release.
 func NewReleased(t *testing.T, servers int) *Cluster {
 	t.Helper()
-	return start(t, servers, 0, true, 1, memnet.Link{})
+	return start(t, servers, 0, true, level.Floor, memnet.Link{})
+}
+
+// NewBelowFloor starts servers that do not support level.Floor. They form a cluster, but never become ready.
+func NewBelowFloor(t *testing.T, servers int) *Cluster {
+	t.Helper()
+	return start(t, servers, 0, false, level.Floor-1, memnet.Link{})
 }
 
 // NewAPI starts one apiserver, with nobody who acts on what it stores.
@@ -94,7 +100,7 @@ func NewAPI(t *testing.T) *Cluster {
 	return start(t, 1, 0, false, 0, memnet.Link{})
 }
 
-func start(t *testing.T, servers, nodes int, roles bool, level uint32, link memnet.Link, prepare ...func(*Cluster)) *Cluster {
+func start(t *testing.T, servers, nodes int, roles bool, supported uint32, link memnet.Link, prepare ...func(*Cluster)) *Cluster {
 	t.Helper()
 	authority, err := pki.NewCA("sim")
 	if err != nil {
@@ -112,7 +118,7 @@ func start(t *testing.T, servers, nodes int, roles bool, level uint32, link memn
 	c.log = slog.New(messageCounter{logger(t).Handler(), &c.messages})
 	c.Net.SetLink(link)
 	for i := range servers {
-		s := &Server{Name: fmt.Sprintf("server%d", i+1), Host: fmt.Sprintf("10.1.0.%d", i+1), Level: level, cluster: c, dir: DataDir(t)}
+		s := &Server{Name: fmt.Sprintf("server%d", i+1), Host: fmt.Sprintf("10.1.0.%d", i+1), Level: supported, cluster: c, dir: DataDir(t)}
 		c.Servers = append(c.Servers, s)
 	}
 	for i := range nodes {
@@ -123,6 +129,12 @@ func start(t *testing.T, servers, nodes int, roles bool, level uint32, link memn
 	}
 	t.Cleanup(c.close) // after it, the directories may go
 	c.Client = c.newAdmin()
+	if supported != 0 && supported < level.Floor {
+		for _, s := range c.Servers {
+			s.Start()
+		}
+		return c
+	}
 	for _, s := range c.Servers {
 		s.Start()
 		s.WaitReady()

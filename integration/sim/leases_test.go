@@ -15,9 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/integration/sim"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/pki"
-	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -76,17 +74,6 @@ func TestLeaseIsWrittenWhileAServerIsUnreachable(t *testing.T) {
 		expect("after its return", 0, 0)
 		if now := *leaderLease(t, c, managerLease).Spec.LeaseTransitions; now != transitions {
 			t.Errorf("the leader has changed %d times", now-transitions)
-		}
-	})
-}
-
-func TestLeaseIsWrittenBelowTheFeatureLevel(t *testing.T) {
-	randtest.Bubble(t, func(t *testing.T) {
-		c := sim.NewPrepared(t, 1, 0, func(c *sim.Cluster) { c.Servers[0].Level = level.Operations - 1 })
-		c.Holder(managerLease)
-		c.Holder(schedulerLease)
-		if n := leaseWrites(t, c, 15*time.Second, 250*time.Millisecond); n < 15 {
-			t.Errorf("the Lease was written %d times in 15 s", n)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/integration/sim"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver"
@@ -27,8 +28,8 @@ func TestRollingUpgradeRaisesTheLevel(t *testing.T) {
 		w := c.WriteStrictly(2, time.Duration(randtest.Iterations(1000, 100))*time.Millisecond) // for minutes
 		for _, s := range c.Servers {
 			time.Sleep(2 * sim.RaiseLevelAfter)
-			if level := list().GetLevel(); level != 1 {
-				t.Errorf("before the upgrade of %s the cluster is at level %d", s.Name, level)
+			if got := list().GetLevel(); got != level.Floor {
+				t.Errorf("before the upgrade of %s the cluster is at level %d", s.Name, got)
 			}
 			s.Stop()
 			s.Level = 0
@@ -36,8 +37,8 @@ func TestRollingUpgradeRaisesTheLevel(t *testing.T) {
 			s.WaitReady()
 		}
 		time.Sleep(sim.RaiseLevelAfter / 2)
-		if level := list().GetLevel(); level != 1 {
-			t.Errorf("the cluster is at level %d at once", level)
+		if got := list().GetLevel(); got != level.Floor {
+			t.Errorf("the cluster is at level %d at once", got)
 		}
 		time.Sleep(sim.RaiseLevelAfter)
 		found := list()

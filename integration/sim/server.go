@@ -83,6 +83,9 @@ func (s *Server) WaitReady() {
 	s.cluster.Eventually(readyTime, s.api.WaitReady)
 }
 
+// Obstacle returns why the server has a quorum but does not serve, or nil.
+func (s *Server) Obstacle() error { return s.api.Obstacle() }
+
 func (s *Server) listen(port string) net.Listener {
 	l, err := s.cluster.Net.Listen(net.JoinHostPort(s.Host, port))
 	if err != nil {

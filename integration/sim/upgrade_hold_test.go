@@ -9,6 +9,7 @@ import (
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/membership/upgrading"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
@@ -30,14 +31,14 @@ func TestUnfinishedUpgradeHoldsTheLevel(t *testing.T) {
 		server.Level = 0
 		server.Start()
 		server.WaitReady()
-		expect := func(after time.Duration, level uint32) {
+		expect := func(after time.Duration, want uint32) {
 			t.Helper()
 			time.Sleep(after)
-			if got, err := cluster.ListMembers(t.Context(), &clusterv1.ListMembersRequest{}); err != nil || got.GetLevel() != level {
-				t.Fatalf("the level is %d (%v), want %d", got.GetLevel(), err, level)
+			if got, err := cluster.ListMembers(t.Context(), &clusterv1.ListMembersRequest{}); err != nil || got.GetLevel() != want {
+				t.Fatalf("the level is %d (%v), want %d", got.GetLevel(), err, want)
 			}
 		}
-		expect(2*sim.RaiseLevelAfter, 1)
+		expect(2*sim.RaiseLevelAfter, level.Floor)
 		if _, err := cluster.RaiseFeatureLevel(t.Context(), &clusterv1.RaiseFeatureLevelRequest{}); err == nil || !strings.Contains(err.Error(), "the upgrade is stopped") {
 			t.Errorf("raise the level: %v", err)
 		}
@@ -45,7 +46,7 @@ func TestUnfinishedUpgradeHoldsTheLevel(t *testing.T) {
 		if _, err := sdk.Update(t.Context(), c.Client, board); err != nil {
 			t.Fatal(err)
 		}
-		expect(sim.RaiseLevelAfter/2, 1)
+		expect(sim.RaiseLevelAfter/2, level.Floor)
 		expect(sim.RaiseLevelAfter, apiserver.FeatureLevel)
 	})
 }

@@ -6,7 +6,6 @@ import (
 
 	authenticationv1 "k8s.io/api/authentication/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/reviews"
@@ -79,20 +78,6 @@ func (s *Server) fillSecrets(ctx context.Context) error {
 		return err
 	}
 	return filler.Run(ctx)
-}
-
-// warnOfPendingIssuer logs that the configured issuer and audiences do not apply yet.
-func (s *Server) warnOfPendingIssuer(ctx context.Context) error {
-	options := s.config.ServiceAccounts
-	if len(options.Issuers) == 0 && len(options.Audiences) == 0 {
-		return nil
-	}
-	err := s.startup.waitCaughtUp(ctx)
-	if err == nil && s.replica.Store().View().Level() < level.TokenIssuers {
-		s.logger.Warn("--service-account-issuer and --api-audiences do not apply yet; upgrade all servers, then run `muster upgrade confirm`",
-			"server", s.config.Name, "requiredLevel", level.TokenIssuers)
-	}
-	return nil
 }
 
 // documents returns the OIDC discovery handlers for ServiceAccount tokens, by path.

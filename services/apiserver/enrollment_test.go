@@ -64,7 +64,7 @@ func (e enrolling) token(nodes ...string) join.Token {
 
 func (e enrolling) join(token join.Token, previous *join.Previous) (*pki.KeyPair, error) {
 	granted, err := join.Join(e.t.Context(), join.Request{
-		Token: token, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: "n1", Level: apiserver.FeatureLevel, Previous: previous,
+		Token: token, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: "n1", Previous: previous,
 	})
 	if err != nil {
 		return nil, err

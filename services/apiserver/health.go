@@ -60,7 +60,9 @@ func (s *Server) checks(ctx context.Context) []*agentv1.HealthCheck {
 	ctx, cancel := context.WithTimeout(ctx, s.objects.ReadTimeout(healthTimeout))
 	defer cancel()
 	serving := &agentv1.HealthCheck{Name: "serving", Status: agentv1.HealthStatus_HEALTH_STATUS_OK}
-	if err := s.objects.Ready(ctx); err != nil {
+	if obstacle := s.Obstacle(); obstacle != nil {
+		serving.Status, serving.Message = agentv1.HealthStatus_HEALTH_STATUS_FAILED, obstacle.Error()
+	} else if err := s.objects.Ready(ctx); err != nil {
 		serving.Status, serving.Message = agentv1.HealthStatus_HEALTH_STATUS_FAILED, "reads fail without a quorum of servers: "+err.Error()
 	}
 	disk := &agentv1.HealthCheck{Name: "disk", Status: agentv1.HealthStatus_HEALTH_STATUS_OK}

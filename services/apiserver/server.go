@@ -34,13 +34,14 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
 	"github.com/musterhq/muster/services/apiserver/internal/store/expiry"
+	"github.com/musterhq/muster/services/apiserver/internal/store/floor"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica"
 )
 
 // Server is one API server.
 type Server struct {
 	config    Config
-	replica   *replica.Replica
+	replica   *floor.Replica
 	cluster   *cluster.Service
 	objects   *objects.Service
 	backends  *podproxy.Finder
@@ -165,7 +166,7 @@ func (s *Server) coreLoops() []loop {
 	compact := func(ctx context.Context) error { return expiry.CompactHistory(ctx, s.replica.Store()) }
 	return []loop{
 		s.cluster.Run, s.startup.catchUp, s.reportHealth,
-		s.rotate, s.disconnectOldCA, s.disconnectRevoked, s.updateEnrollments, s.fillSecrets, s.followIssuers, s.warnOfPendingIssuer,
+		s.rotate, s.disconnectOldCA, s.disconnectRevoked, s.updateEnrollments, s.fillSecrets, s.followIssuers, s.removeFloorCopy,
 		s.maintainDefaults, s.roles.Run, s.types.Run, s.flows.Run, s.signer.Run, s.aggregator.Run,
 		s.sweeper.Run, s.heartbeats.Run, compact,
 	}

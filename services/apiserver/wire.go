@@ -1,14 +1,12 @@
 package apiserver
 
 import (
-	"context"
 	"net"
 	"net/netip"
 	"path/filepath"
 
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/settings"
-	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/version"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
@@ -21,40 +19,44 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/conversion"
 	"github.com/musterhq/muster/services/apiserver/internal/fairness/defaults"
 	"github.com/musterhq/muster/services/apiserver/internal/fieldmanager"
-	"github.com/musterhq/muster/services/apiserver/internal/migrate"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/podproxy"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/catalog"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/customresource"
 	"github.com/musterhq/muster/services/apiserver/internal/store/expiry"
+	"github.com/musterhq/muster/services/apiserver/internal/store/floor"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-func (s *Server) openReplica() (err error) {
+func (s *Server) raftDir() string { return filepath.Join(s.config.DataDir, "raft") }
+
+func (s *Server) openReplica() error {
 	limits := state.DefaultLimits()
 	limits.Level = s.config.Level
 	peers := s.config.KeyPair.PeerTLS(pki.IsServer)
-	s.replica, err = replica.Open(replica.Config{
-		ID: s.config.Name, ClusterID: s.config.ClusterID, Dir: filepath.Join(s.config.DataDir, "raft"),
+	config := replica.Config{
+		ID: s.config.Name, ClusterID: s.config.ClusterID, Dir: s.raftDir(),
 		Advertise: s.config.advertised(s.config.RaftListener), Listener: s.config.RaftListener, Dial: s.config.Dial,
 		ServerTLS: peers, ClientTLS: peers, Bootstrap: s.config.Bootstrap, InMemory: s.config.InMemory,
 		NonVoter: s.config.NonVoter, Epoch: s.config.Epoch, KeyFiles: s.config.KeyFiles,
 		Store: state.NewWithLimits(limits), Version: version.Version, Announced: cluster.AnnouncedLevel, Logger: s.config.Logger,
-		BeforeRaise: s.migrate,
+		BeforeRaise: s.migrateBeforeRaise,
 		Timing: replica.Timing{
 			SnapshotInterval:  s.config.SnapshotInterval,
 			SnapshotThreshold: s.config.SnapshotEntries, TrailingLogs: s.config.SnapshotEntries,
 		},
-	})
-	return err
-}
-
-// migrate prepares the state for a higher feature level.
-func (s *Server) migrate(ctx context.Context, _, to uint32) error {
-	target := migrate.Cluster{Objects: s.objects, Store: s.replica, View: s.replica.Store().View(), Logger: s.logger}
-	return migrate.BeforeRaise(access.AsServer(ctx, s.config.Name, ""), target, to)
+	}
+	if err := s.copyBelowFloor(config); err != nil {
+		return err
+	}
+	member, err := replica.Open(config)
+	if err != nil {
+		return err
+	}
+	s.replica = floor.New(member, s.migrateToFloor, s.logger)
+	return nil
 }
 
 // wire creates the Kubernetes API on top of the replica, then the features, and then the servers for both.
@@ -179,7 +181,7 @@ func (s *Server) wireCluster() (err error) {
 		return err
 	}
 	s.cluster, err = cluster.New(cluster.Config{
-		Name: s.config.Name, ClusterID: s.config.ClusterID, Authority: s.config.Authority, Replica: s.replica,
+		Name: s.config.Name, ClusterID: s.config.ClusterID, Authority: s.config.Authority, Replica: s.replica, Membership: s.replica.Replica,
 		Addresses: cluster.Addresses{
 			Raft: s.config.advertised(s.config.RaftListener), API: s.config.advertised(s.config.GRPCListener),
 			REST: s.config.advertised(s.config.RESTListener), Gossip: s.gossipAddress(), Version: version.Version,

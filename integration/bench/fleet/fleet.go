@@ -21,7 +21,6 @@ import (
 
 	"github.com/musterhq/muster/integration/bench/load"
 	"github.com/musterhq/muster/internal/membership/join"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -52,7 +51,7 @@ func Start(ctx context.Context, client kubernetes.Interface, token string, addre
 	if err != nil {
 		return nil, err
 	}
-	granted, err := join.Join(ctx, join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: namePrefix + "probes", Level: level.Traffic})
+	granted, err := join.Join(ctx, join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: namePrefix + "probes"})
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/musterhq/muster/internal/membership/join"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/transport/tunnel"
@@ -26,7 +25,7 @@ func StartTunnelled(ctx context.Context, client kubernetes.Interface, token stri
 	}
 	f := &Fleet{address: netip.MustParseAddr("192.0.2.1")}
 	for i := range nodes {
-		granted, err := join.Join(ctx, join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: name(i), Level: level.Traffic})
+		granted, err := join.Join(ctx, join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: name(i)})
 		if err != nil {
 			return running.Wait, err
 		}

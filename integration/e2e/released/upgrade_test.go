@@ -25,10 +25,7 @@ func TestRollingUpgrade(t *testing.T) {
 	release := harness.LatestRelease()
 	released := releasedBinary(t, release)
 	c := newCluster(t, released)
-	c.kubectl(t, "apply", "-f", filepath.Join(harness.Root(), "deploy", "examples"))
-	c.kubectl(t, "run", "sleeper", "--image=busybox", "--", "sh", "-c", "echo started; until [ -e /exit ]; do sleep 0.2; done")
-	c.await(t, "started", "logs", "sleeper")
-	c.await(t, "successfully rolled out", "rollout", "status", "--watch=false", "deployment/whoami-deployment")
+	c.deployExamples(t)
 
 	upgradeServers(t, c, released)
 	upgradeAgent(t, c, released)
@@ -36,6 +33,13 @@ func TestRollingUpgrade(t *testing.T) {
 		raiseLevel(t, c, released)
 	}
 	c.awaitSameState(t)
+}
+
+func (c *cluster) deployExamples(t *testing.T) {
+	c.kubectl(t, "apply", "-f", filepath.Join(harness.Root(), "deploy", "examples"))
+	c.kubectl(t, "run", "sleeper", "--image=busybox", "--", "sh", "-c", "echo started; until [ -e /exit ]; do sleep 0.2; done")
+	c.await(t, "started", "logs", "sleeper")
+	c.await(t, "successfully rolled out", "rollout", "status", "--watch=false", "deployment/whoami-deployment")
 }
 
 // upgradeServers also rolls the first server back once. No write may fail, and a port-forward

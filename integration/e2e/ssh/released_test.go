@@ -13,13 +13,12 @@ import (
 // packReleased writes the release older with a released binary. That binary's version is its commit, which dpkg rejects,
 // so it gets a version of the same length.
 const packReleased = `mkdir older
-LC_ALL=C sed s/%[1]s/v0.4.999/g %[2]s | install /dev/stdin older/muster
+LC_ALL=C sed s/%[1]s/v0.5.9999/g %[2]s | install /dev/stdin older/muster
 %[3]s/integration/e2e/ssh/testdata/pack older full $PWD/older/muster`
 
-// TestReplaceReleasedServers replaces the servers of a cluster that v0.5.0 created, before and after its upgrade. Only
-// the servers' files have the backup destination.
+// TestReplaceReleasedServers replaces the servers of a cluster that v0.6.0 created, before and after its upgrade.
 func TestReplaceReleasedServers(t *testing.T) {
-	commit := harness.ReleaseCommit("v0.5.0")
+	commit := harness.ReleaseCommit("v0.6.0")
 	o := newOperator(t)
 	old := o.rent(t, "first", "second", "third")
 	fresh := o.rent(t, "fourth", "fifth")
@@ -37,7 +36,7 @@ func TestReplaceReleasedServers(t *testing.T) {
 		o.types(t, "muster backup now", destination, "test restore succeeded")
 	}
 
-	o.types(t, "muster machine replace first fourth --yes --from older", "/etc/s3 is copied")
+	o.types(t, "muster machine replace first fourth --yes --from older")
 	o.checkStores(t, "fourth", "plain")
 	checkBackups()
 	o.types(t, "muster machine remove second --yes")

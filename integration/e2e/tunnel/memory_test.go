@@ -18,7 +18,6 @@ import (
 	"github.com/musterhq/muster/integration/bench/process"
 	"github.com/musterhq/muster/integration/framework/harness"
 	"github.com/musterhq/muster/internal/membership/join"
-	"github.com/musterhq/muster/internal/model/level"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -38,7 +37,7 @@ func startDirect(ctx context.Context, client kubernetes.Interface, token string,
 	}
 	// The fleet shares one certificate, but every tunnelled node joins.
 	for i := range nodes - 1 {
-		request := join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: "spare-" + strconv.Itoa(i), Level: level.Max}
+		request := join.Request{Token: parsed, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: "spare-" + strconv.Itoa(i)}
 		if _, err := join.Join(ctx, request); err != nil {
 			return func() {}, err
 		}

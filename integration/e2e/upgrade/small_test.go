@@ -4,7 +4,6 @@ package upgrade_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/integration/framework/harness"
@@ -50,32 +49,4 @@ func TestUpgradeOfASmallCluster(t *testing.T) {
 	c.run(first, "! "+standsBy) // A rollback must not depend on the new version.
 	c.run(first, "muster upgrade rollback", "in this order: second, first", "is done")
 	c.run(first, "muster uninstall --yes && ! systemctl is-active muster-upgrade", "inactive")
-}
-
-// TestUpgradeOfTheUnits upgrades a machine with the package of the second release, whose units
-// break some features. Both ways to upgrade must end with units that do not.
-func TestUpgradeOfTheUnits(t *testing.T) {
-	t.Parallel()
-	old := machines.ReleasedBinary(t, harness.ReleaseCommit("v0.2.0"))
-	const doctor, current = "muster doctor || true", "muster.service does not restrict"
-	m := machines.New(t).BootBare(t, "first", "10.0.0.1")
-	oldSource := machines.Release(t, harness.ReleaseCommit("v0.2.0"))
-	m.Install(t, old, oldSource)
-	m.Must(t, "systemctl enable --now muster")
-	version := strings.TrimPrefix(strings.Fields(m.Must(t, harness.Muster()+" version"))[1], "v")
-	m.Wait(t, "muster upgrade status >status; grep yes status | grep -v 'no upgrader'")
-
-	// The old command and the old upgrader replace only the binary.
-	m.Must(t, "muster upgrade "+version+" --from "+harness.Muster(), "is done")
-	m.Must(t, doctor, "outdated sandbox", "sed -i ")
-	// The package of the version in use replaces the units, but restarts nothing.
-	m.Install(t, harness.Muster(), harness.Root())
-	m.Must(t, doctor, "outdated sandbox", "  systemctl daemon-reload && systemctl restart muster\n")
-
-	m.Must(t, "muster upgrade rollback", "is done")
-	m.Must(t, "cp "+oldSource+"/deploy/package/*.service /usr/lib/systemd/system; systemctl daemon-reload; systemctl restart muster")
-	// The package alone is enough: the old upgrader restarts the service under the new unit.
-	m.Install(t, harness.Muster(), harness.Root())
-	m.Wait(t, "muster upgrade status", "healthy on "+version)
-	m.Wait(t, doctor, current)
 }

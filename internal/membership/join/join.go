@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/model/clusternetwork"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -43,8 +44,6 @@ type Request struct {
 	Name  string
 	// Addresses are the SANs that the certificate needs.
 	Addresses []string
-	// Level is the highest feature level that the machine supports.
-	Level uint32
 	// Previous is the identity of a node that rejoins; nil for a new machine.
 	Previous *Previous
 	// Logger, if set, logs why no server has responded yet.
@@ -76,7 +75,7 @@ func Join(ctx context.Context, r Request) (*Granted, error) {
 	if err != nil {
 		return nil, err
 	}
-	message := &clusterv1.JoinRequest{Secret: r.Token.Proof(), Role: r.Role, Name: r.Name, CsrDer: csr, Addresses: r.Addresses, Level: r.Level}
+	message := &clusterv1.JoinRequest{Secret: r.Token.Proof(), Role: r.Role, Name: r.Name, CsrDer: csr, Addresses: r.Addresses, Level: level.Max}
 	if r.Previous != nil {
 		if message.Proof, err = r.Previous.prove(csr); err != nil {
 			return nil, err

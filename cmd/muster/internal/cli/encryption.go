@@ -114,7 +114,7 @@ func printDisks(out io.Writer, response *encryptionv1.ListDisksResponse) error {
 			notes = append(notes, fmt.Sprintf("Server %s has not removed its older data yet and is retrying: %s", d.GetServer(), d.GetTrouble()))
 		}
 		for _, path := range d.GetCopies() {
-			notes = append(notes, fmt.Sprintf("Server %s keeps a copy of its data from before a recovery in %s, unencrypted or under older keys. Remove it once the cluster is healthy.", d.GetServer(), path))
+			notes = append(notes, fmt.Sprintf("Server %s keeps a copy of its data from before a recovery or an upgrade in %s, unencrypted or under older keys. Remove it once the cluster is healthy.", d.GetServer(), path))
 		}
 	}
 	if len(off) > 0 {

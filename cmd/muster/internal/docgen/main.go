@@ -22,7 +22,7 @@ func main() {
 	}
 	var err error
 	if os.Args[1] == "-reference" {
-		err = errors.Join(writeReference(os.Args[2]), updateLevels(filepath.Join(os.Args[2], levelsPage)))
+		err = writeReference(os.Args[2])
 	} else {
 		err = writeManPages(os.Args[1], os.Args[2])
 	}

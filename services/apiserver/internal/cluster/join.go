@@ -13,7 +13,6 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/cluster/rotation"
 )
 
 // Join implements ClusterService.
@@ -85,11 +84,10 @@ func (s *Service) grant(r *clusterv1.JoinRequest) (pki.Identity, []string, error
 	if r.GetRole() != clusterv1.CertificateRole_CERTIFICATE_ROLE_SERVER && len(r.GetAddresses()) > 0 {
 		return pki.Identity{}, nil, status.Errorf(codes.InvalidArgument, "the certificate of a %s cannot contain addresses", roleName(r.GetRole()))
 	}
-	if err := s.checkNetworkingSupport(r); err != nil {
-		return pki.Identity{}, nil, err
-	}
-	if r.GetLevel() < level.KeyRotation && rotation.Running(s.config.Replica.Store().View()) {
-		return pki.Identity{}, nil, status.Errorf(codes.InvalidArgument, "%s %q runs a version of muster that cannot join during a key rotation: upgrade it, or wait until `muster rotate status` shows that the rotation has finished", roleName(r.GetRole()), r.GetName())
+	if r.GetLevel() < level.Floor {
+		// A machine does not retry on this code.
+		return pki.Identity{}, nil, status.Errorf(codes.InvalidArgument, "%s %q runs a version of muster that is too old for this cluster: install muster %s there",
+			roleName(r.GetRole()), r.GetName(), s.config.Addresses.Version)
 	}
 	if user, standalone := standaloneServices[r.GetRole()]; standalone {
 		return pki.Identity{User: user}, nil, nil
@@ -105,7 +103,6 @@ func (s *Service) grant(r *clusterv1.JoinRequest) (pki.Identity, []string, error
 			}
 		}
 		if err := s.config.Replica.Store().View().Admits(r.GetName(), r.GetLevel()); err != nil {
-			// The released version does not retry on this code.
 			return pki.Identity{}, nil, status.Error(codes.InvalidArgument, err.Error())
 		}
 		return pki.ServerIdentity(r.GetName()), r.GetAddresses(), nil

@@ -13,8 +13,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// AnnouncedLevel returns the highest feature level that a server announced at its last start. The first
-// release announces none, and supports level 1.
+// AnnouncedLevel returns the highest feature level that a server announced at its last start, or 1.
 func AnnouncedLevel(view state.View, server string) uint32 {
 	level, _ := announcedLevel(view, server)
 	return level

@@ -10,7 +10,6 @@ import (
 
 	"github.com/musterhq/muster/internal/membership/gossip"
 	"github.com/musterhq/muster/internal/membership/join"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
@@ -35,9 +34,6 @@ func (s *Service) bind(ctx context.Context, view state.View, r *clusterv1.JoinRe
 		record.Supersede()
 	} else if err := s.claimNode(view, r, t, key, &record); err != nil {
 		return 0, err
-	}
-	if view.Level() < level.NodeRevocation {
-		return 0, nil // An older server would drop the generation at a renewal.
 	}
 	if err := record.Save(ctx, s.config.Replica); err != nil {
 		return 0, status.Errorf(codes.Unavailable, "record the name %s: %v", r.GetName(), err)
@@ -142,7 +138,7 @@ func (s *Service) checkServerName(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	view, err := s.config.Replica.Read(ctx)
+	view, err := s.config.Membership.Read(ctx)
 	if err != nil {
 		return status.Errorf(codes.Unavailable, "add server %s: %v", name, err)
 	}

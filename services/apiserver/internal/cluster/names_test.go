@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -30,10 +31,10 @@ func (f *fixture) apply(t *testing.T, operation *storev1.Operation) {
 	must(f.replica.Apply(t.Context(), &storev1.Transaction{Operations: []*storev1.Operation{operation}}))
 }
 
-// withNode starts a cluster at a feature level, with the Node n1.
-func withNode(t *testing.T, level uint32) *fixture {
+// withNode starts a cluster with the Node n1.
+func withNode(t *testing.T) *fixture {
 	f := start(t)
-	must(f.replica.RaiseLevel(t.Context(), level))
+	must(f.replica.RaiseLevel(t.Context(), level.Floor))
 	f.apply(t, &storev1.Operation{Key: &storev1.Key{Resource: "nodes", Name: "n1"}, Action: storev1.Action_ACTION_PUT})
 	return f
 }
@@ -54,39 +55,37 @@ func (f *fixture) rejoin(t *testing.T, previous *pki.KeyPair) codes.Code {
 	return status.Code(err)
 }
 
-// The certificates have no generation, like those of released versions.
+// The certificates have no generation, like those of a node that has joined an old release.
 func TestOnlyTheNodeGetsItsName(t *testing.T) {
-	for _, level := range []uint32{1, 2, 3} {
-		f := withNode(t, level)
-		for _, c := range []struct {
-			name     string
-			previous *pki.KeyPair
-			want     codes.Code
-		}{
-			{"no key", nil, codes.AlreadyExists},
-			{"another node's key", f.pair(t, pki.NodeIdentity("n2")), codes.AlreadyExists},
-			{"another CA's certificate", must(must(pki.NewCA("test")).IssuePair(pki.NodeIdentity("n1"), nil, time.Hour)), codes.AlreadyExists},
-			{"an expired certificate", must(f.ca.IssuePair(pki.NodeIdentity("n1"), nil, -time.Minute)), codes.OK},
-		} {
-			if got := f.rejoin(t, c.previous); got != c.want {
-				t.Errorf("level %d, %s: %v, want %v", level, c.name, got, c.want)
-			}
+	f := withNode(t)
+	for _, c := range []struct {
+		name     string
+		previous *pki.KeyPair
+		want     codes.Code
+	}{
+		{"no key", nil, codes.AlreadyExists},
+		{"another node's key", f.pair(t, pki.NodeIdentity("n2")), codes.AlreadyExists},
+		{"another CA's certificate", must(must(pki.NewCA("test")).IssuePair(pki.NodeIdentity("n1"), nil, time.Hour)), codes.AlreadyExists},
+		{"an expired certificate", must(f.ca.IssuePair(pki.NodeIdentity("n1"), nil, -time.Minute)), codes.OK},
+	} {
+		if got := f.rejoin(t, c.previous); got != c.want {
+			t.Errorf("%s: %v, want %v", c.name, got, c.want)
 		}
-		if stored := f.replica.store.View().Count(enrollment.NodesTable, "") > 0; stored != (level == 3) {
-			t.Errorf("level %d: a record is stored: %v", level, stored)
-		}
+	}
+	if f.replica.store.View().Count(enrollment.NodesTable, "") == 0 {
+		t.Error("no record is stored")
 	}
 }
 
 func TestAProofNeedsThePrivateKey(t *testing.T) {
-	f := withNode(t, 3)
+	f := withNode(t)
 	certificate := f.pair(t, pki.NodeIdentity("n1")).Leaf()
 	_, csr, err := pki.NewRequest()
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, err = f.as(t, f.pair(t, pki.NodeIdentity("n2"))).Join(t.Context(), &clusterv1.JoinRequest{
-		Secret: f.token(t).Proof(), Role: node, Name: "n1", CsrDer: csr,
+		Secret: f.token(t).Proof(), Role: node, Name: "n1", CsrDer: csr, Level: level.Max,
 		Proof: &clusterv1.KeyProof{PublicKeyDer: certificate.RawSubjectPublicKeyInfo, CertificateDer: certificate.Raw, Signature: certificate.Signature},
 	})
 	if status.Code(err) != codes.AlreadyExists {
@@ -95,7 +94,7 @@ func TestAProofNeedsThePrivateKey(t *testing.T) {
 }
 
 func TestANodeRejoinsARestoredCluster(t *testing.T) {
-	f, former := withNode(t, 3), must(pki.NewCA("former"))
+	f, former := withNode(t), must(pki.NewCA("former"))
 	published := corev1.ConfigMap{Data: map[string]string{"ca.crt": string(former.CertificatePEM())}}
 	f.apply(t, &storev1.Operation{
 		Key:    &storev1.Key{Resource: "configmaps", Namespace: "kube-system", Name: "kube-root-ca.crt"},
@@ -117,9 +116,9 @@ func TestANodeRejoinsARestoredCluster(t *testing.T) {
 }
 
 func TestARemovedServerCannotDisplaceItsSuccessor(t *testing.T) {
-	f := withNode(t, 3)
+	f := withNode(t)
 	removed := f.pair(t, pki.ServerIdentity("s2"))
-	successor := must(join.Join(t.Context(), join.Request{Token: f.token(t, server), Role: server, Name: "s2", Level: 3})).KeyPair
+	successor := must(join.Join(t.Context(), join.Request{Token: f.token(t, server), Role: server, Name: "s2"})).KeyPair
 	must(f.as(t, successor).AddServer(t.Context(), &clusterv1.AddServerRequest{Id: "s2", RaftAddress: "127.0.0.3:6444"}))
 	_, err := f.as(t, removed).AddServer(t.Context(), &clusterv1.AddServerRequest{Id: "s2", RaftAddress: "127.0.0.2:6444"})
 	if status.Code(err) != codes.AlreadyExists {
@@ -128,7 +127,7 @@ func TestARemovedServerCannotDisplaceItsSuccessor(t *testing.T) {
 }
 
 func TestAJoinNeedsAnUnusedHostnameLabel(t *testing.T) {
-	f, long := withNode(t, 3), strings.Repeat("a", 63)
+	f, long := withNode(t), strings.Repeat("a", 63)
 	joins := func(name string, want bool) {
 		t.Helper()
 		_, err := join.Join(t.Context(), join.Request{Token: f.token(t), Role: node, Name: name})
@@ -156,4 +155,19 @@ func TestAJoinNeedsAnUnusedHostnameLabel(t *testing.T) {
 	f.apply(t, &storev1.Operation{Key: volume, Action: storev1.Action_ACTION_PUT, Index: []string{volumebinding.HostField + "=" + long}})
 	joins(long+"1", true)
 	joins(long+"3", false)
+}
+
+func TestAMachineBelowTheFloorCannotJoin(t *testing.T) {
+	f := start(t)
+	_, csr, err := pki.NewRequest()
+	if err != nil {
+		t.Fatal(err)
+	}
+	client := f.as(t, f.pair(t, pki.NodeIdentity("n2")))
+	for supported, want := range map[uint32]codes.Code{0: codes.InvalidArgument, level.Floor - 1: codes.InvalidArgument, level.Floor: codes.OK} {
+		_, err := client.Join(t.Context(), &clusterv1.JoinRequest{Secret: f.token(t).Proof(), Role: node, Name: "n1", CsrDer: csr, Level: supported})
+		if status.Code(err) != want || (err != nil && !strings.Contains(err.Error(), "too old for this cluster")) {
+			t.Errorf("a node that supports level %d: %v, want %v", supported, err, want)
+		}
+	}
 }

@@ -3,24 +3,17 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/musterhq/muster/internal/model/clusternetwork"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/wait"
-	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
 const (
-	// networkingTable holds the cluster's CIDRs and domain as JSON. A cluster with the defaults has no entry,
-	// as in the first release.
+	// networkingTable holds the cluster's CIDRs and domain as JSON. A cluster with the defaults has no entry.
 	networkingTable = "_networking"
 	// networkingRetry is the delay after a failed read or write of the plan.
 	networkingRetry = 200 * time.Millisecond
@@ -58,8 +51,6 @@ func (s *Service) syncNetworking(ctx context.Context) error {
 	for said := false; ; {
 		has, err := s.networking(ctx)
 		switch {
-		case errors.Is(err, errLevel):
-			return err
 		case err != nil:
 			s.logger.Debug("the cluster's CIDRs are not known yet", "server", s.config.Name, "error", err)
 		case has == s.config.Networking, has.Extends(s.config.Networking):
@@ -81,9 +72,6 @@ func (s *Service) syncNetworking(ctx context.Context) error {
 	}
 }
 
-// errLevel stops a server that enables dual-stack before the feature level allows it.
-var errLevel = errors.New("dual-stack requires a higher feature level: raise it with `muster upgrade confirm`, and start without the second CIDRs until then")
-
 // networking returns the stored plan. It first writes the plan if this server bootstraps the cluster or makes
 // it dual-stack.
 func (s *Service) networking(ctx context.Context) (clusternetwork.Plan, error) {
@@ -95,14 +83,6 @@ func (s *Service) networking(ctx context.Context) (clusternetwork.Plan, error) {
 	forms := has.IsZero() && s.config.Founder && !s.config.Networking.IsZero()
 	if err != nil || (!forms && !s.config.Networking.Extends(has)) {
 		return has, err
-	}
-	if view.Level() < level.ClusterNetworking {
-		if _, inUse := view.Get(state.Key{Resource: "namespaces", Name: "default"}); inUse {
-			return has, errLevel // An upgrade may still be rolled back.
-		}
-		if _, err := s.config.Replica.RaiseLevel(ctx, level.ClusterNetworking); err != nil {
-			return has, err
-		}
 	}
 	value, err := json.Marshal(s.config.Networking)
 	if err != nil {
@@ -132,14 +112,4 @@ func (s *Service) plan() clusternetwork.Plan {
 		return has
 	}
 	return s.config.Networking
-}
-
-// checkNetworkingSupport rejects versions that support only the default plan, if the cluster has another.
-func (s *Service) checkNetworkingSupport(r *clusterv1.JoinRequest) error {
-	if s.config.Networking.IsZero() || r.GetLevel() >= level.ClusterNetworking {
-		return nil
-	}
-	// The released version does not retry on this code.
-	return status.Errorf(codes.InvalidArgument, "%s %q runs a version of muster that is too old for this cluster, which has custom CIDRs or a custom domain: install muster %s or a newer version there",
-		roleName(r.GetRole()), r.GetName(), s.config.Replica.Store().View().LevelVersion())
 }

@@ -57,8 +57,8 @@ func TestNetworkingIsTheClusters(t *testing.T) {
 		if err := serving(t, r, plan, true); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := cluster.NetworkingOf(r.store.View()); err != nil || got != plan || r.store.View().Level() < 2 {
-			t.Errorf("the state has %+v at level %d, %v", got, r.store.View().Level(), err)
+		if got, err := cluster.NetworkingOf(r.store.View()); err != nil || got != plan {
+			t.Errorf("the state has %+v, %v", got, err)
 		}
 		if err := serving(t, r, plan, false); err != nil {
 			t.Errorf("a further server: %v", err)
@@ -108,22 +108,18 @@ func TestDefaultNetworkingIsNotWritten(t *testing.T) {
 		for range r.store.View().List("_networking", "") {
 			t.Error("it is written")
 		}
-		if got, err := cluster.NetworkingOf(r.store.View()); err != nil || got != clusternetwork.Default() || r.store.View().Level() != 1 {
-			t.Errorf("the state has %+v at level %d, %v", got, r.store.View().Level(), err)
+		if got, err := cluster.NetworkingOf(r.store.View()); err != nil || got != clusternetwork.Default() {
+			t.Errorf("the state has %+v, %v", got, err)
 		}
 	})
 }
 
 func TestJoinReturnsNetworking(t *testing.T) {
 	f := start(t, func(c *cluster.Config) { c.Networking, c.Founder = chosen(t), true })
-	request := join.Request{Token: f.token(t), Role: node, Name: "n1", Level: 2}
+	request := join.Request{Token: f.token(t), Role: node, Name: "n1"}
 	granted, err := join.Join(t.Context(), request)
 	if err != nil || granted.Membership.Networking != chosen(t) {
 		t.Fatalf("a node is told %+v, %v", granted, err)
-	}
-	request.Level = 0 // as the first released version
-	if _, err := join.Join(t.Context(), request); err == nil || !strings.Contains(err.Error(), "too old for this cluster") {
-		t.Errorf("a version that knows the default only: %v", err)
 	}
 	f = start(t)
 	request.Token = f.token(t)

@@ -11,8 +11,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// restoredTable lists the IDs of the clusters that this one was restored from. Older versions leave it
-// unchanged.
+// restoredTable lists the IDs of the clusters that this one was restored from.
 const restoredTable = "_restored"
 
 // RestoresTable holds the requests to restore volumes, in JSON.
@@ -60,7 +59,7 @@ func formerCAs(view state.View, after uint64) (all pki.Bundle) {
 	for entry := range view.List(restoredTable, "") {
 		var a ancestor
 		if entry.ModRevision > after && json.Unmarshal(entry.Value(), &a) == nil {
-			bundle, _ := pki.ParseBundle([]byte(a.CA)) // Older versions recorded none.
+			bundle, _ := pki.ParseBundle([]byte(a.CA)) // A record may have none.
 			all = all.With(bundle)
 		}
 	}

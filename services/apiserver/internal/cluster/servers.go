@@ -23,8 +23,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// serversTable maps a server's name to its Addresses in JSON. The first released version
-// reads it too, and ignores the fields that it does not know.
+// serversTable maps a server's name to its Addresses in JSON.
 const serversTable = "_servers"
 
 // transferTimeout bounds the transfer of the leadership from a server that is removed.
@@ -35,7 +34,7 @@ const undoTimeout = 5 * time.Second
 
 // writeServer records this server's addresses, version and supported feature level.
 func (s *Service) writeServer(ctx context.Context) error {
-	view, err := s.config.Replica.Read(ctx)
+	view, err := s.config.Membership.Read(ctx)
 	if err != nil {
 		return fmt.Errorf("announce server: %w", err)
 	}
@@ -51,7 +50,7 @@ func (s *Service) writeServer(ctx context.Context) error {
 	if entry, ok := view.Get(state.Key{Resource: serversTable, Name: s.config.Name}); ok && bytes.Equal(entry.Value(), value) {
 		return nil
 	}
-	_, err = s.config.Replica.Apply(ctx, &storev1.Transaction{Operations: []*storev1.Operation{{
+	_, err = s.config.Membership.Apply(ctx, &storev1.Transaction{Operations: []*storev1.Operation{{
 		Key:    &storev1.Key{Resource: serversTable, Name: s.config.Name},
 		Action: storev1.Action_ACTION_PUT,
 		Value:  value,
@@ -251,7 +250,7 @@ func (s *Service) removeServer(ctx context.Context, id string) error {
 	key := &storev1.Key{Resource: serversTable, Name: id}
 	entry, known := s.config.Replica.Store().View().Get(state.Key{Resource: serversTable, Name: id})
 	forget := &storev1.Operation{Key: key, Action: storev1.Action_ACTION_DELETE}
-	if _, err := s.config.Replica.Apply(ctx, &storev1.Transaction{Operations: []*storev1.Operation{forget}}); err != nil {
+	if _, err := s.config.Membership.Apply(ctx, &storev1.Transaction{Operations: []*storev1.Operation{forget}}); err != nil {
 		return fmt.Errorf("delete the record of server %s: %w", id, err)
 	}
 	err := s.config.Replica.RemoveServer(ctx, id)
@@ -265,6 +264,6 @@ func (s *Service) removeServer(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 	defer cancel()
 	remember := &storev1.Operation{Key: key, Action: storev1.Action_ACTION_PUT, Value: entry.Value()}
-	_, again := s.config.Replica.Apply(ctx, &storev1.Transaction{Operations: []*storev1.Operation{remember}})
+	_, again := s.config.Membership.Apply(ctx, &storev1.Transaction{Operations: []*storev1.Operation{remember}})
 	return errors.Join(err, again)
 }

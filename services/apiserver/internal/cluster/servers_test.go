@@ -80,7 +80,7 @@ func TestRemoveServerForgetsItsAddresses(t *testing.T) {
 // TestKeepFreshRenewsAtTheServer renews over the wire a certificate that has
 // little left.
 func TestKeepFreshRenewsAtTheServer(t *testing.T) {
-	f := withNode(t, 3)
+	f := withNode(t)
 	pair, err := f.ca.IssuePair(pki.NodeIdentity("n1"), nil, time.Minute)
 	if err != nil {
 		t.Fatal(err)

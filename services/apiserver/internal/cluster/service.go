@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,11 +28,16 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
+// State reads and writes the state. It is safe for concurrent use, and blocks until the cluster responds or the context ends.
+type State interface {
+	Apply(ctx context.Context, tx *storev1.Transaction) (*storev1.Result, error)
+	Read(ctx context.Context) (state.View, error)
+}
+
 // Replica is the replicated store. It is safe for concurrent use. Methods with a context block until the
 // cluster responds or the context ends.
 type Replica interface {
-	Apply(ctx context.Context, tx *storev1.Transaction) (*storev1.Result, error)
-	Read(ctx context.Context) (state.View, error)
+	State
 	Store() *state.Store
 	AddVoter(ctx context.Context, id, address string) error
 	AddNonvoter(ctx context.Context, id, address string) error
@@ -64,7 +70,7 @@ type Addresses struct {
 	REST    string `json:"rest"`
 	Gossip  string `json:"gossip"`
 	Version string `json:"version,omitempty"`
-	// ExternalIP is a public address that forwards to the server. Older versions ignore it.
+	// ExternalIP is a public address that forwards to the server.
 	ExternalIP netip.Addr `json:"externalIP,omitzero"`
 	// Level is the highest feature level that the server supports, and LevelSince when it first announced
 	// that. The service sets both.
@@ -90,6 +96,9 @@ type Config struct {
 	Networking clusternetwork.Plan
 	Founder    bool
 	Replica    Replica
+	// Membership holds the servers' records. Unlike Replica, it works below level.Floor, so that an administrator can
+	// remove a lost server of an older release. The default is Replica.
+	Membership State
 	// Members lists the Raft configuration; it does not block.
 	Members func() []RaftMember
 	// GossipKey encrypts gossip. GossipListen is the host:port to bind; without it or GossipTransport, gossip
@@ -151,6 +160,7 @@ func New(config Config) (*Service, error) {
 	if config.Name == "" || config.Authority == nil || config.Replica == nil || config.Members == nil {
 		return nil, errors.New("cluster service: name, authority, replica and members are required")
 	}
+	config.Membership = cmp.Or[State](config.Membership, config.Replica)
 	config.Addresses.Level = config.Replica.Store().Supports()
 	config.Networking = config.Networking.OrDefault()
 	s := &Service{config: config, clock: retention.New(nil), logger: config.Logger.With("component", "cluster"), settled: make(chan struct{})}

@@ -42,8 +42,7 @@ type token struct {
 	Hash    string                      `json:"hash"`
 	Roles   []clusterv1.CertificateRole `json:"roles"`
 	Expires time.Time                   `json:"expires"`
-	// Nodes restricts the token to these names, whose keys it may replace. Older versions ignore
-	// the field, and let any token replace a key.
+	// Nodes restricts the token to these names, whose keys it may replace.
 	Nodes []string `json:"nodes,omitempty"`
 
 	revision uint64 // at which it was created

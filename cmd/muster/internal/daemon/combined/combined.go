@@ -31,7 +31,6 @@ import (
 	"github.com/musterhq/muster/internal/process/wait"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/services/apiserver"
 )
 
 const (
@@ -165,7 +164,7 @@ func (c *Config) checkNameAvailable(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, nameTimeout)
 	defer cancel()
-	_, err = join.Join(ctx, join.Request{Token: token, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: name, Level: apiserver.FeatureLevel})
+	_, err = join.Join(ctx, join.Request{Token: token, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_NODE, Name: name})
 	if refused := (*join.RefusedError)(nil); errors.As(err, &refused) && refused.Code == codes.AlreadyExists {
 		return err
 	}

@@ -235,7 +235,7 @@ func (i *Identity) join(ctx context.Context, logger *slog.Logger, text string, n
 	defer cancel()
 	granted, err := join.Join(ctx, join.Request{
 		Token: token, Role: clusterv1.CertificateRole_CERTIFICATE_ROLE_SERVER, Name: i.Name,
-		Addresses: pki.ServerAddresses(i.Name, i.AdvertiseAddress), Level: apiserver.FeatureLevel, Logger: logger,
+		Addresses: pki.ServerAddresses(i.Name, i.AdvertiseAddress), Logger: logger,
 	})
 	if err != nil {
 		return err

@@ -255,6 +255,10 @@ func (s *controlPlane) logWaiting(ctx context.Context) {
 	defer line.Set("")
 	for wait.Sleep(ctx, waitLogInterval) {
 		line.Set(s.statusLine(false))
+		if obstacle := s.apiserver.Obstacle(); obstacle != nil {
+			s.logger.Warn("not ready yet: the cluster's data is from an older release", "error", obstacle)
+			continue
+		}
 		args := []any{"others", s.peers()}
 		if why := s.notReadyReason.Load(); why != nil {
 			args = append(args, "last error", *why)

@@ -9,6 +9,9 @@ import (
 
 // statusLine returns why this server restricts writes or keeps pods from starting, for `systemctl status`, or "".
 func (s *controlPlane) statusLine(ready bool) string {
+	if obstacle := s.apiserver.Obstacle(); obstacle != nil {
+		return "This server does not serve yet: " + obstacle.Error()
+	}
 	var disk error
 	if s.Alone() {
 		disk = apiserver.CheckDiskSpace(s.config.DataDir)

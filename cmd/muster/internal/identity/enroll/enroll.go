@@ -17,7 +17,6 @@ import (
 	"github.com/musterhq/muster/internal/membership/join"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
-	"github.com/musterhq/muster/services/apiserver"
 )
 
 // joinTimeout is how long a machine tries to reach the servers in its join token.
@@ -137,7 +136,7 @@ func (r Request) requestIdentity(ctx context.Context, name string, previous *joi
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	granted, err := join.Join(ctx, join.Request{Token: token, Role: r.Kind.Role, Name: name, Level: apiserver.FeatureLevel, Previous: previous, Logger: r.Logger})
+	granted, err := join.Join(ctx, join.Request{Token: token, Role: r.Kind.Role, Name: name, Previous: previous, Logger: r.Logger})
 	if err != nil {
 		return nil, err
 	}

@@ -10,13 +10,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	encryptionv1 "github.com/musterhq/muster/proto/muster/encryption/v1"
+	"github.com/musterhq/muster/services/apiserver/internal/store/floor"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica"
 )
 
 // Service implements EncryptionService.
 type Service struct {
 	encryptionv1.UnimplementedEncryptionServiceServer
-	Replica *replica.Replica
+	Replica *floor.Replica
 }
 
 // ListDisks implements EncryptionService.
@@ -26,9 +27,12 @@ func (s Service) ListDisks(ctx context.Context, _ *encryptionv1.ListDisksRequest
 
 // RotateKeys implements EncryptionService.
 func (s Service) RotateKeys(ctx context.Context, _ *encryptionv1.RotateKeysRequest) (*encryptionv1.RotateKeysResponse, error) {
+	if err := s.Replica.WaitReady(ctx); err != nil {
+		return nil, status.Error(codes.Unavailable, err.Error())
+	}
 	rotation, err := s.Replica.RotateKeys(ctx)
 	switch {
-	case errors.Is(err, replica.ErrNotEncrypted), errors.Is(err, replica.ErrDiskFull):
+	case errors.Is(err, replica.ErrDiskFull):
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	case err != nil:
 		return nil, status.Error(codes.Unavailable, err.Error())

@@ -82,7 +82,7 @@ func (c *autopilot) reconcile(ctx context.Context) time.Duration {
 	}
 	found := r.fetchStatuses(ctx, candidates)
 	caughtUp, again := c.evaluate(time.Now(), r.status(nil), found)
-	promote, waiting := r.voterPolicy.choose(len(r.voters()), caughtUp, found)
+	promote, waiting := r.voterPolicy.choose(len(r.voters()), caughtUp)
 	for _, id := range waiting {
 		r.config.Logger.Info("member caught up; it stays a non-voter until a third member joins, because two voters tolerate no failure", "waiting", id)
 		r.membersChanged.Notify()

@@ -57,7 +57,7 @@ type Config struct {
 	Announced func(view state.View, id string) uint32
 	// BeforeRaise runs on the leader when all members support a new feature level, just before the level is raised.
 	// It may write to the state, and runs again if the raise is retried. An error prevents the raise. It may be nil.
-	BeforeRaise func(ctx context.Context, from, to uint32) error
+	BeforeRaise func(ctx context.Context, to uint32) error
 	// Logger of the member.
 	Logger *slog.Logger
 	// Timing of Raft; zero fields take their defaults.
@@ -145,7 +145,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.Announced = func(state.View, string) uint32 { return level.First }
 	}
 	if c.BeforeRaise == nil {
-		c.BeforeRaise = func(context.Context, uint32, uint32) error { return nil }
+		c.BeforeRaise = func(context.Context, uint32) error { return nil }
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Logger = c.Logger.With("component", "replica", "member", c.ID)

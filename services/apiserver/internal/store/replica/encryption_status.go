@@ -10,11 +10,8 @@ import (
 	"strings"
 	"sync"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/musterhq/muster/internal/model/level"
 	encryptionv1 "github.com/musterhq/muster/proto/muster/encryption/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -26,8 +23,12 @@ const (
 	rotationName    = "rotation"
 )
 
-// RecoveryCopy is appended to a data directory's name for the copies made before a recovery.
-const RecoveryCopy = ".before-recovery-"
+const (
+	// copyMark follows a data directory's name in the names of its copies.
+	copyMark = ".before-"
+	// RecoveryCopy is appended to a data directory's name for the copies made before a recovery.
+	RecoveryCopy = copyMark + "recovery-"
+)
 
 func requestedRotation(view state.View) uint64 {
 	entry, ok := view.Get(state.Key{Resource: encryptionTable, Name: rotationName})
@@ -40,20 +41,14 @@ func requestedRotation(view state.View) uint64 {
 // RotateKeys requests a key rotation from every member and returns the request's number. The request is
 // stored in the state, so an offline member rotates when it returns.
 func (r *Replica) RotateKeys(ctx context.Context) (uint64, error) {
-	view, err := r.Read(ctx)
-	if err != nil {
-		return 0, err
-	}
-	if view.Level() < level.Encryption {
-		return 0, ErrNotEncrypted
-	}
-	_, err = r.Apply(ctx, &storev1.Transaction{Operations: []*storev1.Operation{{
+	_, err := r.Apply(ctx, &storev1.Transaction{Operations: []*storev1.Operation{{
 		Key: &storev1.Key{Resource: encryptionTable, Name: rotationName}, Action: storev1.Action_ACTION_PUT, Value: fmt.Appendf(nil, "%q", rand.Text()),
 	}}})
 	if err != nil {
 		return 0, err
 	}
-	if view, err = r.Read(ctx); err != nil {
+	view, err := r.Read(ctx)
+	if err != nil {
 		return 0, err
 	}
 	return requestedRotation(view), nil
@@ -84,12 +79,12 @@ func (r *Replica) Disk() *encryptionv1.Disk {
 	return disk
 }
 
-// copiesOf returns the copies that recoveries have left next to a data directory.
+// copiesOf returns the copies that recoveries and upgrades have left next to a data directory.
 func copiesOf(dir string) (copies []string) {
 	parent, name := filepath.Split(filepath.Clean(dir))
 	beside, _ := os.ReadDir(parent) // best effort
 	for _, e := range beside {
-		if strings.HasPrefix(e.Name(), name+RecoveryCopy) {
+		if strings.HasPrefix(e.Name(), name+copyMark) {
 			copies = append(copies, filepath.Join(parent, e.Name()))
 		}
 	}
@@ -120,10 +115,7 @@ func (r *Replica) diskOf(ctx context.Context, m Member) *encryptionv1.Disk {
 	if err == nil {
 		response, err = encryptionv1.NewDiskServiceClient(conn).GetDisk(ctx, &encryptionv1.GetDiskRequest{})
 	}
-	switch {
-	case status.Code(err) == codes.Unimplemented: // a version without encryption at rest
-		return &encryptionv1.Disk{Server: m.ID, State: encryptionv1.State_STATE_OFF}
-	case err != nil || response.GetDisk().GetServer() != m.ID:
+	if err != nil || response.GetDisk().GetServer() != m.ID {
 		return &encryptionv1.Disk{Server: m.ID, State: encryptionv1.State_STATE_UNREACHABLE}
 	}
 	return response.GetDisk()

@@ -100,8 +100,8 @@ func TestRaisingTheLevelLeavesNothingInTheClear(t *testing.T) {
 			if found := strings.Join(diskscan.Search(t, s.dirs[m.id], password), " "); !strings.Contains(found, ".wal") || !strings.Contains(found, "state.snap") {
 				t.Errorf("at level 1 %s has the password only in %q", m.id, found)
 			}
-			if _, err := m.RotateKeys(context.Background()); !errors.Is(err, replica.ErrNotEncrypted) || m.Disk().GetState() != encryptionv1.State_STATE_OFF {
-				t.Errorf("at level 1 %s is %v, and rotates with %v", m.id, m.Disk(), err)
+			if m.Disk().GetState() != encryptionv1.State_STATE_OFF {
+				t.Errorf("at level 1 %s is %v", m.id, m.Disk())
 			}
 		}
 		if err := s.members[2].halt(); err != nil {

@@ -15,8 +15,6 @@ var (
 	ErrDamaged = datadir.ErrDamaged
 	// ErrKey means that the data is encrypted with a key that is not available.
 	ErrKey = keyring.ErrKey
-	// ErrNotEncrypted means that the feature level is too low for encryption at rest.
-	ErrNotEncrypted = errors.New("encryption at rest requires feature level 2: upgrade all servers, then run `muster upgrade confirm`")
 	// ErrInUse means that another process has locked the data directory.
 	ErrInUse = datadir.ErrInUse
 	// ErrNoLeader means that the context ended before a leader responded. A proposal may still be applied.

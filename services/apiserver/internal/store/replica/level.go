@@ -5,8 +5,6 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/model/level"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -26,9 +24,6 @@ func (r *Replica) RaiseLevel(ctx context.Context, level uint32) (uint32, error) 
 		},
 		func(ctx context.Context, leader clusterv1.ReplicaServiceClient) error {
 			response, err := leader.RaiseLevel(ctx, &clusterv1.RaiseLevelRequest{Level: level})
-			if status.Code(err) == codes.Unimplemented {
-				return fmt.Errorf("%w: the leader runs a version that does not support feature levels: upgrade it first", errRejected)
-			}
 			now = response.GetLevel()
 			return err
 		})
@@ -57,7 +52,7 @@ func (r *Replica) raiseLevel(ctx context.Context, level uint32) (uint32, error) 
 	case level > supported:
 		return 0, fmt.Errorf("%w: server %s supports feature levels up to %d: upgrade it first, or remove it if it is lost (`muster member remove %s`)", errRejected, by, supported, by)
 	}
-	if err := r.config.BeforeRaise(ctx, present, level); err != nil {
+	if err := r.config.BeforeRaise(ctx, level); err != nil {
 		if ctx.Err() != nil || !r.IsLeader() {
 			return 0, err // The next attempt continues the work.
 		}

@@ -38,7 +38,7 @@ func newAuthority(t *testing.T) *pki.CA {
 
 func bootstrap(c *replica.Config) { c.Bootstrap = true }
 
-// format is what a data directory says of itself, which the released version checks.
+// format is what a data directory says of itself.
 func (s *secured) format(id string) int {
 	s.t.Helper()
 	var found struct{ Format int }
@@ -357,7 +357,7 @@ func TestNewClusterHasTheHighestLevelDespiteEarlyWrites(t *testing.T) {
 
 func TestBeforeRaiseRunsOnlyForARaiseThatCanSucceed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var calls [][2]uint32
+		var calls []uint32
 		failure := errors.New("a webhook denied the label")
 		s := &secured{cluster: &cluster{t: t, network: newNetwork()}, authority: newAuthority(t), dirs: map[string]string{}}
 		defer func() { s.stop() }()
@@ -367,8 +367,8 @@ func TestBeforeRaiseRunsOnlyForARaiseThatCanSucceed(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.members[0] = s.start("m1", supporting(2), func(c *replica.Config) {
-			c.BeforeRaise = func(ctx context.Context, from, to uint32) error {
-				calls = append(calls, [2]uint32{from, to})
+			c.BeforeRaise = func(_ context.Context, to uint32) error {
+				calls = append(calls, to)
 				s.members[0].write(t, put("x", "migrated"))
 				return failure
 			}
@@ -388,7 +388,7 @@ func TestBeforeRaiseRunsOnlyForARaiseThatCanSucceed(t *testing.T) {
 			}
 		}
 		s.levels(2, m)
-		if want := [][2]uint32{{1, 2}, {1, 2}}; !slices.Equal(calls, want) {
+		if want := []uint32{2, 2}; !slices.Equal(calls, want) {
 			t.Errorf("calls %v, want %v", calls, want)
 		}
 	})

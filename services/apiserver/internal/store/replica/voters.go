@@ -21,16 +21,15 @@ type voterPolicy struct {
 
 func newVoterPolicy() *voterPolicy { return &voterPolicy{forced: map[string]bool{}} }
 
-// choose returns the members to promote now, longest waiting first, and the members that start waiting. found
-// holds the status of each member in caughtUp. Versions that cannot serve as non-voters never wait.
-func (e *voterPolicy) choose(voters int, caughtUp []string, found map[string]*clusterv1.StatusResponse) (promote, begin []string) {
+// choose returns the members to promote now, longest waiting first, and the members that start waiting.
+func (e *voterPolicy) choose(voters int, caughtUp []string) (promote, begin []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	slices.Sort(caughtUp)
 	before := slices.DeleteFunc(e.awaiting, func(id string) bool { return !slices.Contains(caughtUp, id) })
 	caughtUp = append(slices.Clone(before), slices.DeleteFunc(slices.Clone(caughtUp), func(id string) bool { return slices.Contains(before, id) })...)
 	e.awaiting = nil
-	if voters != 1 || len(caughtUp) != 1 || !found[caughtUp[0]].GetWaits() || e.forced[caughtUp[0]] {
+	if voters != 1 || len(caughtUp) != 1 || e.forced[caughtUp[0]] {
 		return caughtUp, nil
 	}
 	e.awaiting = caughtUp

@@ -3,13 +3,9 @@ package replica
 import (
 	"fmt"
 	"testing"
-
-	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
 func TestVoterPolicy(t *testing.T) {
-	patient, released := &clusterv1.StatusResponse{Waits: true}, &clusterv1.StatusResponse{}
-	found := map[string]*clusterv1.StatusResponse{"a": patient, "b": patient, "c": patient, "old": released}
 	for name, test := range map[string]struct {
 		voters         int
 		before, ripe   []string
@@ -23,13 +19,11 @@ func TestVoterPolicy(t *testing.T) {
 		"who failed meanwhile does not":    {voters: 1, before: []string{"b"}, ripe: []string{"a"}, promote: "[]", begin: "[a]"},
 		"two voters need a third":          {voters: 2, ripe: []string{"a"}, promote: "[a]", begin: "[]"},
 		"who is urged does not wait":       {voters: 1, ripe: []string{"a"}, urged: "a", promote: "[a]", begin: "[]"},
-		// It would not serve without its vote.
-		"nor does the released version": {voters: 1, ripe: []string{"old"}, promote: "[old]", begin: "[]"},
 	} {
 		e := newVoterPolicy()
 		e.awaiting = test.before
 		e.force(test.urged)
-		promote, begin := e.choose(test.voters, test.ripe, found)
+		promote, begin := e.choose(test.voters, test.ripe)
 		if fmt.Sprint(promote) != test.promote || fmt.Sprint(begin) != test.begin {
 			t.Errorf("%s: promoted %v, began to wait %v", name, promote, begin)
 		}

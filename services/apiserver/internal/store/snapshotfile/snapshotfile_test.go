@@ -174,20 +174,3 @@ func (l *limited) Write(p []byte) (int, error) {
 	}
 	return len(p), nil
 }
-
-func TestStarts(t *testing.T) {
-	file, _ := small(t)
-	for _, c := range []struct {
-		with         []byte
-		framed, bare bool
-	}{
-		{file, true, false},
-		{file[:4], true, false},
-		{[]byte{6, 8, 1, 16, 5}, false, true},
-		{[]byte("another file"), false, false},
-	} {
-		if framed, bare := snapshotfile.Starts(c.with); framed != c.framed || bare != c.bare {
-			t.Errorf("%.8q: framed %v, bare %v", c.with, framed, bare)
-		}
-	}
-}

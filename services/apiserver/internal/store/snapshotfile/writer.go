@@ -1,7 +1,6 @@
 package snapshotfile
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -102,14 +101,4 @@ func Write(to io.Writer, header Header, stream func(io.Writer) error) error {
 		return err
 	}
 	return w.Close()
-}
-
-// Starts reports whether a file that starts with the given bytes (at least three) has this format, or else is
-// a bare stream in the legacy format.
-func Starts(with []byte) (framed, bare bool) {
-	if bytes.HasPrefix([]byte(magic), with[:min(len(with), len(magic))]) {
-		return true, false
-	}
-	// The length of a SnapshotHeader, its first field's tag, and format 1.
-	return false, len(with) >= 3 && with[0] < 0x80 && with[1] == 0x08 && with[2] == 0x01
 }

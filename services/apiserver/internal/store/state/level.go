@@ -10,25 +10,6 @@ import (
 // LevelMax is the highest feature level that this version supports. A level defines what may be stored,
 // logged and sent between members. A new feature is used only once the state has reached its level: see
 // "Changing stored formats" in ../replica/DESIGN.md.
-//
-//	1  what the first release writes, which has no levels
-//	2  snapshots and data directories record their level; the volume claim templates
-//	   of StatefulSets are stored without defaults; fields and values that the first
-//	   release does not support (registry.Kind.ValidateLevel1); non-default cluster
-//	   CIDRs (cluster.NetworkingOf); an IPAddress for each cluster IP; additional
-//	   ServiceCIDRs; allocations from the load balancer pool; encryption at rest of
-//	   logs and snapshots; the keys and progress of key rotations and backups
-//	3  data and fields that release 324d21b does not support:
-//	   the values that registry.Kind.ValidateLevel2 lists; the kinds of resource.k8s.io;
-//	   the keys and revocations of nodes; the authors of transactions; the table of
-//	   objects whose history is erased
-//	4  data that release ad4ce6d8 does not support: the values that registry.Kind.ValidateLevel3 lists;
-//	   the commands of transactions' authors
-//	5  data that release v0.4.0 does not support: the values that registry.Kind.ValidateLevel4 lists,
-//	   and the fields that registry.Kind.Level4 removes; the Git commits of transactions' authors
-//	6  data that release v0.5.0 does not support: the records of applications, and the values that
-//	   registry.Kind.ValidateLevel lists for level 5
-//	7  data that release v0.6.0 does not support: see the features of package level
 const LevelMax = level.Max
 
 // Level is the state's feature level. Only a log entry raises it, and it never decreases.

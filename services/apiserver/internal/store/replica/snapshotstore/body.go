@@ -1,11 +1,8 @@
 package snapshotstore
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
-	"hash/crc64"
 	"io"
 	"math"
 	"os"
@@ -15,9 +12,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 	"github.com/musterhq/muster/services/apiserver/internal/store/snapshotfile"
 )
-
-// legacyTable is the CRC polynomial of raft.FileSnapshotStore.
-var legacyTable = crc64.MakeTable(crc64.ECMA)
 
 // body is the decrypted state of a snapshot, as it is sent and restored.
 type body struct {
@@ -51,21 +45,19 @@ func (s *Store) verified(id string) (*body, error) { return s.openBody(id, true)
 
 func (s *Store) openBody(id string, verify bool) (*body, error) {
 	dir := filepath.Join(s.dir, id)
-	meta, crc, err := readMeta(dir)
+	meta, err := readMeta(dir)
 	if err != nil {
 		return nil, err
 	}
 	path := filepath.Join(dir, stateFile)
-	if crc != nil {
-		path = filepath.Join(dir, legacyFile)
-	}
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, datadir.Unreadable(path, err)
 	}
 	from, err := s.decrypted(file, id, meta.Size)
 	if err == nil && verify {
-		if err = verifyState(from, crc); err == nil {
+		_, err = snapshotfile.Verify(from)
+		if err == nil {
 			from, err = s.decrypted(file, id, meta.Size)
 		}
 	}
@@ -74,22 +66,6 @@ func (s *Store) openBody(id string, verify bool) (*body, error) {
 		return nil, datadir.Unreadable(path, err)
 	}
 	return &body{from, file}, nil
-}
-
-// verifyState verifies a state. For a legacy snapshot, crc is the checksum from its metadata.
-func verifyState(from io.Reader, crc []byte) error {
-	if crc == nil {
-		_, err := snapshotfile.Verify(from)
-		return err
-	}
-	sum := crc64.New(legacyTable)
-	if _, err := io.Copy(sum, from); err != nil {
-		return err
-	}
-	if !bytes.Equal(sum.Sum(nil), crc) {
-		return errors.New("it does not match its checksum")
-	}
-	return nil
 }
 
 // encrypter writes a snapshot file. The first write, which holds the header, decides whether it is encrypted.

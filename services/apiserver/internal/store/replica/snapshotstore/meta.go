@@ -15,8 +15,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 )
 
-// metaFormat is the format of meta.json. The earlier format, hashicorp/raft's, has no checksum of the
-// metadata.
+// metaFormat is the format of meta.json.
 const metaFormat = 2
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -26,12 +25,6 @@ type checkedMeta struct {
 	Format   int               `json:"format"`
 	Checksum uint32            `json:"checksum"` // CRC-32C of the encoded Meta
 	Meta     raft.SnapshotMeta `json:"meta"`
-}
-
-// legacyMeta is what hashicorp/raft's FileSnapshotStore writes.
-type legacyMeta struct {
-	raft.SnapshotMeta
-	CRC []byte // CRC-64 of the state
 }
 
 // encodeMeta returns the content of meta.json.
@@ -47,45 +40,38 @@ func encodeMeta(meta raft.SnapshotMeta) ([]byte, error) {
 	return append(text, '\n'), nil
 }
 
-// readMeta reads the metadata of the snapshot in dir. crc is nil except for the legacy format.
-func readMeta(dir string) (meta *raft.SnapshotMeta, crc []byte, err error) {
+// readMeta reads the metadata of the snapshot in dir.
+func readMeta(dir string) (*raft.SnapshotMeta, error) {
 	path := filepath.Join(dir, metaFile)
 	raw, err := os.ReadFile(path)
 	if err != nil {
-		return nil, nil, datadir.Unreadable(path, err)
+		return nil, datadir.Unreadable(path, err)
 	}
-	if meta, crc, err = parseMeta(raw); err == nil {
+	meta, err := parseMeta(raw)
+	if err == nil {
 		err = validateMeta(meta, filepath.Base(dir))
 	}
 	if err != nil {
-		return nil, nil, datadir.Damaged(path, err)
+		return nil, datadir.Damaged(path, err)
 	}
-	return meta, crc, nil
+	return meta, nil
 }
 
-func parseMeta(raw []byte) (*raft.SnapshotMeta, []byte, error) {
+func parseMeta(raw []byte) (*raft.SnapshotMeta, error) {
 	var sealed checkedMeta
 	if err := json.Unmarshal(raw, &sealed); err != nil {
-		return nil, nil, err
-	}
-	if sealed.Format == 0 {
-		var bare legacyMeta
-		err := json.Unmarshal(raw, &bare)
-		if err == nil && len(bare.CRC) == 0 {
-			err = errors.New("it has no checksum")
-		}
-		return &bare.SnapshotMeta, bare.CRC, err
+		return nil, err
 	}
 	// Require an exact re-encoding, so that the checksum also covers key names and white space, which JSON
 	// parses leniently.
 	again, err := encodeMeta(sealed.Meta)
 	switch {
 	case err != nil:
-		return nil, nil, err
+		return nil, err
 	case !bytes.Equal(again, raw):
-		return nil, nil, errors.New("it does not match its checksum")
+		return nil, errors.New("it does not match its checksum")
 	}
-	return &sealed.Meta, nil, nil
+	return &sealed.Meta, nil
 }
 
 // validateMeta checks the metadata against the directory's name, which repeats the term and index.

@@ -2,11 +2,8 @@ package snapshotstore
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc64"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -113,31 +110,10 @@ func (k *sink) describe() ([]byte, error) {
 	if err != nil {
 		return nil, datadir.Unreadable(k.file.Name(), err)
 	}
-	from := bufio.NewReader(written)
-	begin, err := from.Peek(3)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w: it holds %d bytes", k.file.Name(), datadir.ErrDamaged, k.meta.Size)
-	}
-	if _, bare := snapshotfile.Starts(begin); bare {
-		return k.describeLegacy(from)
-	}
-	if _, err := snapshotfile.Verify(from); err != nil {
+	if _, err := snapshotfile.Verify(written); err != nil {
 		return nil, datadir.Unreadable(k.file.Name(), err)
 	}
 	return encodeMeta(k.meta)
-}
-
-// describeLegacy stores a snapshot from a leader of the previous version in that version's format. Restoring
-// it verifies it.
-func (k *sink) describeLegacy(from io.Reader) ([]byte, error) {
-	sum := crc64.New(legacyTable)
-	if _, err := io.Copy(sum, from); err != nil {
-		return nil, err
-	}
-	if err := durable.RenameNoSync(k.file.Name(), filepath.Join(k.dir, legacyFile)); err != nil {
-		return nil, err
-	}
-	return json.Marshal(legacyMeta{SnapshotMeta: k.meta, CRC: sum.Sum(nil)})
 }
 
 // Cancel removes what was written.

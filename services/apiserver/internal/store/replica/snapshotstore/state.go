@@ -1,8 +1,6 @@
 package snapshotstore
 
 import (
-	"bufio"
-	"fmt"
 	"io"
 	"time"
 
@@ -32,18 +30,11 @@ func (i Snapshot) Persist(to raft.SnapshotSink) error {
 // Release does nothing, because an image is only memory.
 func (i Snapshot) Release() {}
 
-// Restore replaces the state in store with a snapshot, in either the current or the legacy format.
+// Restore replaces the state in store with a snapshot.
 func Restore(store *state.Store, from io.Reader) error {
-	buffered := bufio.NewReader(from)
-	begin, err := buffered.Peek(3)
+	stream, err := snapshotfile.NewReader(from)
 	if err != nil {
-		return fmt.Errorf("read snapshot: %w", err)
-	}
-	stream := io.Reader(buffered)
-	if _, bare := snapshotfile.Starts(begin); !bare {
-		if stream, err = snapshotfile.NewReader(buffered); err != nil {
-			return err
-		}
+		return err
 	}
 	return store.Restore(stream)
 }

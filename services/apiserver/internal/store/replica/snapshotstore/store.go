@@ -27,10 +27,9 @@ import (
 
 // Names within a snapshot's directory, which is named after the snapshot's ID.
 const (
-	metaFile   = "meta.json"
-	stateFile  = "state.snap"
-	legacyFile = "state.bin" // legacy format of raft.FileSnapshotStore
-	tmpSuffix  = ".tmp"      // suffix of a directory that is being written
+	metaFile  = "meta.json"
+	stateFile = "state.snap"
+	tmpSuffix = ".tmp" // suffix of a directory that is being written
 )
 
 // snapshotsKept is how many snapshots stay on disk.
@@ -108,7 +107,7 @@ func (s *Store) all() ([]*raft.SnapshotMeta, error) {
 		if !entry.IsDir() || strings.HasSuffix(entry.Name(), tmpSuffix) {
 			continue
 		}
-		meta, _, err := readMeta(filepath.Join(s.dir, entry.Name()))
+		meta, err := readMeta(filepath.Join(s.dir, entry.Name()))
 		switch {
 		case err == nil:
 			all = append(all, meta)
@@ -137,7 +136,7 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		open, s.checked = s.open, ""
 	}
 	s.mu.Unlock()
-	meta, _, err := readMeta(filepath.Join(s.dir, id))
+	meta, err := readMeta(filepath.Join(s.dir, id))
 	var body *body
 	if err == nil {
 		body, err = open(id)

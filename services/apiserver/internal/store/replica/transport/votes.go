@@ -28,19 +28,9 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, req
 }
 
 // RequestPreVote requests a pre-vote in the same way. The request must carry the ID of some voter that the
-// receiver knows. Current receivers substitute one (see receive). For older versions, each known voter's ID
-// is tried until one is accepted.
+// receiver knows, and the receiver substitutes one (see receive).
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
-	err := retryClosed(func() error { return t.NetworkTransport.RequestPreVote(id, target, request, response) })
-	for _, voter := range t.voters() {
-		if err != nil || response.Granted {
-			break
-		}
-		known := *request
-		known.ID = []byte(voter)
-		err = retryClosed(func() error { return t.NetworkTransport.RequestPreVote(id, target, &known, response) })
-	}
-	return err
+	return retryClosed(func() error { return t.NetworkTransport.RequestPreVote(id, target, request, response) })
 }
 
 // voters returns the voters in the local configuration. Raft may request votes before SetRaft is called.

@@ -2,10 +2,8 @@ package transport
 
 import (
 	"io"
-	"math"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -43,42 +41,6 @@ func TestTheEndOfAConnectionIsKnown(t *testing.T) {
 	if err == nil || isClosedConn(err) {
 		t.Errorf("a call that is refused counts as one on a connection that ended: %v", err)
 	}
-}
-
-// The second and the third member get their votes at once, and the second has not heard of
-// either when the first is lost: it knows only that the first votes.
-func TestPreVoteOfAMemberThatKnowsNoOtherVoter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := wire{make(chan net.Conn), make(chan struct{})}
-		both := newTransport(raft.NewNetworkTransport(w, 1, time.Second, io.Discard), reaches(math.MaxUint64), ignoreAppend)
-		defer func() { both.CloseStreams(); _ = both.Close() }()
-		candidate := follower(t, "m1", "m2", "m3")
-		defer func() { _ = candidate.Shutdown().Error() }()
-		stop := make(chan struct{})
-		defer close(stop)
-		go func() {
-			for {
-				select {
-				case rpc := <-both.Consumer():
-					request, ok := rpc.Command.(*raft.RequestPreVoteRequest)
-					rpc.Respond(&raft.RequestPreVoteResponse{Granted: ok && string(request.ID) == "m1"}, nil)
-				case <-stop:
-					return
-				}
-			}
-		}()
-		for _, step := range []struct {
-			running *raft.Raft
-			granted bool
-		}{{nil, false}, {candidate, true}} {
-			both.running.Store(step.running)
-			var response raft.RequestPreVoteResponse
-			request := raft.RequestPreVoteRequest{ID: []byte("m3"), Term: 2}
-			if err := both.RequestPreVote("m2", "wire:1", &request, &response); err != nil || response.Granted != step.granted {
-				t.Errorf("granted %v, %v; want %v", response.Granted, err, step.granted)
-			}
-		}
-	})
 }
 
 // follower runs Raft as the last of some voters, whose others it cannot reach.

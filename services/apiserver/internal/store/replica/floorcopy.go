@@ -1,0 +1,52 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/musterhq/muster/internal/linux/durable"
+	"github.com/musterhq/muster/internal/model/level"
+	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
+)
+
+// FloorCopy returns where CopyBelowFloor keeps the copy of a member's directory.
+func FloorCopy(dir string) string { return fmt.Sprintf("%s%slevel-%d", dir, copyMark, level.Floor) }
+
+// CopyBelowFloor copies the directory of a stopped member that is below level.Floor, and is its cluster's only member.
+// Such a member raises the level as soon as it runs, and the release that wrote the data can then open only the copy.
+// A member of a larger cluster changes nothing until all members have been upgraded.
+func CopyBelowFloor(config Config) (copied bool, _ error) {
+	identity, err := datadir.ReadIdentity(filepath.Join(config.Dir, datadir.IdentityFile))
+	if err != nil || identity.Format >= level.Floor {
+		return false, nil // Open reports a damaged identity.
+	}
+	config.Logger = slog.New(slog.DiscardHandler)
+	s, found, err := openStopped(config)
+	if err != nil {
+		return false, fmt.Errorf("inspect %s: %w", config.Dir, err)
+	}
+	if len(found.Members) != 1 {
+		return false, s.close()
+	}
+	err = replaceCopy(FloorCopy(config.Dir), config.Dir)
+	return err == nil, errors.Join(err, s.close())
+}
+
+// replaceCopy replaces an earlier copy, because the old release may have written more since then.
+func replaceCopy(to, from string) error {
+	unfinished := to + ".tmp"
+	if err := errors.Join(os.RemoveAll(unfinished), os.RemoveAll(to)); err != nil {
+		return err
+	}
+	if err := copyTree(unfinished, from); err != nil {
+		_ = os.RemoveAll(unfinished) // It may have filled the disk.
+		return fmt.Errorf("copy the data of the older release to %s: %w", to, err)
+	}
+	if err := durable.RenameNoSync(unfinished, to); err != nil {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(to))
+}
