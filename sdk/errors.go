@@ -3,6 +3,7 @@ package sdk
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -13,7 +14,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/internal/compat/apierror"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk/exchange"
 )
@@ -109,8 +109,8 @@ func done(st *status.Status) error {
 	return nil
 }
 
-// tooLarge reports whether gRPC rejected a message for its size. Servers of the first release return this
-// error after they have applied the request.
+// tooLarge reports whether gRPC rejected a message for its size. The message may be the response to a write
+// that was applied.
 func tooLarge(err error) bool {
 	return status.Code(err) == codes.ResourceExhausted && !isAPIStatus(err) && strings.Contains(status.Convert(err).Message(), "larger than max")
 }
@@ -163,21 +163,13 @@ func IsExpired(err error) bool {
 	return apierrors.IsResourceExpired(err) || apierrors.IsGone(err)
 }
 
-// causeNotServed is the status cause for a type that the server does not serve. Servers of v0.4.0 omit it.
+// causeNotServed is the status cause for a type that the server does not serve.
 const causeNotServed metav1.CauseType = "TypeNotServed"
 
 // IsNotServed reports whether the server does not serve the requested type. During a rolling upgrade this
 // comes from an older server, so a retry may succeed.
 func IsNotServed(err error) bool {
-	var answer apierrors.APIStatus
-	if !errors.As(err, &answer) {
-		return false
-	}
-	if apierrors.HasStatusCause(err, causeNotServed) {
-		return true
-	}
-	s := answer.Status()
-	return s.Reason == metav1.StatusReasonBadRequest && apierror.IsNotServed(s.Message)
+	return apierrors.HasStatusCause(err, causeNotServed)
 }
 
 // RefusedError is returned when a transaction is not applied because one of its operations was rejected. It
@@ -198,7 +190,7 @@ func (e *RefusedError) Unwrap() error { return e.status }
 
 // Reason returns the server's message without the operation's index.
 func (e *RefusedError) Reason() string {
-	return apierror.TrimOperation(e.Error(), e.Index)
+	return strings.TrimPrefix(e.Error(), fmt.Sprintf("operation %d: ", e.Index))
 }
 
 // Reason returns the text of err for display to a user. For a [RefusedError], it omits the operation's

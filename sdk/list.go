@@ -76,11 +76,6 @@ func listPage[T AnyObject](ctx context.Context, c *Client, opts ListOptions, typ
 			options = append(options, grpc.ForceCodecV2(codec))
 		}
 		resp, err := c.objects.List(ctx, req, options...)
-		for tooLarge(err) && req.Limit > 1 {
-			// Servers of the first release do not split a page of large objects.
-			req.Limit = min(req.Limit/8, pageSize)
-			resp, err = c.objects.List(ctx, req, options...)
-		}
 		if err != nil {
 			return nil, fromGRPC(ctx, err)
 		}

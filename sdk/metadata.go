@@ -49,14 +49,14 @@ func (c *Client) Kinds(ctx context.Context) ([]Kind, error) {
 	return kinds, wrap(err, "list", "kinds", "", "")
 }
 
-// FeatureLevel returns the cluster's feature level, which every authenticated client may read. It returns 0 if the server
-// runs v0.5.0 or older. It is retried while no server is available.
+// FeatureLevel returns the cluster's feature level, which every authenticated client may read. It is retried while no
+// server is available.
 func (c *Client) FeatureLevel(ctx context.Context) (uint32, error) {
 	resp, err := c.describe(ctx)
 	return resp.GetFeatureLevel(), wrap(err, "get", "feature level", "", "")
 }
 
-// CIDRs returns the cluster's CIDRs of the primary IP family. Servers up to v0.5.0 report none, which gives zero values.
+// CIDRs returns the cluster's CIDRs of the primary IP family.
 func (c *Client) CIDRs(ctx context.Context) (pods, services netip.Prefix, err error) {
 	resp, err := c.describe(ctx)
 	pods, _ = netip.ParsePrefix(resp.GetPodCidr())

@@ -12,9 +12,8 @@ import (
 func TestIsNotServed(t *testing.T) {
 	typed := apierrors.NewBadRequest("any wording")
 	typed.ErrStatus.Details = &metav1.StatusDetails{Causes: []metav1.StatusCause{{Type: "TypeNotServed"}}}
-	released := apierrors.NewBadRequest(`objects of type "x" are not served`)
 	other := apierrors.NewBadRequest("key.name is empty")
-	for err, want := range map[error]bool{typed: true, released: true, other: false, nil: false} {
+	for err, want := range map[error]bool{typed: true, other: false, nil: false} {
 		if got := sdk.IsNotServed(err); got != want {
 			t.Errorf("%v: got %t", err, got)
 		}

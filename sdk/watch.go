@@ -63,10 +63,10 @@ type WatchOptions struct {
 	// and container ports), and omits changes to other fields.
 	NetworkOnly bool
 	// PeersOf is the name of a node. It limits all other Nodes to the fields that this node needs to reach them, and
-	// omits changes to other fields. Older servers send whole Nodes.
+	// omits changes to other fields.
 	PeersOf string
 	// OmitManagedFields requests the objects without metadata.managedFields, which is often a third of their size.
-	// Updating such an object leaves that field unchanged. Older servers still send it.
+	// Updating such an object leaves that field unchanged.
 	OmitManagedFields bool
 	// Shared returns the pods and nodes of the client's [Config.Shared], if that is set. They must not be
 	// modified.

@@ -85,10 +85,9 @@ var componentRules = []rule{
 	{
 		in: "sdk", deny: ours(""),
 		allow: ours("sdk", "proto", "internal/model/level", "internal/transport/rtt", "internal/process/tick", "internal/process/fair", "internal/process/wait",
-			"internal/process/jitter", "internal/compat/apierror"),
+			"internal/process/jitter"),
 		why: "the SDK must not add Muster's components to its users' dependencies",
 	},
-	{in: "internal/compat/apierror", deny: ours(""), why: "the SDK imports this package"},
 	{in: "internal/model/level", deny: ours(""), why: "the SDK's fake cluster imports this package"},
 	{in: "internal", deny: ours("services", "agent", "cmd", "sdk"), why: "shared packages do not import their consumers"},
 	{in: "agent", deny: ours("services", "cmd"), why: "the agent calls the services only through their gRPC contracts"},

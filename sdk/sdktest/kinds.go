@@ -52,7 +52,9 @@ func (u *unserved) check(typ string) error {
 	if !u.has(typ) {
 		return nil
 	}
-	return Refuse(apierrors.NewBadRequest(fmt.Sprintf("objects of type %q are not served", typ)))
+	err := apierrors.NewBadRequest(fmt.Sprintf("objects of type %q are not served", typ))
+	err.ErrStatus.Details = &metav1.StatusDetails{Causes: []metav1.StatusCause{{Type: "TypeNotServed"}}}
+	return Refuse(err)
 }
 
 // Kinds lists the v1 kinds in client-go's scheme.

@@ -10,7 +10,7 @@ import (
 // view projects an object to the fields that a watch returns.
 type view func(sdk.Object) sdk.Object
 
-// viewOf returns whole Nodes even with peers_of, as an older server does.
+// viewOf returns the view that a watch requests. Unlike a real server, it returns whole Nodes even with peers_of.
 func viewOf(r *apiv1.WatchRequest) view {
 	if r.GetNetworkOnly() {
 		return forNetwork

@@ -3,9 +3,9 @@ package join
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
-	"github.com/musterhq/muster/internal/compat/apierror"
 	"github.com/musterhq/muster/internal/security/pki"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
@@ -17,7 +17,7 @@ const checkTimeout = 2 * time.Second
 var ErrRevoked = errors.New("the node's certificate was revoked, or another machine has joined under its name")
 
 // Revoked reports whether a call failed with ErrRevoked. Only its text crosses gRPC.
-func Revoked(err error) bool { return err != nil && apierror.IsRevoked(err.Error()) }
+func Revoked(err error) bool { return err != nil && strings.Contains(err.Error(), ErrRevoked.Error()) }
 
 // CheckCertificate calls all servers with a certificate. It returns nil if the first server that
 // responds accepts the certificate, ErrRevoked if it does not, and another error if none responds.

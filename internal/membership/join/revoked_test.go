@@ -11,7 +11,8 @@ import (
 )
 
 func TestRevokedCrossesGRPC(t *testing.T) {
-	if !join.Revoked(status.Error(codes.Unauthenticated, join.ErrRevoked.Error())) {
+	const released = "the node's certificate was revoked, or another machine has joined under its name"
+	if !join.Revoked(status.Error(codes.Unauthenticated, released)) {
 		t.Error("the text of ErrRevoked has changed, but members recognize the error by that text")
 	}
 	if join.Revoked(nil) || join.Revoked(errors.New("connection refused")) {

@@ -74,8 +74,8 @@ func (d *Decoder) Node(raw []byte) (*corev1.Node, error) {
 	)
 }
 
-// split returns an object's three fields, which are valid until the next call. A v0.4.0 server appends the resourceVersion as
-// a second metadata field, and concatenating the occurrences of a message merges them.
+// split returns an object's three fields, which are valid until the next call. Protobuf allows a field to occur
+// several times, and concatenating the occurrences of a message merges them.
 func (d *Decoder) split(raw []byte) (metadata, spec, status []byte, err error) {
 	for i := range d.parts {
 		values, err := appendValues(make([][]byte, 0, 2), raw, metadataField+protowire.Number(i))

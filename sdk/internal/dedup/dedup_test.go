@@ -26,7 +26,7 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// encode encodes an object as a v0.4.0 server does, with the resourceVersion in a second metadata field.
+// encode encodes an object with the resourceVersion in a second metadata field.
 func encode(obj object) []byte { return append(must(obj.Marshal()), "\x0a\x04\x32\x0242"...) }
 
 // TestMatchesUnmarshal compares the objects after all are decoded, so it also fails if one changes another.

@@ -19,7 +19,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
-	"github.com/musterhq/muster/internal/compat/apierror"
 	"github.com/musterhq/muster/internal/text/printable"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	"github.com/musterhq/muster/sdk"
@@ -45,7 +44,7 @@ func (c Client) call(ctx context.Context, operation string, do func(context.Cont
 		return nil
 	}
 	message := printable.Escape(grpccall.Wrap(operation, err).Error())
-	if status.Code(err) == codes.PermissionDenied && apierror.DeniesMusterGroup(message) {
+	if status.Code(err) == codes.PermissionDenied && strings.Contains(message, "muster.io") {
 		message += "\nThe history needs its own permission: the verb list, or delete to forget, on the resource history in the API group muster.io"
 	}
 	return callError{message, status.Code(err)}

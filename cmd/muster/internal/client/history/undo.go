@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/compat/apierror"
 	"github.com/musterhq/muster/internal/model/clientinfo"
 	"github.com/musterhq/muster/internal/text/printable"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
@@ -95,7 +94,7 @@ func commitError(plan *undov1.PlanResponse, s *status.Status, dryRun bool) error
 			continue
 		}
 		index := rejected.GetIndex()
-		message = apierror.TrimOperation(message, int(index))
+		message = strings.TrimPrefix(message, fmt.Sprintf("operation %d: ", index))
 		for _, step := range plan.GetSteps() {
 			index -= int32(step.GetOperations())
 			if index < 0 {

@@ -23,8 +23,7 @@ const (
 	statusType = typePrefix + "k8s.io.apimachinery.pkg.apis.meta.v1.Status"
 )
 
-// notServed returns the error for a type that this server does not serve. The SDK recognizes its cause, and the SDK
-// of v0.4.0 its text.
+// notServed returns the error for a type that this server does not serve. The SDK recognizes its cause.
 func notServed(typeName string) error {
 	err := apierrors.NewBadRequest(fmt.Sprintf("objects of type %q are not served", typeName))
 	err.ErrStatus.Details = &metav1.StatusDetails{Causes: []metav1.StatusCause{{Type: "TypeNotServed"}}}

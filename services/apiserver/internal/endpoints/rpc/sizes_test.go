@@ -96,7 +96,6 @@ func TestManyLargeObjects(t *testing.T) {
 		if !errors.Is(err, sdk.ErrAnswerTooLarge) || sdk.OutcomeUnknown(err) || sdk.IsRetryable(err) {
 			t.Errorf("deleted: %v", err)
 		}
-		// Clients of the first release take this code for a write that may have been done.
 		if status.Code(err) != codes.Unknown {
 			t.Errorf("code %v", status.Code(err))
 		}

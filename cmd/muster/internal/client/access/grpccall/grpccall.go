@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/internal/compat/apierror"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -44,7 +43,7 @@ var dialError = regexp.MustCompile(`(?:rpc error: code = \w+ desc = )?(?:latest 
 
 // Simplify replaces gRPC's verbose connection errors in a message with a short form.
 func Simplify(message string) string {
-	if apierror.NamesUnreachablePeer(message) { // The failed connection was to a node or to a local component.
+	if strings.Contains(message, " does not respond: ") { // The failed connection was to a node or to a local component.
 		return dialError.ReplaceAllString(message, "$1")
 	}
 	return dialError.ReplaceAllString(message, "no server is reachable: $1")
