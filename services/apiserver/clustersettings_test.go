@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/testing/poll"
@@ -68,16 +67,6 @@ func TestEditedSettingsAreStoredInGoSyntax(t *testing.T) {
 		if err != nil || stored.Data[edit.key] != edit.want {
 			t.Errorf("%s: got %v and %v, want %s", edit.patch, stored.Data, err, edit.want)
 		}
-	}
-}
-
-func TestSettingsNeedTheirFeatureLevel(t *testing.T) {
-	t.Parallel()
-	server := startServer(t, func(c *apiserver.Config) { c.Level = level.Operations - 1 })
-	configMaps := server.client(t, pki.AdminIdentity()).CoreV1().ConfigMaps(settings.Namespace)
-	_, err := configMaps.Create(t.Context(), settingsWith("backup-every", "1h"), metav1.CreateOptions{})
-	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "muster upgrade confirm") {
-		t.Errorf("got %v, want the remedy", err)
 	}
 }
 

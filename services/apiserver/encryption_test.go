@@ -3,7 +3,6 @@ package apiserver_test
 import (
 	"crypto/rand"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,24 +16,20 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/store/diskscan"
 )
 
-// A Secret's value is in no file of a server. At feature level 1 the same search finds it, in
-// the log and in a snapshot.
+// A Secret's value is in no file of a server.
 func TestStolenDisk(t *testing.T) {
 	t.Parallel()
-	if found := filesWithSecret(t, 1); !slices.Contains(found, ".wal") || !slices.Contains(found, ".snap") {
-		t.Errorf("at level 1 the value is found only in %v", found)
-	}
-	if found := filesWithSecret(t, apiserver.FeatureLevel); len(found) > 0 {
+	if found := filesWithSecret(t); len(found) > 0 {
 		t.Errorf("the value is found in %v", found)
 	}
 }
 
 // filesWithSecret has a server store a Secret and take a snapshot, and returns the kinds of the
 // files that hold the value then.
-func filesWithSecret(t *testing.T, level uint32) (kinds []string) {
+func filesWithSecret(t *testing.T) (kinds []string) {
 	dir, value := t.TempDir(), rand.Text()
 	server := startServer(t, func(c *apiserver.Config) {
-		c.DataDir, c.InMemory, c.Level, c.AdvertiseAddress = dir, false, level, "127.0.0.1"
+		c.DataDir, c.InMemory, c.AdvertiseAddress = dir, false, "127.0.0.1"
 		c.SnapshotEntries, c.SnapshotInterval = 4, 20*time.Millisecond
 	})
 	secrets := server.client(t, pki.AdminIdentity()).CoreV1().Secrets("default")

@@ -261,13 +261,3 @@ func TestNodesAndUsersWaitForAServerThatStarts(t *testing.T) {
 	_, err = clusterv1.NewClusterServiceClient(e.connect(newKeyPair(t, e.authority, pki.AdminIdentity()))).ListMembers(t.Context(), &clusterv1.ListMembersRequest{})
 	e.check(err)
 }
-
-func TestRevocationNeedsLevel3(t *testing.T) {
-	e := startEnrolling(t, func(c *apiserver.Config) { c.Level = 2 })
-	if generation := e.register(e.token()).Identity().Generation; generation != 0 {
-		t.Errorf("the certificate has generation %d, which an older server would drop", generation)
-	}
-	if err := e.revoke("n1"); status.Code(err) != codes.FailedPrecondition {
-		t.Errorf("revoke: %v", err)
-	}
-}

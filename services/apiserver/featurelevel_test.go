@@ -7,7 +7,6 @@ import (
 	"google.golang.org/grpc/status"
 	rbacv1 "k8s.io/api/rbac/v1"
 
-	"github.com/musterhq/muster/internal/compat/levelprobe"
 	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/sdk"
@@ -16,7 +15,7 @@ import (
 
 func TestEveryAuthenticatedClientReadsTheFeatureLevel(t *testing.T) {
 	t.Parallel()
-	for _, want := range []uint32{level.Compose, level.Max} {
+	for _, want := range []uint32{level.Floor, level.Max} {
 		server := startServer(t, func(c *apiserver.Config) { c.Level = want })
 		bindRole(t, server.client(t, pki.AdminIdentity()), "default", "edit", rbacv1.Subject{Kind: "User", Name: "ann"})
 		editor := server.sdkClient(t, func(c *sdk.Config) {
@@ -24,12 +23,6 @@ func TestEveryAuthenticatedClientReadsTheFeatureLevel(t *testing.T) {
 		})
 		if got, err := editor.FeatureLevel(t.Context()); got != want || err != nil {
 			t.Errorf("an editor reads level %d, want %d: %v", got, want, err)
-		}
-
-		probe := levelprobe.Workload("default", map[string]string{"app": "a"})
-		_, err := new(sdk.Transaction).Add(sdk.CreateOp(probe)).DryRun(t.Context(), editor)
-		if levelprobe.Rejected(err) != (want < level.DockerBehaviour) {
-			t.Errorf("the probe for older servers at level %d: %v", want, err)
 		}
 
 		anonymous := server.sdkClient(t, func(c *sdk.Config) { c.TLS.GetClientCertificate = nil })

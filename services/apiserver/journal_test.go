@@ -86,11 +86,11 @@ func copyAtRest(to, from string) error {
 }
 
 // BenchmarkJournal compares the write throughput of a server with the change journal, and of one without the
-// journal and without authors in its log. Each iteration is a round on both, in alternating order, so that other
+// journal. Each iteration is a round on both, in alternating order, so that other
 // load affects them alike. The costs are medians of the rounds. Run it with -benchtime 20x.
 func BenchmarkJournal(b *testing.B) {
 	with := benchmarkRound(b, func(c *apiserver.Config) { c.History = apiserver.HistoryConfig{Days: 14, SizeMiB: 256} })
-	without := benchmarkRound(b, func(c *apiserver.Config) { c.Level = 2 })
+	without := benchmarkRound(b, func(c *apiserver.Config) { c.History = apiserver.HistoryConfig{} })
 	with()
 	without()
 	var rates, costs, cpuCosts []float64

@@ -16,7 +16,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/testing/poll"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
@@ -279,13 +278,4 @@ func TestFirstAdministratorCreatesAPassword(t *testing.T) {
 	if regexp.MustCompile(abandoned + "|" + password + "|" + session).Match(log) {
 		t.Error("the audit log has a secret")
 	}
-}
-
-func TestInvitationsNeedTheFeatureLevel(t *testing.T) {
-	s := startForUsers(t, func(c *apiserver.Config) { c.Level = level.Operations - 1 })
-	_, err := s.admin.InviteUser(t.Context(), &sessionv1.InviteUserRequest{Name: "bob", Roles: grantsOf("view")})
-	if status.Code(err) != codes.FailedPrecondition {
-		t.Errorf("invitation: %v", err)
-	}
-	s.expectUsers(s.admin, "")
 }

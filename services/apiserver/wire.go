@@ -143,7 +143,7 @@ func (s *Server) wireControllers() (err error) {
 	}
 	s.bootstrap, err = bootstrap.New(bootstrap.Config{
 		Objects: s.objects, Name: s.config.Name, ServiceCIDRs: s.config.Networking.ServiceCIDRs(), Addresses: s.addresses, Leading: s.replica.IsLeader,
-		Roles: s.roles.Ensure, Flows: s.flows.TryReconcile, Level: s.storageLevel, Authority: s.config.Authority, Logger: s.config.Logger,
+		Roles: s.roles.Ensure, Flows: s.flows.TryReconcile, LocalStorage: s.localStorage, Authority: s.config.Authority, Logger: s.config.Logger,
 		ExternalIPs: func() nodelink.ExternalIPs { return s.cluster.ExternalIPs() },
 		NoDNS:       s.config.TestCluster.NoDNS,
 		Dashboard:   s.publishedDashboard,
@@ -167,12 +167,9 @@ func (s *Server) wireControllers() (err error) {
 	return err
 }
 
-// storageLevel returns the feature level that gates the default StorageClass, or 0 while the class is disabled.
-func (s *Server) storageLevel() uint32 {
-	if s.config.Settings.Get().Disables(settings.LocalStorage, s.config.NoLocalStorage) {
-		return 0
-	}
-	return s.replica.Store().View().Level()
+// localStorage reports whether the default StorageClass is enabled.
+func (s *Server) localStorage() bool {
+	return !s.config.Settings.Get().Disables(settings.LocalStorage, s.config.NoLocalStorage)
 }
 
 func (s *Server) wireCluster() (err error) {

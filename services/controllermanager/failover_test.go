@@ -110,42 +110,41 @@ func ineligibleWorkloads(admitted int64) map[string]workload {
 	return out
 }
 
-// Only stateless pods fail over. All others stay for 300 s, also with the 6 s of release 324d21b.
+// Only stateless pods fail over. All others stay for 300 s.
 func TestFastFailoverAppliesToStatelessPods(t *testing.T) {
-	for _, admitted := range []int64{300, 6} {
-		inWorld(t, func(w *world) {
-			_, stop := w.manage("a")
-			defer stop()
-			n1 := w.node(1)
-			createClaims(w)
-			staying := deploy(w, ineligibleWorkloads(admitted))
-			moving := map[string]workload{
-				"plain":     {nil, admitted},
-				"configmap": {withVolume(corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{}}), admitted},
-				"rwx":       {withClaim("nfs-rwx"), admitted},
-				"own-6s": {edit: func(d *appsv1.Deployment) {
-					withClaim("nfs-rwo")(d)
-					d.Spec.Template.Spec.Tolerations = unreachableFor(6)
-				}},
+	const admitted = 300
+	inWorld(t, func(w *world) {
+		_, stop := w.manage("a")
+		defer stop()
+		n1 := w.node(1)
+		createClaims(w)
+		staying := deploy(w, ineligibleWorkloads(admitted))
+		moving := map[string]workload{
+			"plain":     {nil, admitted},
+			"configmap": {withVolume(corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{}}), admitted},
+			"rwx":       {withClaim("nfs-rwx"), admitted},
+			"own-6s": {edit: func(d *appsv1.Deployment) {
+				withClaim("nfs-rwo")(d)
+				d.Spec.Template.Spec.Tolerations = unreachableFor(6)
+			}},
+		}
+		pods := deploy(w, moving)
+		failNode(w, n1)
+		time.Sleep(9 * time.Second)
+		for app := range moving {
+			if now := activePods(w, app); len(now) != 1 || now[0] == pods[app] {
+				t.Errorf("%s: pod %s became %v", app, pods[app], now)
 			}
-			pods := deploy(w, moving)
-			failNode(w, n1)
-			time.Sleep(9 * time.Second)
-			for app := range moving {
-				if now := activePods(w, app); len(now) != 1 || now[0] == pods[app] {
-					t.Errorf("%s, admitted with %d s: pod %s became %v", app, admitted, pods[app], now)
-				}
+		}
+		time.Sleep(285 * time.Second)
+		for app, pod := range staying {
+			if now := activePods(w, app); !slices.Equal(now, []string{pod}) {
+				t.Errorf("%s: pod %s became %v", app, pod, now)
 			}
-			time.Sleep(285 * time.Second)
-			for app, pod := range staying {
-				if now := activePods(w, app); !slices.Equal(now, []string{pod}) {
-					t.Errorf("%s, admitted with %d s: pod %s became %v", app, admitted, pod, now)
-				}
-			}
-			remove[*appsv1.Deployment](w, "default", "nodename") // Without admission, its next pods tolerate nothing.
-			w.within(10*time.Second, "the eviction", leaves(w, staying["hostpath"]))
-		})
-	}
+		}
+		remove[*appsv1.Deployment](w, "default", "nodename") // Without admission, its next pods tolerate nothing.
+		w.within(10*time.Second, "the eviction", leaves(w, staying["hostpath"]))
+	})
 }
 
 // A pod whose replacement cannot be created, scheduled or started survives the outage of its node.
@@ -165,7 +164,7 @@ func TestOriginalOutlivesAFailedReplacement(t *testing.T) {
 				defer stop()
 				n1 := w.node(1)
 				change(w, "n1", func(n *corev1.Node) { n.Labels = map[string]string{"pinned": "yes"} })
-				original := deploy(w, map[string]workload{"app": {tc.edit, 6}})["app"]
+				original := deploy(w, map[string]workload{"app": {tc.edit, 300}})["app"]
 				if tc.denied {
 					w.cluster.Fail(func(_ string, req any) error { return refusePods(req) })
 				}
@@ -204,7 +203,7 @@ func TestUnreachableFlagDisablesFastFailover(t *testing.T) {
 	}
 }
 
-// Sets without a Deployment fail over. The 6 s of a pod without a controller count if a user wrote them.
+// Sets without a Deployment fail over, unless another controller owns them. Pods without a controller stay.
 func TestFailoverOfOtherOwners(t *testing.T) {
 	inWorld(t, func(w *world) {
 		_, stop := w.manage("a")
@@ -223,13 +222,11 @@ func TestFailoverOfOtherOwners(t *testing.T) {
 		create(w, owned)
 		create(w, set("rs"))
 		create(w, &corev1.ReplicationController{ObjectMeta: meta("rc"), Spec: corev1.ReplicationControllerSpec{Selector: template("rc").Labels, Template: template("rc")}})
-		for app, generateName := range map[string]string{"bare": "", "orphan": "orphan-"} {
-			create(w, &corev1.Pod{Namespace: "default", Name: app, GenerateName: generateName, Labels: template(app).Labels, Spec: template(app).Spec})
-		}
+		create(w, &corev1.Pod{Namespace: "default", Name: "bare", Labels: template("bare").Labels, Spec: template("bare").Spec})
 		time.Sleep(5 * time.Second)
 		pods := list[*corev1.Pod](w)
 		for _, pod := range pods {
-			change(w, pod.Name, func(p *corev1.Pod) { p.Spec.Tolerations = unreachableFor(6) })
+			change(w, pod.Name, func(p *corev1.Pod) { p.Spec.Tolerations = unreachableFor(300) })
 		}
 		failNode(w, n1)
 		time.Sleep(20 * time.Second)
@@ -239,7 +236,7 @@ func TestFailoverOfOtherOwners(t *testing.T) {
 				stayed = append(stayed, pod.Labels["app"])
 			}
 		}
-		if len(pods) != 5 || !slices.Equal(stayed, []string{"orphan", "owned"}) {
+		if len(pods) != 4 || !slices.Equal(stayed, []string{"bare", "owned"}) {
 			t.Errorf("of %d pods, %v stayed", len(pods), stayed)
 		}
 	})

@@ -37,12 +37,6 @@ const (
 // until every check has passed or one has used up its retries. If it is False, its message has the check's last output.
 const Healthy corev1.PodConditionType = "muster.io/Healthy"
 
-// ServiceKeys returns the annotations of Services.
-func ServiceKeys() []string { return []string{AllPorts, DNSAliases, NotReadyFallback} }
-
-// PodKeys returns the annotations of pods and pod templates.
-func PodKeys() []string { return []string{ContainerOptions, HostNames, KeepCompleted} }
-
 // Enabled reports whether AllPorts, NotReadyFallback or KeepCompleted is "true".
 func Enabled(annotations map[string]string, key string) bool { return annotations[key] == "true" }
 

@@ -1,10 +1,6 @@
 package dockercompat
 
-import (
-	"reflect"
-
-	"k8s.io/apimachinery/pkg/util/validation/field"
-)
+import "reflect"
 
 // Annotations that need feature level 6.
 const (
@@ -20,9 +16,6 @@ const (
 
 // Replica is the label with a pod's number, from 1, among the pods of a workload with ReplicaName.
 const Replica = "muster.io/replica"
-
-// Level6Keys returns the annotations that need feature level 6.
-func Level6Keys() []string { return []string{ReplicaName, ReplicaHostnames, SourceAddress, LiveFiles} }
 
 // Level6Options are the options that need feature level 6.
 type Level6Options struct {
@@ -42,12 +35,4 @@ func NeedsLevel6(annotations map[string]string) bool {
 		}
 	}
 	return false
-}
-
-// ValidateLevel5 lists the annotations of a pod or pod template that need feature level 6.
-func ValidateLevel5(annotations map[string]string, path *field.Path) field.ErrorList {
-	if NeedsLevel6(annotations) {
-		return field.ErrorList{field.Forbidden(path.Key(ContainerOptions), "has options that need feature level 6")}
-	}
-	return nil
 }

@@ -43,9 +43,6 @@ type Network struct {
 	Links map[string]string `json:"links,omitempty"`
 }
 
-// NetworkKeys returns the annotations of Services that need feature level 5.
-func NetworkKeys() []string { return []string{Networks, Published} }
-
 // IsPublished reports whether a Service has a valid annotation Published.
 func IsPublished(service *corev1.Service) bool {
 	return Enabled(service.Annotations, Published) && checkPublished(service) == nil
@@ -64,7 +61,7 @@ func checkPublished(service *corev1.Service) error {
 // errSourceRanges does not invalidate a Service, so that you can restrict one that `muster compose` manages.
 var errSourceRanges = errors.New("has no effect with loadBalancerSourceRanges, which would not protect the node's addresses")
 
-// NetworkWarnings reports the annotations in NetworkKeys that are valid, but have no effect.
+// NetworkWarnings reports the annotations Networks and Published that are valid, but have no effect.
 func NetworkWarnings(service *corev1.Service) []string {
 	if Enabled(service.Annotations, Published) && errors.Is(checkPublished(service), errSourceRanges) {
 		return []string{fmt.Sprintf("metadata.annotations[%s]: %v", Published, errSourceRanges)}
@@ -122,7 +119,7 @@ func (n Network) check() error {
 	return nil
 }
 
-// ValidateNetworking checks the annotations in NetworkKeys.
+// ValidateNetworking checks the annotations Networks and Published.
 func ValidateNetworking(service *corev1.Service) field.ErrorList {
 	path := field.NewPath("metadata", "annotations")
 	errs := validateFlag(service.Annotations, Published, path)

@@ -32,17 +32,6 @@ func ValidatePod(annotations map[string]string, spec *corev1.PodSpec, path *fiel
 	return append(errs, validateFlag(annotations, KeepCompleted, path)...)
 }
 
-// ValidateLevel4 lists the annotations of a pod or pod template that need feature level 5.
-func ValidateLevel4(annotations map[string]string, path *field.Path) (errs field.ErrorList) {
-	if NeedsLevel5(annotations) {
-		errs = append(errs, field.Forbidden(path.Key(ContainerOptions), "has options that need feature level 5"))
-	}
-	if _, ok := annotations[ContainerRequests]; ok {
-		errs = append(errs, field.Forbidden(path.Key(ContainerRequests), "needs feature level 5"))
-	}
-	return errs
-}
-
 func validateFlag(annotations map[string]string, key string, path *field.Path) field.ErrorList {
 	if value, ok := annotations[key]; ok && value != "true" && value != "false" {
 		return field.ErrorList{field.NotSupported(path.Key(key), short(value), []string{"true", "false"})}

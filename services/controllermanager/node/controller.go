@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -45,9 +44,7 @@ type Controller struct {
 	// led is when this instance last became the leader.
 	led atomic.Pointer[time.Time]
 
-	unreachableSeconds     *int64
-	replicaSets            *informer.Informer[*appsv1.ReplicaSet]
-	replicationControllers *informer.Informer[*corev1.ReplicationController]
+	unreachableSeconds *int64
 
 	// assigning serializes pod CIDR allocation. Its holder lists all nodes from the API server before it
 	// picks a CIDR. It is a channel rather than a mutex so that waiters can be canceled.
@@ -71,9 +68,6 @@ func New(client *sdk.Client, caches *controller.Caches, events Recorder, cidr ne
 		nodes: controller.Cache[*corev1.Node](caches),
 		pods:  lookup.Nodes(caches),
 
-		replicaSets:            controller.Cache[*appsv1.ReplicaSet](caches),
-		replicationControllers: controller.Cache[*corev1.ReplicationController](caches),
-
 		assigning: make(chan struct{}, 1),
 	}
 	c.nodes.OnChange(c.taints.onChange)
@@ -95,8 +89,6 @@ func (c *Controller) Inputs() []controller.Input {
 			}
 			return []controller.Request{{Name: pod.Spec.NodeName}}
 		}),
-		controller.Reads[*appsv1.ReplicaSet](),
-		controller.Reads[*corev1.ReplicationController](),
 	}
 }
 

@@ -74,7 +74,7 @@ func (c *Controller) evict(ctx context.Context, node *corev1.Node, pods []*corev
 	since := func(t *corev1.Taint) time.Time { return c.toleratedSince(node, t, now) }
 	var due []*corev1.Pod
 	for _, pod := range pods {
-		at, never := EvictAt(c.withCurrentDefault(pod), taints, now, since)
+		at, never := EvictAt(pod, taints, now, since)
 		if never || pod.DeletionTimestamp != nil || podstate.Terminal(pod) {
 			continue
 		}

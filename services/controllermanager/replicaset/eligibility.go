@@ -45,8 +45,7 @@ func (e eligibility) allows(rs *appsv1.ReplicaSet, pod *corev1.Pod) bool {
 // hasDefaultToleration reports that no user chose how long the pod stays on an unreachable node.
 func hasDefaultToleration(template, pod *corev1.PodSpec) bool {
 	i := toleration.Unreachable(pod.Tolerations)
-	return i >= 0 && toleration.Unreachable(template.Tolerations) < 0 &&
-		(toleration.IsDefault(pod.Tolerations[i], toleration.DefaultSeconds) || toleration.IsDefault(pod.Tolerations[i], toleration.LegacySeconds))
+	return i >= 0 && toleration.Unreachable(template.Tolerations) < 0 && toleration.IsDefault(pod.Tolerations[i])
 }
 
 // usesHost reports whether the pod shares a namespace with its node, or clients reach it at the

@@ -2,12 +2,10 @@ package admission
 
 import (
 	"fmt"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
-	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 )
 
@@ -46,10 +44,6 @@ func GoesToTrash(peek Peek, namespace, name string) bool {
 func goesToTrash(peek Peek, claim *corev1.PersistentVolumeClaim) bool {
 	pv := decodeFound[corev1.PersistentVolume](peek("persistentvolumes", "", claim.Spec.VolumeName))
 	if pv == nil || volumebinding.LocalHost(pv) == "" || pv.Annotations[localvolume.AnnotationPath] == "" {
-		return false
-	}
-	node := decodeFound[corev1.Node](peek("nodes", "", volumebinding.LocalHost(pv)))
-	if node != nil && !slices.Contains(node.Status.DeclaredFeatures, nodefeatures.Level5) {
 		return false
 	}
 	return pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete &&

@@ -4,12 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-func TestOnlyANodeWithATrashIsSaidToKeepData(t *testing.T) {
+func TestDeletionMentionsTheTrash(t *testing.T) {
 	const volume = `PersistentVolume
 metadata: {name: pv, annotations: {muster.io/path: /volumes/pv}}
 spec:
@@ -18,14 +17,11 @@ spec:
   nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [one]}]}]}}`
 	key := state.Key{Resource: "persistentvolumeclaims", Namespace: "shop", Name: "data"}
 	kind, _ := kinds.ByStoreResource(key.Resource)
-	for features, promised := range map[string]bool{"": false, nodefeatures.Level5: true} {
-		v := stored(t, volume, "Node\n{metadata: {name: one}, status: {declaredFeatures: ["+features+"]}}",
-			"PersistentVolumeClaim\n{metadata: {namespace: shop, name: data}, spec: {volumeName: pv}}")
-		var warnings string
-		r := &admission.Request{Operation: admission.Delete, Kind: kind, Namespace: key.Namespace, Name: key.Name, Old: v[key], View: v}
-		r.Warn = func(text string) { warnings += text }
-		if err := admission.GuardData(r, "kubectl"); err != nil || strings.Contains(warnings, "muster restore pvc/data -n shop") != promised {
-			t.Errorf("features %q: %q, %v", features, warnings, err)
-		}
+	v := stored(t, volume, "PersistentVolumeClaim\n{metadata: {namespace: shop, name: data}, spec: {volumeName: pv}}")
+	var warnings string
+	r := &admission.Request{Operation: admission.Delete, Kind: kind, Namespace: key.Namespace, Name: key.Name, Old: v[key], View: v}
+	r.Warn = func(text string) { warnings += text }
+	if err := admission.GuardData(r, "kubectl"); err != nil || !strings.Contains(warnings, "muster restore pvc/data -n shop") {
+		t.Errorf("warnings %q: %v", warnings, err)
 	}
 }

@@ -63,7 +63,7 @@ func (c *Client) open(ctx context.Context, t terms) (*link, error) {
 	state := secured.ConnectionState()
 	l := &link{
 		Conn: leanrpc.New(secured, t.address), terms: t, raw: raw,
-		lasting: state.NegotiatedProtocol == serve.LastingALPN, expires: state.PeerCertificates[0].NotAfter,
+		expires: state.PeerCertificates[0].NotAfter,
 	}
 	l.AllowLargeMessages()
 	return l, nil
@@ -81,8 +81,6 @@ type link struct {
 	*leanrpc.Conn
 	terms
 	raw *rawConn
-	// lasting is false for an older agent, which closes an idle connection within seconds.
-	lasting bool
 	// expires is the end of the agent's certificate.
 	expires  time.Time
 	returned time.Time

@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
@@ -70,7 +69,7 @@ func newRig(t *testing.T) *rig {
 		return w, err
 	})
 	r.stopClient = r.run(r.client.Run)
-	r.startAgent(true)
+	r.startAgent()
 	return r
 }
 
@@ -94,19 +93,15 @@ func (r *rig) run(f func(context.Context) error) (stop func()) {
 	return stop
 }
 
-// startAgent replaces the agent. Without lasting, it is like v0.4.0.
-func (r *rig) startAgent(lasting bool) {
+// startAgent replaces the agent.
+func (r *rig) startAgent() {
 	if r.stopAgent != nil {
 		r.stopAgent()
 	}
 	r.listener = bufconn.Listen(1 << 16)
 	keys := pair(r.t, r.ca, pki.NodeIdentity("n1"))
 	both := serving.NewBoth(slog.New(slog.DiscardHandler), r.listener, keys, access.NewGuard(access.UserFromPeer), http.NotFoundHandler())
-	var registrar grpc.ServiceRegistrar = both.GRPC
-	if lasting {
-		registrar = both.Lasting()
-	}
-	agentv1.RegisterAgentServiceServer(registrar, node{})
+	agentv1.RegisterAgentServiceServer(both.Lasting(), node{})
 	r.stopAgent = r.run(both.Run)
 }
 
@@ -124,13 +119,12 @@ func TestPeriodicCallsShareAConnection(t *testing.T) {
 		event       func(*rig)
 		dials, open int
 	}{
-		"nothing":                 {func(*rig) {}, 1, 1},
-		"the agent restarts":      {func(r *rig) { r.startAgent(true) }, 2, 1},
-		"the agent is downgraded": {func(r *rig) { r.startAgent(false) }, 11, 0},
-		"a NAT gateway forgets":   {func(r *rig) { r.wires[0].lost.Store(true) }, 2, 1},
-		"the address changes":     {func(r *rig) { r.address = "other:10250" }, 2, 1},
-		"a long pause":            {func(*rig) { time.Sleep(270 * time.Second) }, 2, 1},
-		"the server stops":        {func(r *rig) { r.stopClient() }, 11, 0},
+		"nothing":               {func(*rig) {}, 1, 1},
+		"the agent restarts":    {func(r *rig) { r.startAgent() }, 2, 1},
+		"a NAT gateway forgets": {func(r *rig) { r.wires[0].lost.Store(true) }, 2, 1},
+		"the address changes":   {func(r *rig) { r.address = "other:10250" }, 2, 1},
+		"a long pause":          {func(*rig) { time.Sleep(270 * time.Second) }, 2, 1},
+		"the server stops":      {func(r *rig) { r.stopClient() }, 11, 0},
 		"a CA rotation begins": {func(r *rig) {
 			next, err := pki.NewCA("next")
 			r.check(err)

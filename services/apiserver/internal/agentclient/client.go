@@ -33,7 +33,7 @@ const (
 // Client calls agents with this server's certificate.
 type Client struct {
 	keys *pki.KeyPair
-	// sessions make handshakes cheaper for older agents, whose connections cannot be kept.
+	// sessions make handshakes cheaper for the connections that are not kept.
 	sessions tls.ClientSessionCache
 	dial     tunnel.DialFunc
 	pool     pool

@@ -116,8 +116,7 @@ func feed(stdin io.Reader, send func(*agentv1.ExecRequest) error) {
 	}
 }
 
-// detach asks the agent to end the call. Cancelling the call instead would drop the input that is in transit, and an
-// older agent would kill the command.
+// detach asks the agent to end the call. Cancelling the call instead would drop the input that is in transit.
 func (c *command) detach(when <-chan struct{}, send func(*agentv1.ExecRequest) error) {
 	if wait.For(c.call.Context(), when, wait.Forever) {
 		_ = send(&agentv1.ExecRequest{Part: &agentv1.ExecRequest_Detach{Detach: &agentv1.ExecDetach{}}}) // The call may have ended.

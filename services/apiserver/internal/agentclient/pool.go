@@ -75,7 +75,7 @@ func (p *pool) put(l *link) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	full := p.idle == nil || p.idle[l.node] != nil || (l.raw.grown && p.grown == maxGrown)
-	if full || !l.lasting || !l.Idle() {
+	if full || !l.Idle() {
 		return false
 	}
 	if l.raw.grown {

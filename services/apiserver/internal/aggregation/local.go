@@ -9,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -55,7 +54,7 @@ func Local(kinds []*registry.Kind) map[string]*apiregistrationv1.APIService {
 // without the managed label.
 func (a *Aggregator) syncLocal(ctx context.Context, view state.View) error {
 	kinds, mark := a.config.Objects.Kinds(), view.Mark(resource, "")
-	if view.Level() < level.APIServices || a.synced == (synced{kinds, mark}) {
+	if a.synced == (synced{kinds, mark}) {
 		return nil
 	}
 	kind, _ := kinds.ByKind(apiregistrationv1.SchemeGroupVersion.WithKind("APIService"))

@@ -130,24 +130,6 @@ func TestLocalAPIServices(t *testing.T) {
 	})
 }
 
-// Servers of the first released version do not know the kind.
-func TestNoAPIServicesAtLevel1(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := start(t, objectstest.NewReplicaLevel1())
-		time.Sleep(5 * time.Second)
-		if c.api("v1.apps") != nil {
-			t.Error("stored")
-		}
-		if err := c.replica.Raise(2); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(5 * time.Second)
-		if c.api("v1.apps") == nil {
-			t.Error("not stored once all servers know it")
-		}
-	})
-}
-
 func TestSort(t *testing.T) {
 	all := []schema.GroupVersion{
 		{Group: "b.example", Version: "v1"}, {Group: "a.example", Version: "v1beta1"}, {Group: "batch", Version: "v1"}, {Version: "v1"},

@@ -27,7 +27,7 @@ func nodePodStatus(node string, own bool, old, obj *corev1.Pod) string {
 	if !maps.Equal(old.Labels, obj.Labels) {
 		return fmt.Sprintf("node %q cannot update labels through pod status", node)
 	}
-	// Older agents omit the claims, which keeps the stored ones.
+	// A status that omits the claims keeps the stored claims.
 	if now := obj.Status.ResourceClaimStatuses; now != nil && !equality.Semantic.DeepEqual(old.Status.ResourceClaimStatuses, now) {
 		return fmt.Sprintf("node %q cannot update resource claim statues", node)
 	}

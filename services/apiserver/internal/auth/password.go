@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/security/access"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
@@ -64,8 +63,6 @@ func (t *Tokens) Invite(ctx context.Context, name string, prepare func(state.Vie
 	}
 	own := t.CredentialOf(view, caller)
 	switch {
-	case view.Level() < level.Operations:
-		return nil, status.Errorf(codes.FailedPrecondition, "invitations need feature level %d: upgrade all servers, then run `muster upgrade confirm`", level.Operations)
 	case caller.By != nil:
 		return nil, status.Error(codes.PermissionDenied, "an impersonated user cannot create an invitation: use that user's own credentials")
 	case name == caller.Name && !own.Expires.IsZero() && !own.Renewable:
@@ -187,9 +184,6 @@ func (t *Tokens) LogIn(ctx context.Context, name, secret string) (string, time.T
 	view, err := t.read(ctx)
 	if err != nil {
 		return "", time.Time{}, err
-	}
-	if view.Level() < level.Sessions {
-		return "", time.Time{}, status.Error(codes.FailedPrecondition, "a login with a user name needs feature level 3: paste the token without a user name")
 	}
 	_, parent, ok := t.lookUp(view, secret, userTokenOf(name))
 	if !ok {

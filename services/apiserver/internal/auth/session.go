@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -83,9 +82,6 @@ func (a *Authenticator) CreateLoginCode(ctx context.Context) (string, time.Time,
 	view, err := t.read(ctx)
 	if err != nil {
 		return "", time.Time{}, err
-	}
-	if view.Level() < level.Sessions {
-		return "", time.Time{}, status.Error(codes.FailedPrecondition, "login links need feature level 3: upgrade all servers, then run `muster upgrade confirm`")
 	}
 	s, err := a.sessionOf(ctx, view, user)
 	if err != nil {

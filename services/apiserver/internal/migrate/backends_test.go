@@ -41,7 +41,7 @@ func (c oldCluster) sharedWith(kind, namespace, name string) string {
 }
 
 func TestBackendsInUseAreShared(t *testing.T) {
-	c := newCluster(t, level.NamespaceBoundary)
+	c := newCluster(t)
 	want := map[string]string{"shop": "", "hop": "", "api": "shop", "sso": "blog,old,shop", "copies": "blog", "unused": ""}
 	for name := range want {
 		annotations := "{}"

@@ -25,8 +25,10 @@ type Cluster struct {
 	Objects *objects.Service
 	Store   Store
 	// View is the state before the first step.
-	View   state.View
-	Logger *slog.Logger
+	View state.View
+	// UnreachableSeconds is the server's flag --default-unreachable-toleration-seconds, or nil.
+	UnreachableSeconds *int64
+	Logger             *slog.Logger
 }
 
 // step is one change to the state. It must be idempotent.

@@ -16,19 +16,16 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
-// oldCluster is a cluster that is one level below a feature.
+// oldCluster is a cluster at the floor.
 type oldCluster struct {
 	*objects.Service
 	t       *testing.T
 	replica *objectstest.Replica
 }
 
-func newCluster(t *testing.T, below uint32) oldCluster {
+func newCluster(t *testing.T) oldCluster {
 	t.Helper()
-	replica := objectstest.NewReplicaLevel1()
-	if err := replica.Raise(below - 1); err != nil {
-		t.Fatal(err)
-	}
+	replica := objectstest.NewReplicaAtFloor()
 	service, _ := objectstest.NewOver(t, replica)
 	return oldCluster{service, t, replica}
 }
@@ -119,7 +116,7 @@ func TestOnlyNamespacesThatNeedItBecomePrivileged(t *testing.T) {
 		"reader":          {objects: []string{workload, bind("read", `{kind: User, name: ann}`)}},
 		"operator":        {objects: []string{workload, bind("write", `{kind: User, name: operator}`)}},
 	}
-	c := newCluster(t, level.NamespaceBoundary)
+	c := newCluster(t)
 	c.create("",
 		`clusterrole {metadata: {name: write}, rules: [{apiGroups: ["", apps], resources: [pods, deployments], verbs: ["*"]}]}`,
 		`clusterrole {metadata: {name: read}, rules: [{apiGroups: ["", apps], resources: [pods, deployments], verbs: [get]}]}`,

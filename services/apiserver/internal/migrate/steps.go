@@ -7,6 +7,8 @@ import "github.com/musterhq/muster/internal/model/level"
 func floorSteps() []step {
 	return []step{
 		// Objects.
+		{"create the IPAddresses of cluster IPs", createIPAddresses},
+		{"lengthen the six-second tolerations of pods", lengthenTolerations},
 
 		// The records of features.
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/musterhq/muster/internal/model/level"
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 
 	"github.com/musterhq/muster/internal/model/clientinfo"
@@ -16,10 +15,9 @@ import (
 // maxAuthorName limits each name of an author, in bytes.
 const maxAuthorName = 512
 
-// Attribute makes the caller in ctx the author of a draft, if the feature level allows that and the draft has
-// no author yet.
+// Attribute makes the caller in ctx the author of a draft, if the draft has no author yet.
 func Attribute(ctx context.Context, d *transaction.Draft) {
-	if d.Attributed() || d.View.Level() < level.HistoryAuthors {
+	if d.Attributed() {
 		return
 	}
 	user, _ := access.UserFrom(ctx)
@@ -37,10 +35,8 @@ func Attribute(ctx context.Context, d *transaction.Draft) {
 	if client.Undo {
 		author.Client = clientinfo.UndoName
 	}
-	if d.View.Level() >= level.HistoryCommands {
-		author.Command = authorName(client.Command)
-	}
-	if d.View.Level() >= level.GitSources && isRunner(author.User, client.Git) {
+	author.Command = authorName(client.Command)
+	if isRunner(author.User, client.Git) {
 		author.GitSource = client.Git.Namespace + "/" + client.Git.Source
 		author.GitCommit, author.GitImageUpdate = client.Git.Commit, client.Git.ImageUpdate
 	}

@@ -82,39 +82,3 @@ func TestReservedAddress(t *testing.T) {
 	}
 	create(t, s, "Service", serviceAt("other", "10.96.1.1"))
 }
-
-// Services from before the feature level get their addresses once it is raised, and one that goes
-// at the same time leaves none behind.
-func TestAddressesByLevel(t *testing.T) {
-	s, replica := objectstest.NewOver(t, objectstest.NewReplicaLevel1())
-	for _, name := range []string{"a", "b"} {
-		create(t, s, "Service", serviceAt(name, map[string]string{"a": "10.96.1.1", "b": "10.96.1.2"}[name]))
-	}
-	count := func() int { return replica.Store().View().Count("ipaddresses.networking.k8s.io", "") }
-	if complete, err := s.MirrorClaims(admin); complete || err != nil || count() != 0 {
-		t.Errorf("at level 1: %d addresses, %v", count(), err)
-	}
-	ranges := target(t, s, "ServiceCIDR", "")
-	ranges.Namespace = ""
-	further := &networkingv1.ServiceCIDR{Name: "more", Spec: networkingv1.ServiceCIDRSpec{CIDRs: []string{"172.20.0.0/16"}}}
-	if _, err := s.Create(admin, ranges, further, false); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "upgrade confirm") {
-		t.Errorf("a further range at level 1: %v", err)
-	}
-	if err := replica.Raise(2); err != nil {
-		t.Fatal(err)
-	}
-	replica.BeforeApply = func() {
-		if complete, err := s.MirrorClaims(admin); err != nil || complete || count() != 2 {
-			t.Errorf("made %d, %v", count(), err)
-		}
-	}
-	if _, err := s.Delete(admin, target(t, s, "Service", "a"), metav1.DeleteOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	if n := count(); n != 1 {
-		t.Errorf("%d addresses for one service", n)
-	}
-	if complete, err := s.MirrorClaims(admin); err != nil || !complete {
-		t.Errorf("something is missing again: %t, %v", complete, err)
-	}
-}

@@ -3,7 +3,6 @@ package objects
 import (
 	"errors"
 	"iter"
-	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -45,7 +44,7 @@ func (p *plan) allocate(t Target, obj, old registry.Object) error {
 		who := p.holder(c)
 		return who != "" && who != me
 	}
-	from := registry.AllocationSource{Taken: taken, Pick: registry.RandomOf(obj.GetUID()).IntN, RelatedObjects: others{p}, Level: p.View.Level()}
+	from := registry.AllocationSource{Taken: taken, Pick: registry.RandomOf(obj.GetUID()).IntN, RelatedObjects: others{p}}
 	if err := t.Kind.Allocate(obj, old, from); err != nil {
 		return invalid(t.Kind, obj.GetName(), field.ErrorList{err})
 	}
@@ -58,10 +57,10 @@ func (p *plan) claim(t Target, obj, old registry.Object) error {
 	if t.Kind.Claims == nil {
 		return nil
 	}
-	before := p.claimSet(t.Kind, old)
-	after := p.claimSet(t.Kind, obj)
+	before := claimSet(t.Kind, old)
+	after := claimSet(t.Kind, obj)
 	me := owner(t)
-	for _, c := range p.claimsOf(t.Kind, obj) {
+	for _, c := range claimsOf(t.Kind, obj) {
 		if before[c] && p.holder(c) == me {
 			continue
 		}
@@ -76,7 +75,7 @@ func (p *plan) claim(t Target, obj, old registry.Object) error {
 			return err
 		}
 	}
-	for _, c := range p.claimsOf(t.Kind, old) {
+	for _, c := range claimsOf(t.Kind, old) {
 		if after[c] || p.holder(c) != me {
 			continue
 		}
@@ -118,18 +117,17 @@ func (p *plan) releaseClaim(c registry.Claim) error {
 	return nil
 }
 
-// claimsOf returns the claims of obj that apply at the current feature level.
-func (p *plan) claimsOf(k *registry.Kind, obj registry.Object) []registry.Claim {
+// claimsOf returns the claims of obj, which may be nil.
+func claimsOf(k *registry.Kind, obj registry.Object) []registry.Claim {
 	if obj == nil {
 		return nil
 	}
-	level := p.View.Level()
-	return slices.DeleteFunc(k.Claims(obj), func(c registry.Claim) bool { return c.Level > level })
+	return k.Claims(obj)
 }
 
-func (p *plan) claimSet(k *registry.Kind, obj registry.Object) map[registry.Claim]bool {
+func claimSet(k *registry.Kind, obj registry.Object) map[registry.Claim]bool {
 	set := map[registry.Claim]bool{}
-	for _, c := range p.claimsOf(k, obj) {
+	for _, c := range claimsOf(k, obj) {
 		set[c] = true
 	}
 	return set

@@ -53,8 +53,7 @@ func mergePatch(t *testing.T, s *objects.Service, kind, subresource, patch strin
 	return err
 }
 
-// Release 324d21b rejects these objects and their updates, so they need feature level 3.
-func TestOrdinaryInputIsAcceptedAtLevel3(t *testing.T) {
+func TestOrdinaryInputIsAccepted(t *testing.T) {
 	for _, c := range []struct{ kind, manifest string }{
 		{"pod", podWith(oneContainer + `, imagePullSecrets: [{name: ""}]`)},
 		{"pod", podWith(oneContainer + `, volumes: [{name: v, projected: {sources: [{}]}}]`)},
@@ -71,16 +70,9 @@ func TestOrdinaryInputIsAcceptedAtLevel3(t *testing.T) {
 		{"event", `{metadata: {name: "system:a.17"}, involvedObject: {kind: ClusterRole, name: "system:a"}}`},
 		{"pv", `{metadata: {name: x}, spec: {capacity: {storage: 1}, accessModes: [ReadWriteOnce], csi: {driver: a, volumeHandle: a, nodeStageSecretRef: {}}}}`},
 	} {
-		s, replica := objectstest.NewOver(t, objectstest.NewReplicaLevel1())
-		for _, level := range []uint32{2, 3} {
-			if err := replica.Raise(level); err != nil {
-				t.Fatal(err)
-			}
-			_, err := createManifest(admin, t, s, c.kind, c.manifest)
-			isRejected := err != nil && strings.Contains(err.Error(), "muster upgrade confirm")
-			if (level == 3 && err != nil) || (level == 2 && !isRejected) {
-				t.Errorf("%s at level %d: %v", c.manifest, level, err)
-			}
+		s, _ := objectstest.New(t)
+		if _, err := createManifest(admin, t, s, c.kind, c.manifest); err != nil {
+			t.Errorf("%s: %v", c.manifest, err)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestDefinitionsMeanWhatTheirJSONSays(t *testing.T) {
 		t.Errorf("an equivalent schema changed the CRD: %v", err)
 	}
 
-	kinds, err := customresource.Kinds(built, nil) // as release v0.4.0 stored it
+	kinds, err := customresource.Kinds(built, nil) // stored without defaulting
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -151,7 +151,6 @@ func (s *Service) planCreate(ctx context.Context, p *plan, t Target, obj registr
 	if err := p.claim(t, obj, nil); err != nil {
 		return Outcome{}, err
 	}
-	p.toLevel(k, obj)
 	value, err := t.encodeLimited(obj)
 	if err != nil {
 		return Outcome{}, err

@@ -67,19 +67,14 @@ func (c changes) do(ctx context.Context, want string, list ...objects.Change) []
 	return outcomes
 }
 
-func TestDeviceKindsNeedLevel3(t *testing.T) {
-	s, replica := objectstest.NewOver(t, objectstest.NewReplicaLevel1())
+func TestDeviceKindsAreStored(t *testing.T) {
+	s, _ := objectstest.New(t)
 	c := changes{t, s}
-	for level, want := range []string{"not supported until all servers run this version", ""} {
-		if err := replica.Raise(uint32(level + 2)); err != nil {
-			t.Fatal(err)
-		}
-		for kind, spec := range map[string]string{
-			"deviceclass": ``, "resourceclaim": gpuRequest, "resourceclaimtemplate": `spec: {}`, "devicetaintrule": `taint: {key: k, effect: None}`,
-			"resourceslice": `driver: d, pool: {name: p, resourceSliceCount: 1}, allNodes: true`,
-		} {
-			c.do(admin, want, c.create(kind, `{metadata: {name: a}, spec: {`+spec+`}}`))
-		}
+	for kind, spec := range map[string]string{
+		"deviceclass": ``, "resourceclaim": gpuRequest, "resourceclaimtemplate": `spec: {}`, "devicetaintrule": `taint: {key: k, effect: None}`,
+		"resourceslice": `driver: d, pool: {name: p, resourceSliceCount: 1}, allNodes: true`,
+	} {
+		c.do(admin, "", c.create(kind, `{metadata: {name: a}, spec: {`+spec+`}}`))
 	}
 }
 

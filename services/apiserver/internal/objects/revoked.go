@@ -6,7 +6,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/membership/join"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -15,7 +14,7 @@ import (
 // requireEnrolled keeps a revoked node from registering. Its request may have been authenticated before the revocation,
 // or by a server that lags, so the transaction itself depends on the node's enrollment.
 func (p *plan) requireEnrolled(ctx context.Context, t Target) error {
-	if t.Kind.Resource != "nodes" || p.View.Level() < level.NodeRevocation {
+	if t.Kind.Resource != "nodes" {
 		return nil
 	}
 	user, _ := access.UserFrom(ctx)

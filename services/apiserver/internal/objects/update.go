@@ -260,11 +260,6 @@ func (p *plan) find(ctx context.Context, t Target) (Stored, error) {
 // store plans the replacement of was by obj. It plans no write if they are equal, and removes a terminating
 // object that nothing blocks any more. old is was decoded and unmodified, or nil.
 func (p *plan) store(ctx context.Context, t Target, was Stored, old, obj registry.Object) (Outcome, error) {
-	if obj.GetDeletionTimestamp() == nil {
-		p.toLevel(t.Kind, obj)
-	} else {
-		p.toLevel4(t.Kind, obj)
-	}
 	value, err := t.encodeLimited(obj)
 	if err != nil {
 		return Outcome{}, err

@@ -26,6 +26,13 @@ func adaptResult[T Object, R any](f func(T) R) func(Object) R {
 	return func(obj Object) R { return f(obj.(T)) }
 }
 
+func adaptLevel[T Object, R any](f func(T, uint32) R) func(Object, uint32) R {
+	if f == nil {
+		return nil
+	}
+	return func(obj Object, current uint32) R { return f(obj.(T), current) }
+}
+
 func adaptClaim[T Object](f func(T, Claim, string) error) func(Object, Claim, string) error {
 	if f == nil {
 		return nil

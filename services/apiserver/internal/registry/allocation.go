@@ -8,6 +8,4 @@ type AllocationSource struct {
 	Pick func(n int) int
 	// RelatedObjects gives access to the objects that define the available values, such as ServiceCIDRs.
 	RelatedObjects RelatedObjects
-	// Level is the cluster's feature level.
-	Level uint32
 }

@@ -56,9 +56,6 @@ type Definition[T Object] struct {
 
 	// These functions run after the common handling that the fields above select.
 	Default             func(obj T)
-	Level1              func(obj T)
-	Level2              func(obj T)
-	Level4              func(obj T)
 	AfterApply          func(obj T, names func(path ...string) bool)
 	PrepareCreate       func(obj T)
 	PrepareUpdate       func(obj, old T)
@@ -68,12 +65,7 @@ type Definition[T Object] struct {
 
 	Validate             func(obj T) field.ErrorList
 	ValidateCreate       func(obj T) field.ErrorList
-	ValidateLevel1       func(obj T) field.ErrorList
-	ValidateLevel2       func(obj T) field.ErrorList
-	ValidateLevel3       func(obj T) field.ErrorList
-	ValidateLevel4       func(obj T) field.ErrorList
-	ValidateLevel5       func(obj T) field.ErrorList
-	ValidateLevel6       func(obj T) field.ErrorList
+	ValidateLevel        func(obj T, current uint32) field.ErrorList
 	ValidateUpdate       func(obj, old T) field.ErrorList
 	ValidateStatusUpdate func(obj, old T) field.ErrorList
 	ValidateName         func(name string, prefix bool) []string
@@ -151,9 +143,6 @@ func define[P Object](gv schema.GroupVersion, list runtime.Object, d Definition[
 		Admission: d.Admission, StatusFromNodes: d.StatusFromNodes,
 
 		Default:             adapt(d.Default),
-		Level1:              adapt(d.Level1),
-		Level2:              adapt(d.Level2),
-		Level4:              adapt(d.Level4),
 		AfterApply:          adaptAfterApply(d.AfterApply),
 		PrepareCreate:       s.prepareCreate,
 		PrepareUpdate:       s.prepareUpdate,
@@ -162,12 +151,7 @@ func define[P Object](gv schema.GroupVersion, list runtime.Object, d Definition[
 
 		Validate:             adaptResult(d.Validate),
 		ValidateCreate:       adaptResult(d.ValidateCreate),
-		ValidateLevel1:       adaptResult(d.ValidateLevel1),
-		ValidateLevel2:       adaptResult(d.ValidateLevel2),
-		ValidateLevel3:       adaptResult(d.ValidateLevel3),
-		ValidateLevel4:       adaptResult(d.ValidateLevel4),
-		ValidateLevel5:       adaptResult(d.ValidateLevel5),
-		ValidateLevel6:       adaptResult(d.ValidateLevel6),
+		ValidateLevel:        adaptLevel(d.ValidateLevel),
 		ValidateUpdate:       adaptCheck(d.ValidateUpdate),
 		ValidateStatusUpdate: adaptCheck(d.ValidateStatusUpdate),
 		ValidateName:         d.ValidateName,

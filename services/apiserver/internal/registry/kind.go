@@ -112,13 +112,6 @@ type Kind struct {
 
 	// Default sets Kubernetes' defaults for omitted fields.
 	Default func(obj Object)
-	// Level1 rewrites an object as the first release would store it. It is called on create and update while
-	// the cluster is at feature level 1.
-	Level1 func(obj Object)
-	// Level2 is Level1 for release 324d21b, and is called at feature levels 1 and 2.
-	Level2 func(obj Object)
-	// Level4 is Level1 for release v0.4.0, and is called at feature levels 1 to 4.
-	Level4 func(obj Object)
 	// AfterApply removes defaults that conflict with a configuration after server-side apply. names reports
 	// whether the configuration sets a field.
 	AfterApply func(obj Object, names func(path ...string) bool)
@@ -140,20 +133,10 @@ type Kind struct {
 	Validate func(obj Object) field.ErrorList
 	// ValidateCreate checks the rules that apply only on create. Validate is called as well.
 	ValidateCreate func(obj Object) field.ErrorList
-	// ValidateLevel1 returns an error for each field of a valid object that the first release does not
-	// support. At feature level 1 the cluster may have servers of that release, which reject every update of
-	// such an object.
-	ValidateLevel1 func(obj Object) field.ErrorList
-	// ValidateLevel2 is ValidateLevel1 for release 324d21b, which supports feature level 2.
-	ValidateLevel2 func(obj Object) field.ErrorList
-	// ValidateLevel3 is ValidateLevel1 for release ad4ce6d8, which supports feature level 3.
-	ValidateLevel3 func(obj Object) field.ErrorList
-	// ValidateLevel4 is ValidateLevel1 for release v0.4.0, which supports feature level 4.
-	ValidateLevel4 func(obj Object) field.ErrorList
-	// ValidateLevel5 is ValidateLevel1 for release v0.5.0, which supports feature level 5.
-	ValidateLevel5 func(obj Object) field.ErrorList
-	// ValidateLevel6 is ValidateLevel1 for release v0.6.0, which supports feature level 6.
-	ValidateLevel6 func(obj Object) field.ErrorList
+	// ValidateLevel returns an error for each field of a valid object that needs a higher feature level than the
+	// cluster's. The cluster may then have servers of the previous release, which would misread the field or reject
+	// every update of the object.
+	ValidateLevel func(obj Object, current uint32) field.ErrorList
 	// ValidateUpdate checks a change, immutable fields included. Validate is
 	// called as well.
 	ValidateUpdate func(obj, old Object) field.ErrorList
@@ -258,8 +241,6 @@ type Claim struct {
 	Table string
 	// Value within it: "10.96.0.10", "TCP/30080".
 	Value string
-	// Level is the minimum feature level for the claim, because older versions would never release it.
-	Level uint32
 }
 
 // Column is a column of a server-side table.

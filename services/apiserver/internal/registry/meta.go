@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
@@ -103,39 +102,4 @@ func mutableMetaUnchanged(obj, old Object) bool {
 		slices.Equal(obj.GetFinalizers(), old.GetFinalizers()) && obj.GetGenerateName() == old.GetGenerateName() &&
 		((len(owners) == 0 && len(before) == 0) || validators.Equal(owners, before)) &&
 		len(metavalidation.ValidateManagedFields(obj.GetManagedFields(), nil)) == 0
-}
-
-// ValidateLevel returns an error for each field of a valid object that needs a higher feature level.
-func (k *Kind) ValidateLevel(obj Object, level uint32) field.ErrorList {
-	if level <= 1 && k.ValidateLevel1 != nil {
-		if errs := k.ValidateLevel1(obj); len(errs) > 0 {
-			return errs
-		}
-	}
-	if level <= 2 && k.ValidateLevel2 != nil {
-		if errs := k.ValidateLevel2(obj); len(errs) > 0 {
-			return errs
-		}
-	}
-	if level <= 3 && k.ValidateLevel3 != nil {
-		if errs := k.ValidateLevel3(obj); len(errs) > 0 {
-			return errs
-		}
-	}
-	if level <= 4 && k.ValidateLevel4 != nil {
-		if errs := k.ValidateLevel4(obj); len(errs) > 0 {
-			return errs
-		}
-	}
-	var errs field.ErrorList
-	if level <= 5 {
-		errs = validators.WithoutAnnotations(obj.GetAnnotations(), dockercompat.Level6Keys(), field.NewPath("metadata"))
-	}
-	if level <= 5 && k.ValidateLevel5 != nil {
-		errs = append(errs, k.ValidateLevel5(obj)...)
-	}
-	if level <= 6 && k.ValidateLevel6 != nil {
-		errs = append(errs, k.ValidateLevel6(obj)...)
-	}
-	return errs
 }

@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
@@ -19,37 +18,21 @@ var anyFinalizer = []string{
 	"admissionregistration.k8s.io", "apiextensions.k8s.io", "apiregistration.k8s.io", "coordination.k8s.io", "node.k8s.io", "policy",
 }
 
-// addTemplateRules applies the rules for pod specs that depend on the version to the pod template.
+// addTemplateRules applies the ratcheted rules for pods to the pod template.
 func (d *Definition[T]) addTemplateRules() {
 	if d.Template == nil {
 		return
 	}
 	template := cmp.Or(d.TemplatePath, field.NewPath("spec", "template"))
 	spec, metadata := template.Child("spec"), template.Child("metadata")
-	ofTemplate := func(rules func(*corev1.PodTemplateSpec) field.ErrorList) func(T) field.ErrorList {
-		return func(obj T) field.ErrorList {
-			if t := d.Template(obj); t != nil {
-				return rules(t)
-			}
+	d.Ratcheted = chain(d.Ratcheted, func(obj T) field.ErrorList {
+		t := d.Template(obj)
+		if t == nil {
 			return nil
 		}
-	}
-	d.Ratcheted = chain(d.Ratcheted, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
 		errs := append(validateMetaCounts(t, nil, template), podspec.ValidateRatcheted(&t.Spec, spec)...)
 		return append(errs, dockercompat.ValidatePod(t.Annotations, &t.Spec, metadata.Child("annotations"))...)
-	}))
-	d.ValidateLevel2 = chain(d.ValidateLevel2, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
-		return append(podspec.ValidateLevel2(&t.Spec, spec), podspec.ValidateSleepLevel2(t.Annotations, metadata)...)
-	}))
-	d.ValidateLevel3 = chain(d.ValidateLevel3, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
-		return validators.WithoutAnnotations(t.Annotations, dockercompat.PodKeys(), metadata)
-	}))
-	d.ValidateLevel4 = chain(d.ValidateLevel4, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
-		return dockercompat.ValidateLevel4(t.Annotations, metadata.Child("annotations"))
-	}))
-	d.ValidateLevel5 = chain(d.ValidateLevel5, ofTemplate(func(t *corev1.PodTemplateSpec) field.ErrorList {
-		return dockercompat.ValidateLevel5(t.Annotations, metadata.Child("annotations"))
-	}))
+	})
 }
 
 // ratchet adds the ratcheted rules to the validation of creates and updates.

@@ -8,13 +8,8 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-const (
-	// DefaultSeconds is the tolerationSeconds that admission adds unless a flag overrides it.
-	DefaultSeconds = 300
-	// LegacySeconds is the tolerationSeconds that release 324d21b added to most pods of
-	// ReplicaSets and ReplicationControllers, including pods with data on their node.
-	LegacySeconds = 6
-)
+// DefaultSeconds is the tolerationSeconds that admission adds unless a flag overrides it.
+const DefaultSeconds = 300
 
 // Unreachable returns the index of the first toleration that covers the NoExecute taint of an
 // unreachable node, or -1. Admission adds a toleration only to pods without one.
@@ -24,8 +19,8 @@ func Unreachable(tolerations []corev1.Toleration) int {
 	})
 }
 
-// IsDefault reports whether t is exactly what admission adds for a default of so many seconds.
-func IsDefault(t corev1.Toleration, seconds int64) bool {
+// IsDefault reports whether t is exactly what admission adds unless a flag overrides it.
+func IsDefault(t corev1.Toleration) bool {
 	return t.Key == corev1.TaintNodeUnreachable && t.Operator == corev1.TolerationOpExists &&
-		t.Effect == corev1.TaintEffectNoExecute && ptr.Equal(t.TolerationSeconds, &seconds)
+		t.Effect == corev1.TaintEffectNoExecute && ptr.Deref(t.TolerationSeconds, 0) == DefaultSeconds
 }

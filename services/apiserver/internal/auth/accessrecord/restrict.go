@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/uuid"
 
-	"github.com/musterhq/muster/internal/model/level"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
@@ -85,9 +84,6 @@ func (r *restriction) tokens() {
 }
 
 func (r *restriction) nodes() {
-	if r.view.Level() < level.NodeRevocation {
-		return
-	}
 	for _, name := range slices.Sorted(maps.Keys(r.later.Nodes)) {
 		later := r.later.Nodes[name]
 		saved, _ := enrollment.Get(r.view, enrollment.NodesTable, name) // A damaged record is replaced.

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
@@ -38,9 +37,6 @@ func (s *Service) revokeNode(ctx context.Context, r *credentialv1.RevokeNodeRequ
 	view, err := s.config.Replica.Read(ctx)
 	if err != nil {
 		return err
-	}
-	if view.Level() < level.NodeRevocation {
-		return status.Error(codes.FailedPrecondition, "revoking a node needs feature level 3: upgrade all servers, then run `muster upgrade confirm`")
 	}
 	record, err := enrollment.Get(view, enrollment.NodesTable, r.GetName())
 	if err != nil {

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/membership/join"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/pki"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -73,11 +72,8 @@ func (r *Record) Supersede() {
 	r.Generation, r.Keys, r.Revoked = max(r.Generation+1, uint64(max(time.Now().UnixNano(), 0))), nil, false
 }
 
-// Save stores the record, unless the feature level is too low or the record has changed.
+// Save stores the record, unless the record has changed.
 func (r Record) Save(ctx context.Context, replica Replica) error {
-	if replica.Store().View().Level() < level.NodeRevocation {
-		return nil
-	}
 	r.expires = 0
 	if r.Revoked {
 		r.expires = certificatesExpiredBy()
@@ -130,7 +126,7 @@ func NodeExists(view state.View, name string) bool {
 }
 
 // Registered reports whether a machine has a Node under the record's name. A Node that was created after a revocation
-// belongs to no machine: a server of an older release lets a registration overtake the revocation.
+// belongs to no machine.
 func (r Record) Registered(view state.View) bool {
 	node, ok := view.Get(state.Key{Resource: "nodes", Name: r.key.Name})
 	return ok && (!r.Revoked || node.CreateRevision < r.Revision)

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/pki"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 )
@@ -15,14 +14,11 @@ import (
 // maxBatch bounds the records of one transaction. The next call handles the rest.
 const maxBatch = 1000
 
-// Adopt records connected nodes that the state does not know: they joined below Level, got their
-// certificate without a token, or joined after the backup that the cluster was restored from.
+// Adopt records connected nodes that the state does not know: they got their certificate without a token or
+// before the cluster kept records, or joined after the backup that the cluster was restored from.
 // The certificates must be those of TLS peers, and verify must check one against the CA.
 func Adopt(ctx context.Context, replica Replica, certificates iter.Seq[*x509.Certificate], verify func(*x509.Certificate) error) error {
 	view := replica.Store().View()
-	if view.Level() < level.NodeRevocation {
-		return nil
-	}
 	puts := map[string]*storev1.Operation{}
 	for certificate := range certificates {
 		id := pki.IdentityOf(certificate)

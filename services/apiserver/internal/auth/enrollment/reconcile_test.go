@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/membership/join"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/pki"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/enrollment"
@@ -34,7 +33,7 @@ func pairOf(ca *pki.CA, generation uint64) *pki.KeyPair {
 }
 
 func TestAdopt(t *testing.T) {
-	ca, replica := must(pki.NewCA("test")), objectstest.NewReplicaLevel1()
+	ca, replica := must(pki.NewCA("test")), objectstest.NewReplica()
 	changeNode(t, replica, storev1.Action_ACTION_PUT)
 	released, successor := pairOf(ca, 0), pairOf(ca, 7)
 	expect := func(connected *pki.KeyPair, keys ...string) {
@@ -43,10 +42,6 @@ func TestAdopt(t *testing.T) {
 		if got := must(enrollment.Get(replica.Store().View(), enrollment.NodesTable, "n1")); err != nil || !slices.Equal(got.Keys, keys) {
 			t.Errorf("keys %v (%v), want %v", got.Keys, err, keys)
 		}
-	}
-	expect(released)
-	if err := replica.Raise(level.NodeRevocation); err != nil {
-		t.Fatal(err)
 	}
 	expect(pairOf(must(pki.NewCA("other")), 9))
 	expect(released, pki.PinOf(released.Leaf()))

@@ -36,9 +36,9 @@ func (t *Tokens) configuration(address string) configuration {
 	for _, key := range t.Keys().public.Keys {
 		used[key.Algorithm] = true
 	}
-	issuer, _ := t.defaults(t.config.Replica.Store().View())
+	options := t.options()
 	return configuration{
-		Issuer: issuer, KeysURI: cmp.Or(t.options().KeysURI, "https://"+address+KeysPath),
+		Issuer: options.Issuers[0], KeysURI: cmp.Or(options.KeysURI, "https://"+address+KeysPath),
 		ResponseTypes: []string{"id_token"}, SubjectTypes: []string{"public"}, Algorithms: slices.Sorted(maps.Keys(used)),
 	}
 }

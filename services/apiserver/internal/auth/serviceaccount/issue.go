@@ -124,15 +124,15 @@ func (t *Tokens) Issue(ctx context.Context, namespace, name string, request *aut
 	if err := find(view, "serviceaccounts", namespace, name, account); err != nil {
 		return err
 	}
-	issuer, audiences := t.defaults(view)
+	options := t.options()
 	if len(request.Spec.Audiences) == 0 {
-		request.Spec.Audiences = audiences
+		request.Spec.Audiences = options.Audiences
 	}
 	if t.config.MaxLifetime > 0 {
 		*request.Spec.ExpirationSeconds = min(*request.Spec.ExpirationSeconds, int64(t.config.MaxLifetime/time.Second))
 	}
 	now, life := t.config.Now(), time.Duration(*request.Spec.ExpirationSeconds)*time.Second
-	c := newClaims(issuer, account, request.Spec.Audiences, now, life)
+	c := newClaims(options.Issuers[0], account, request.Spec.Audiences, now, life)
 	if !c.Audience.Contains(t.config.BuiltIn) && slices.ContainsFunc(c.Audience, t.isAPIAudience) {
 		c.Muster = &purpose{API: true}
 	}

@@ -6,10 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/badflag"
-	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
 // Options are kube-apiserver's settings for new tokens. Whether a token authenticates at the API does not depend on
@@ -116,20 +114,8 @@ func (t *Tokens) options() Options {
 	return next
 }
 
-// defaults returns the issuer and the default audiences of new tokens.
-func (t *Tokens) defaults(view state.View) (issuer string, audiences []string) {
-	if view.Level() < level.TokenIssuers {
-		return t.config.BuiltIn, []string{t.config.BuiltIn}
-	}
-	options := t.options()
-	return options.Issuers[0], options.Audiences
-}
-
 // Audiences returns the API's audiences.
-func (t *Tokens) Audiences() []string {
-	_, audiences := t.defaults(t.config.Replica.Store().View())
-	return audiences
-}
+func (t *Tokens) Audiences() []string { return t.options().Audiences }
 
 func (t *Tokens) isAPIAudience(audience string) bool {
 	return audience == t.config.BuiltIn || slices.Contains(t.Audiences(), audience)

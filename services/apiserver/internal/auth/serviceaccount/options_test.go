@@ -79,23 +79,19 @@ func TestTokenGainsNoNamedAudience(t *testing.T) {
 	}
 }
 
-func TestIssuerWaitsForFeatureLevel(t *testing.T) {
-	r := rig{t, objectstest.NewReplicaLevel1()}
+func TestCustomIssuer(t *testing.T) {
+	r := rig{t, objectstest.NewReplica()}
 	r.put("serviceaccounts", &corev1.ServiceAccount{Namespace: "default", Name: "robot"})
 	tokens := r.server(newKey(t), serviceaccount.Options{Issuers: []string{"https://a.example"}, KeysURI: "https://keys.example"})
-	for i, want := range []string{builtIn, "https://a.example"} {
-		if err := r.replica.Raise(uint32(4 + i)); err != nil {
-			t.Fatal(err)
-		}
-		claims := r.claims(r.issue(tokens, 3600, nil))
-		if claims.Issuer != want || !claims.Audience.Contains(want) {
-			t.Errorf("claims %+v, want %s", claims, want)
-		}
-		response := httptest.NewRecorder()
-		tokens.Documents("server:6443")[serviceaccount.ConfigurationPath].ServeHTTP(response, new(http.Request))
-		if !strings.Contains(response.Body.String(), `"issuer":"`+want+`","jwks_uri":"https://keys.example"`) {
-			t.Errorf("document %s, want %s", response.Body, want)
-		}
+	const want = "https://a.example"
+	claims := r.claims(r.issue(tokens, 3600, nil))
+	if claims.Issuer != want || !claims.Audience.Contains(want) {
+		t.Errorf("claims %+v, want %s", claims, want)
+	}
+	response := httptest.NewRecorder()
+	tokens.Documents("server:6443")[serviceaccount.ConfigurationPath].ServeHTTP(response, new(http.Request))
+	if !strings.Contains(response.Body.String(), `"issuer":"`+want+`","jwks_uri":"https://keys.example"`) {
+		t.Errorf("document %s, want %s", response.Body, want)
 	}
 }
 

@@ -47,8 +47,8 @@ type Config struct {
 	// Leading reports whether this server is the leader; nil means always. Only the leader writes endpoints,
 	// so that differing views do not conflict. It does not block.
 	Leading func() bool
-	// Level returns the cluster's feature level, without blocking. nil disables the StorageClass.
-	Level func() uint32
+	// LocalStorage reports whether the default StorageClass is enabled; nil means never. It does not block.
+	LocalStorage func() bool
 	// Authority is the cluster CA, published for aggregated API servers; nil publishes nothing.
 	Authority *pki.CA
 	// Dashboard says how to publish the dashboard through the ingress, which needs Authority. It does not block, and may be nil.
@@ -66,8 +66,6 @@ type Controller struct {
 	logger *slog.Logger
 	done   chan struct{} // closed after the first complete pass
 	stored bool          // the StorageClass has been created at some point
-	// mirrored counts the consecutive passes in which every cluster IP had an IPAddress.
-	mirrored int
 	// authentication caches the ConfigMap for aggregated API servers until the CA changes.
 	authentication *corev1.ConfigMap
 	// dashboardFailed is set while the failure of syncDashboard has been logged.
@@ -134,9 +132,6 @@ func (c *Controller) reconcile(ctx context.Context) error {
 	}
 	if c.config.Leading != nil && !c.config.Leading() {
 		return nil
-	}
-	if err := c.ensureIPAddresses(ctx); err != nil {
-		return err
 	}
 	if err := c.finalizeServiceCIDRs(ctx); err != nil {
 		return err

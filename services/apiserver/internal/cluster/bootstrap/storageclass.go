@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -26,7 +25,7 @@ const (
 // ensureStorageClass creates the local StorageClass once in a cluster's lifetime. It becomes the default
 // unless another default exists.
 func (c *Controller) ensureStorageClass(ctx context.Context) error {
-	if c.stored || c.config.Level == nil || c.config.Level() < level.LocalVolumes {
+	if c.stored || c.config.LocalStorage == nil || !c.config.LocalStorage() {
 		return nil
 	}
 	system, err := c.target(&corev1.Namespace{Name: "kube-system"})

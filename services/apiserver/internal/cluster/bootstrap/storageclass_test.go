@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,18 +19,18 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
-// The default storage class is made once the feature level allows it, and only once: who
-// deletes it does not get it back. It is no default beside another one, however that is marked.
+// The default storage class is created once it is enabled, and is not restored after
+// a deletion. It is no default beside another one, however that is marked.
 func TestStorageClass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := objectstest.New(t)
 		admin := objectstest.As(pki.AdminIdentity())
 		kind, _ := s.Kinds().ByKind(storagev1.SchemeGroupVersion.WithKind("StorageClass"))
-		level := uint32(1)
+		var enabled atomic.Bool
 		for range 2 { // The second time with a keeper that knows nothing of the first.
 			keeper, err := bootstrap.New(bootstrap.Config{
 				Objects: s, Name: "s1", ServiceCIDRs: []netip.Prefix{netip.MustParsePrefix("10.96.0.0/12")}, Logger: slog.New(slog.DiscardHandler),
-				Addresses: func() []netip.AddrPort { return nil }, Level: func() uint32 { return level },
+				Addresses: func() []netip.AddrPort { return nil }, LocalStorage: enabled.Load,
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -40,15 +41,15 @@ func TestStorageClass(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			local := objects.Target{Kind: kind, Name: "local"}
 			if _, err := s.Get(admin, local, ""); !apierrors.IsNotFound(err) {
-				t.Errorf("at level %d: %v, want no class", level, err)
+				t.Errorf("enabled %t: %v, want no class", enabled.Load(), err)
 			}
-			if level == 1 {
+			if !enabled.Load() {
 				other := &storagev1.StorageClass{Provisioner: "example.com/disks",
 					Name: "mine", Annotations: map[string]string{"storageclass.beta.kubernetes.io/is-default-class": "true"}}
 				if _, err := s.Create(admin, objects.Target{Kind: kind}, other, false); err != nil {
 					t.Fatal(err)
 				}
-				level = 2
+				enabled.Store(true)
 				time.Sleep(5 * time.Second)
 				class, _ := get[*storagev1.StorageClass](t, s, kind.GVK, "", "local")
 				if class.Provisioner != "muster.io/local" || *class.VolumeBindingMode != "WaitForFirstConsumer" || len(class.Annotations) > 0 {

@@ -16,7 +16,6 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	leasev1 "github.com/musterhq/muster/proto/muster/lease/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -58,9 +57,6 @@ func (s *Service) Heartbeat(ctx context.Context, request *leasev1.HeartbeatReque
 	timer, seconds := s.timers[request.GetName()], request.GetTimeoutSeconds()
 	if timer == nil || seconds <= 0 || seconds > int32(renewInterval/time.Second) {
 		return nil, status.Errorf(codes.InvalidArgument, "Lease %.63q cannot have heartbeats with a timeout of %d s", request.GetName(), seconds)
-	}
-	if s.config.Replica.Store().View().Level() < level.Operations {
-		return nil, status.Errorf(codes.FailedPrecondition, "heartbeats need feature level %d", level.Operations)
 	}
 	stored, err := s.confirm(ctx, request, timer)
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/text/clip"
 	"github.com/musterhq/muster/internal/version"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
@@ -56,7 +55,7 @@ func reportOf(view state.View, member string) (r report, ok bool) {
 // saveReport stores a report if it has changed.
 func (s *Service) saveReport(ctx context.Context, view state.View, member string, r report) error {
 	r.Problem = clip.Bytes(r.Problem, maxProblemSize)
-	if had, ok := reportOf(view, member); view.Level() < level.KeyRotation || (ok && had == r) {
+	if had, ok := reportOf(view, member); ok && had == r {
 		return nil
 	}
 	value, err := json.Marshal(r)

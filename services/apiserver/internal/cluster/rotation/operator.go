@@ -13,14 +13,12 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// reportTimeout is how long Begin waits for members' reports. They report every ten seconds, and the required
-// feature level may have just been raised.
+// reportTimeout is how long Begin waits for members' reports. They report every ten seconds.
 const reportTimeout = 15 * time.Second
 
 // change reads, edits and writes the record, and retries on a conflict.
@@ -49,10 +47,7 @@ func (s *Service) Begin(ctx context.Context, request *rotationv1.BeginRequest) (
 		return nil, status.Error(codes.InvalidArgument, "key: must be the CA, the gossip key or the signing key")
 	}
 	err := s.change(ctx, func(view state.View, r *record) error {
-		if view.Level() < level.KeyRotation {
-			return status.Error(codes.FailedPrecondition, "key rotation requires feature level 2: upgrade all machines, then run `muster upgrade confirm`")
-		}
-		if err := checkSigningOptions(view, request); err != nil {
+		if err := checkSigningOptions(request); err != nil {
 			return err
 		}
 		if r.phaseOf(signing) != idle && (request.GetAlgorithm() != "" || request.DelaySeconds != nil) {
@@ -81,8 +76,7 @@ func (s *Service) Begin(ctx context.Context, request *rotationv1.BeginRequest) (
 	return &rotationv1.BeginResponse{}, nil
 }
 
-// checkUpgrade rejects a rotation during an upgrade. Machines may still roll back to a version without
-// rotation, and the upgrade order is valid only under the CA that it was signed with.
+// checkUpgrade rejects a rotation during an upgrade. The upgrade order is valid only under the CA that it was signed with.
 func (s *Service) checkUpgrade(view state.View) error {
 	if why := s.config.Upgrading(view); why != "" {
 		return status.Errorf(codes.FailedPrecondition, "keys cannot be rotated during an upgrade (%q): finish it or roll it back; `muster upgrade status` says how", why)
@@ -111,7 +105,7 @@ func (s *Service) addSuccessor(r *record, algorithm string) error {
 	return nil
 }
 
-// awaitReports fails if a member has never reported. The first release does not report.
+// awaitReports fails if a member has never reported.
 func (s *Service) awaitReports(ctx context.Context, skipped []string) error {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
@@ -125,7 +119,7 @@ func (s *Service) awaitReports(ctx context.Context, skipped []string) error {
 			return nil
 		}
 		if ctx.Err() != nil {
-			return status.Errorf(codes.FailedPrecondition, "these members are offline or run a version of muster that cannot rotate keys: %s; upgrade or start them, "+
+			return status.Errorf(codes.FailedPrecondition, "these members have never reported their keys: %s; start them, "+
 				"delete a node that is gone, or continue without a member with --skip %s", strings.Join(silent, ", "), silent[0])
 		}
 		s.config.Replica.Store().WaitChange(ctx, reportsTable, view.Revision())

@@ -65,7 +65,7 @@ type record struct {
 	Key   rotationv1.Key   `json:"key,omitempty"`
 	Phase rotationv1.Phase `json:"phase,omitempty"`
 	Since time.Time        `json:"since,omitzero"`
-	// UseAfter is the earliest end of the trust phase. It requires feature level 5.
+	// UseAfter is the earliest end of the trust phase.
 	UseAfter time.Time `json:"useAfter,omitzero"`
 	// Finishing is set once an administrator has allowed dropping the old key.
 	Finishing bool     `json:"finishing,omitempty"`

@@ -205,7 +205,7 @@ func TestReplaceCA(t *testing.T) {
 func TestOfflineMemberCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, objectstest.NewReplica())
-		r.refused(r.begin(rotationv1.Key_KEY_GOSSIP), "cannot rotate keys: node/n1")
+		r.refused(r.begin(rotationv1.Key_KEY_GOSSIP), "never reported their keys: node/n1")
 		old := r.keys("s1")
 		r.pass(1)
 		if err := r.begin(rotationv1.Key_KEY_GOSSIP); err != nil {
@@ -245,18 +245,6 @@ func TestOfflineMemberCatchesUp(t *testing.T) {
 func sleep() error {
 	time.Sleep(100 * time.Second)
 	return nil
-}
-
-func TestNothingIsStoredAtLevel1(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, objectstest.NewReplicaLevel1())
-		before := r.replica.Store().Revision()
-		r.pass(30)
-		r.refused(r.begin(rotationv1.Key_KEY_CA), "upgrade confirm")
-		if r.replica.Store().Revision() != before {
-			t.Error("the state has changed")
-		}
-	})
 }
 
 func TestRotationBlockers(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/pki"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
@@ -71,14 +70,12 @@ func (s *Service) Run(ctx context.Context) error {
 	store := s.config.Replica.Store()
 	for ctx.Err() == nil {
 		view, wait := store.View(), idleInterval
-		if view.Level() >= level.KeyRotation {
-			err := s.reconcile(ctx)
-			if err != nil && ctx.Err() == nil && !errors.Is(err, errConflict) {
-				s.logger.Debug("key rotation sync failed", "error", err)
-			}
-			if r, unread := readRecord(store.View()); err != nil || unread != nil || !r.waiting() {
-				wait = interval
-			}
+		err := s.reconcile(ctx)
+		if err != nil && ctx.Err() == nil && !errors.Is(err, errConflict) {
+			s.logger.Debug("key rotation sync failed", "error", err)
+		}
+		if r, unread := readRecord(store.View()); err != nil || unread != nil || !r.waiting() {
+			wait = interval
 		}
 		pause, cancel := context.WithTimeout(ctx, tick.Until(wait))
 		store.WaitChange(pause, recordTable, view.Revision())

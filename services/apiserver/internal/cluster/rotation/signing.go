@@ -6,15 +6,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/internal/model/level"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth/serviceaccount"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// checkSigningOptions validates the algorithm and the delay. An older leader would not wait, and an older server would
-// return to ES256 with the next rotation.
-func checkSigningOptions(view state.View, request *rotationv1.BeginRequest) error {
+// checkSigningOptions validates the algorithm and the delay.
+func checkSigningOptions(request *rotationv1.BeginRequest) error {
 	algorithm := request.GetAlgorithm()
 	switch {
 	case algorithm == "" && request.DelaySeconds == nil:
@@ -23,8 +21,6 @@ func checkSigningOptions(view state.View, request *rotationv1.BeginRequest) erro
 		return status.Error(codes.InvalidArgument, "only the signing key has an algorithm and a delay: omit them")
 	case algorithm != "" && algorithm != serviceaccount.ES256 && algorithm != serviceaccount.RS256:
 		return status.Errorf(codes.InvalidArgument, "algorithm %.20q: use ES256 or RS256", algorithm)
-	case view.Level() < level.TokenIssuers:
-		return status.Error(codes.FailedPrecondition, "an algorithm or a delay requires feature level 5: upgrade all machines, then run `muster upgrade confirm`")
 	}
 	return nil
 }

@@ -56,11 +56,3 @@ func TestAlgorithmAndDelay(t *testing.T) {
 		r.wantSigner(rotationv1.Phase_PHASE_READY, "RS256")
 	})
 }
-
-func TestAlgorithmNeedsFeatureLevel5(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, objectstest.NewReplicaLevel1())
-		r.accepted(r.replica.Raise(4))
-		r.refused(r.beginSigning("RS256", nil), "feature level 5")
-	})
-}

@@ -8,7 +8,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/internal/model/agentexec"
-	"github.com/musterhq/muster/internal/model/level"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
@@ -17,9 +16,6 @@ import (
 func (c *connector) grant(ctx context.Context, t objects.Target, pod *corev1.Pod, container string, command []string) (*agentv1.ExecGrant, error) {
 	if !agentexec.IsRequest(command) {
 		return nil, nil
-	}
-	if c.objects.FeatureLevel() < level.DockerContainers {
-		return nil, apierrors.NewBadRequest(fmt.Sprintf("%s needs feature level %d", agentexec.Program, level.DockerContainers))
 	}
 	request, err := agentexec.Decode(command)
 	if err != nil {

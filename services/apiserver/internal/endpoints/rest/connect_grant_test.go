@@ -8,11 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/remotecommand"
 
 	"github.com/musterhq/muster/internal/model/agentexec"
-	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
 // grantOf returns the grant that the agent receives, or the error. The user "" is an administrator.
@@ -65,19 +63,6 @@ func TestGrantFollowsRBACAndPodSecurity(t *testing.T) {
 	}
 	if got := d.grantOf(t, "safe", "", []string{agentexec.Program, `{"root": true}`, "id"}); !strings.Contains(got, "invalid command") {
 		t.Errorf("an unknown field: got %q", got)
-	}
-}
-
-func TestRequestsNeedLevel6(t *testing.T) {
-	replica := objectstest.NewReplicaLevel1()
-	if err := replica.Raise(5); err != nil {
-		t.Fatal(err)
-	}
-	d := openOver(t, replica)
-	d.addNode(t)
-	d.addPod(t, "up", corev1.ContainerState{}, "main")
-	if got := d.grantOf(t, "up", "", agentexec.Request{Command: []string{"id"}}.Encode()); !strings.Contains(got, "needs feature level 6") {
-		t.Errorf("got %q", got)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/tick"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -99,7 +98,7 @@ func (c *Controller) Reconcile(ctx context.Context) error {
 	}
 	defer func() { <-c.running }()
 	view := c.config.Store.View()
-	if !c.config.Leading() || view.Level() < level.Fairness {
+	if !c.config.Leading() {
 		return nil
 	}
 	marks := [2]state.Mark{view.Mark(flowSchemas, ""), view.Mark(priorityLevels, "")}

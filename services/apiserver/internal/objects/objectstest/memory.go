@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -38,16 +39,20 @@ type Replica struct {
 }
 
 // NewReplica returns an empty Replica at the highest feature level, like a new cluster.
-func NewReplica() *Replica {
-	r := NewReplicaLevel1()
-	if err := r.Raise(state.LevelMax); err != nil {
+func NewReplica() *Replica { return newReplicaAt(level.Max) }
+
+// NewReplicaAtFloor returns an empty Replica at level.Floor, like a cluster whose upgrade is not confirmed yet.
+func NewReplicaAtFloor() *Replica { return newReplicaAt(level.Floor) }
+
+func newReplicaAt(at uint32) *Replica {
+	r := &Replica{store: state.New()}
+	if err := r.Raise(at); err != nil {
 		panic(err) // The state supports this level.
 	}
 	return r
 }
 
-// NewReplicaLevel1 returns an empty Replica at feature level 1, like a cluster upgraded from the first
-// release.
+// NewReplicaLevel1 returns an empty Replica at feature level 1.
 func NewReplicaLevel1() *Replica { return &Replica{store: state.New()} }
 
 // Forget makes the replica keep very little history. Call it before storing anything.

@@ -24,7 +24,6 @@ func MutatingAdmissionPolicy() *registry.Kind {
 			return validateMutating(obj, &admissionregistrationv1.MutatingAdmissionPolicy{})
 		},
 		ValidateUpdate: validateMutating,
-		ValidateLevel1: rejectAtLevel1[*admissionregistrationv1.MutatingAdmissionPolicy],
 
 		Columns: []registry.Column{
 			registry.ColumnOf("Mutations", "integer", "Mutation indicates the number of mutations rules defined in this configuration", func(obj *admissionregistrationv1.MutatingAdmissionPolicy) any {
@@ -51,7 +50,6 @@ func MutatingAdmissionPolicyBinding() *registry.Kind {
 			errs := validateBinding(spec.PolicyName, spec.ParamRef, spec.MatchResources, path)
 			return append(errs, validateMutable(spec.MatchResources, path.Child("matchResources"))...)
 		},
-		ValidateLevel1: rejectAtLevel1[*admissionregistrationv1.MutatingAdmissionPolicyBinding],
 
 		Columns: bindingColumns(
 			func(obj *admissionregistrationv1.MutatingAdmissionPolicyBinding) string { return obj.Spec.PolicyName },

@@ -29,7 +29,6 @@ func ValidatingAdmissionPolicy() *registry.Kind {
 		ValidateStatusUpdate: func(obj, _ *admissionregistrationv1.ValidatingAdmissionPolicy) field.ErrorList {
 			return validateStatus(&obj.Status, field.NewPath("status"))
 		},
-		ValidateLevel1: rejectAtLevel1[*admissionregistrationv1.ValidatingAdmissionPolicy],
 
 		Columns: []registry.Column{
 			registry.ColumnOf("Validations", "integer", "Validations indicates the number of validation rules defined in this configuration", func(obj *admissionregistrationv1.ValidatingAdmissionPolicy) any {
@@ -56,7 +55,6 @@ func ValidatingAdmissionPolicyBinding() *registry.Kind {
 			errs := validateBinding(spec.PolicyName, spec.ParamRef, spec.MatchResources, path)
 			return append(errs, validateActions(spec.ValidationActions, path.Child("validationActions"))...)
 		},
-		ValidateLevel1: rejectAtLevel1[*admissionregistrationv1.ValidatingAdmissionPolicyBinding],
 
 		Columns: bindingColumns(
 			func(obj *admissionregistrationv1.ValidatingAdmissionPolicyBinding) string { return obj.Spec.PolicyName },
@@ -65,9 +63,4 @@ func ValidatingAdmissionPolicyBinding() *registry.Kind {
 			},
 		),
 	})
-}
-
-// rejectAtLevel1 is the ValidateLevel1 of kinds that the first release does not have.
-func rejectAtLevel1[T registry.Object](T) field.ErrorList {
-	return field.ErrorList{field.Forbidden(field.NewPath("spec"), "")}
 }

@@ -48,9 +48,6 @@ func APIService() *registry.Kind {
 				return validation.ValidateAPIServiceStatus(&now.Status, field.NewPath("status"))
 			})
 		},
-		ValidateLevel1: func(*apiregistrationv1.APIService) field.ErrorList {
-			return field.ErrorList{field.Forbidden(field.NewPath("spec"), "")}
-		},
 
 		Columns: []registry.Column{
 			registry.ColumnOf("Service", "string", "The reference to the service that hosts this API endpoint.", func(obj *apiregistrationv1.APIService) any {

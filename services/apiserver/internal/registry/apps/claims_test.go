@@ -10,7 +10,7 @@ import (
 )
 
 // An update that means the same leaves the stored claim templates and the generation alone, whether
-// they have defaults or not. Those of release 324d21b and of kubectl apply have none.
+// they have defaults or not. Those of kubectl apply have none.
 func TestClaimTemplatesStayAsStored(t *testing.T) {
 	const (
 		k      = "statefulsets.apps"
@@ -35,22 +35,14 @@ func TestClaimTemplatesStayAsStored(t *testing.T) {
 			}
 		}
 	}
-	// What the first released version compares.
-	obj := kindtest.Prepare(kind, kindtest.Decode(t, kind, before+typed+after))
-	kind.Level1(obj)
-	if c := obj.(*appsv1.StatefulSet).Spec.VolumeClaimTemplates[0]; c.Spec.VolumeMode == nil || c.Status.Phase != "Pending" {
-		t.Errorf("at level 1: %+v", c)
-	}
 }
 
-// A template may name the source of its data by the newer field alone, but not while servers
-// of the first released version may have to store the set.
+// A template may name the source of its data by the newer field alone.
 func TestClaimTemplateWithSource(t *testing.T) {
 	kind := kindtest.Kind(t, "statefulsets.apps")
 	obj := kindtest.Prepare(kind, kindtest.Decode(t, kind, named(`{`+goodSelector+`, `+goodTemplate+`, volumeClaimTemplates: [{metadata: {name: data}, spec: {
 		accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}, dataSourceRef: {kind: PersistentVolumeClaim, name: a}}}]}`)))
 	kindtest.WantErrors(t, kindtest.ValidateNew(kind, obj))
-	kindtest.WantErrors(t, kind.ValidateLevel1(obj), `spec.volumeClaimTemplates[0].spec: Invalid value: "spec.volumeClaimTemplates[0].spec.dataSource": must match dataSourceRef`)
 }
 
 // The controller gives pods their names, so those of the template need not be valid.
@@ -58,7 +50,6 @@ func TestNamesInTheTemplateOfAStatefulSet(t *testing.T) {
 	kind := kindtest.Kind(t, "statefulsets.apps")
 	obj := kindtest.Prepare(kind, kindtest.Decode(t, kind, named(`{`+goodSelector+`, template: {metadata: {labels: {app: w}}, spec: {subdomain: a.b, containers: [{name: a, image: a}]}}}`)))
 	kindtest.WantErrors(t, kindtest.ValidateNew(kind, obj))
-	kindtest.WantErrors(t, kind.ValidateLevel1(obj), `spec.template.spec.subdomain: Invalid value: "a.b": must not contain dots`)
 	if got := kind.Warnings(obj); len(got) != 1 {
 		t.Errorf("warnings %q", got)
 	}

@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
@@ -19,8 +18,6 @@ func ControllerRevision() *registry.Kind {
 	return registry.Define(appsv1.SchemeGroupVersion, &appsv1.ControllerRevisionList{}, registry.Definition[*appsv1.ControllerRevision]{
 		Namespaced: true,
 		Admission:  []string{"NamespaceBoundary"},
-
-		Level4: func(obj *appsv1.ControllerRevision) { rollout.ToLevel4(obj) },
 
 		Validate: func(obj *appsv1.ControllerRevision) field.ErrorList {
 			var errs field.ErrorList

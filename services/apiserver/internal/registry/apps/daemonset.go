@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/musterhq/muster/internal/model/completion"
 	"github.com/musterhq/muster/internal/model/ports"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/podspec"
@@ -29,18 +28,13 @@ func DaemonSet() *registry.Kind {
 		Template: func(obj *appsv1.DaemonSet) *corev1.PodTemplateSpec { return &obj.Spec.Template },
 
 		Default:       defaultDaemonSet,
-		Level4:        func(obj *appsv1.DaemonSet) { delete(obj.Annotations, completion.Annotation) },
 		PrepareCreate: func(obj *appsv1.DaemonSet) { setTemplateGeneration(obj, max(templateGeneration(obj), 1)) },
 		PrepareUpdate: updateDaemonSet,
 
 		Validate:             validateDaemonSet,
 		ValidateUpdate:       validateDaemonSetUpdate,
 		ValidateStatusUpdate: validateDaemonSetStatus,
-		ValidateLevel1: func(obj *appsv1.DaemonSet) field.ErrorList {
-			return workload.ValidateLevel1(&obj.Spec.Template)
-		},
-		ValidateLevel2: rejectCheckedRollouts[*appsv1.DaemonSet],
-		Warnings:       daemonSetWarnings,
+		Warnings:             daemonSetWarnings,
 
 		Columns: daemonSetColumns(),
 	})

@@ -31,7 +31,6 @@ func Deployment() *registry.Kind {
 		Template: func(obj *appsv1.Deployment) *corev1.PodTemplateSpec { return &obj.Spec.Template },
 
 		Default: defaultDeployment,
-		Level4:  deploymentToLevel4,
 		// The rolling update defaults would prevent a configuration from choosing Recreate. Other values
 		// belong to another manager and must not be dropped silently.
 		AfterApply: func(obj *appsv1.Deployment, names func(...string) bool) {
@@ -50,10 +49,6 @@ func Deployment() *registry.Kind {
 		RatchetedStatus: func(obj *appsv1.Deployment) field.ErrorList {
 			return validators.NonNegative(field.NewPath("status", "terminatingReplicas"), obj.Status.TerminatingReplicas)
 		},
-		ValidateLevel1: func(obj *appsv1.Deployment) field.ErrorList {
-			return workload.ValidateLevel1(&obj.Spec.Template)
-		},
-		ValidateLevel2: rejectCheckedRollouts[*appsv1.Deployment],
 		Warnings: func(obj *appsv1.Deployment) []string {
 			return workload.Warnings(obj.Name, &obj.Spec.Template)
 		},

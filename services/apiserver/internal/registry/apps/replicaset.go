@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/internal/model/rollout"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/podspec"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
@@ -27,16 +26,12 @@ func ReplicaSet() *registry.Kind {
 		Template: func(obj *appsv1.ReplicaSet) *corev1.PodTemplateSpec { return &obj.Spec.Template },
 
 		Default: defaultReplicaSet,
-		Level4:  func(obj *appsv1.ReplicaSet) { rollout.ToLevel4(obj) },
 
 		Validate:             validateReplicaSet,
 		ValidateUpdate:       validateReplicaSetUpdate,
 		ValidateStatusUpdate: validateReplicaSetStatusUpdate,
 		RatchetedStatus: func(obj *appsv1.ReplicaSet) field.ErrorList {
 			return validators.NonNegative(field.NewPath("status", "terminatingReplicas"), obj.Status.TerminatingReplicas)
-		},
-		ValidateLevel1: func(obj *appsv1.ReplicaSet) field.ErrorList {
-			return workload.ValidateLevel1(&obj.Spec.Template)
 		},
 		Warnings: func(obj *appsv1.ReplicaSet) []string {
 			return workload.Warnings(obj.Name, &obj.Spec.Template)

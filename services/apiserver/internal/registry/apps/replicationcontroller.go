@@ -31,9 +31,6 @@ func ReplicationController() *registry.Kind {
 
 		Validate:             validateReplicationController,
 		ValidateStatusUpdate: validateReplicationControllerStatus,
-		ValidateLevel1: func(obj *corev1.ReplicationController) field.ErrorList {
-			return workload.ValidateLevel1(obj.Spec.Template)
-		},
 		Warnings: func(obj *corev1.ReplicationController) []string {
 			if obj.Spec.Template == nil {
 				return nil

@@ -34,7 +34,6 @@ func StatefulSet() *registry.Kind {
 				s.RollingUpdate = nil
 			}
 		},
-		Level1:        defaultClaimTemplates,
 		PrepareCreate: prepareClaimTemplates,
 		PrepareUpdate: keepClaimTemplates,
 
@@ -42,8 +41,6 @@ func StatefulSet() *registry.Kind {
 		ValidateCreate:       validateStatefulSetCreate,
 		ValidateUpdate:       validateStatefulSetUpdate,
 		ValidateStatusUpdate: validateStatefulSetStatus,
-		ValidateLevel1:       validateStatefulSetLevel1,
-		ValidateLevel2:       rejectCheckedRollouts[*appsv1.StatefulSet],
 		Warnings:             statefulSetWarnings,
 
 		Columns: append([]registry.Column{
@@ -108,8 +105,7 @@ func prepareClaimTemplates(obj *appsv1.StatefulSet) {
 	}
 }
 
-// defaultClaimTemplates sets the defaults of the PVC templates. At feature level 1 they always have defaults,
-// because the first release compares them that way.
+// defaultClaimTemplates sets the defaults of the PVC templates.
 func defaultClaimTemplates(obj *appsv1.StatefulSet) {
 	for i := range obj.Spec.VolumeClaimTemplates {
 		storage.DefaultClaim(&obj.Spec.VolumeClaimTemplates[i])

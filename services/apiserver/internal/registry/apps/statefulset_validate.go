@@ -8,7 +8,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/musterhq/muster/services/apiserver/internal/registry/podspec"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/pvcspec"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/workload"
@@ -107,17 +106,6 @@ func validateStatefulSetCreate(obj *appsv1.StatefulSet) field.ErrorList {
 		return errs
 	}
 	return append(errs, validators.Invalid(field.NewPath("spec", "serviceName"), obj.Spec.ServiceName, validation.IsDNS1123Label(obj.Spec.ServiceName))...)
-}
-
-// validateStatefulSetLevel1 applies the first release's rules, which also check the template's unused
-// hostname and subdomain.
-func validateStatefulSetLevel1(obj *appsv1.StatefulSet) field.ErrorList {
-	template, spec := &obj.Spec.Template, field.NewPath("spec", "template", "spec")
-	errs := append(workload.ValidateLevel1(template), podspec.ValidateHostNames(&template.Spec, spec)...)
-	for i := range obj.Spec.VolumeClaimTemplates {
-		errs = append(errs, pvcspec.ValidateTemplateLevel1(&obj.Spec.VolumeClaimTemplates[i].Spec, claimPath(i))...)
-	}
-	return errs
 }
 
 func validateStatefulSetUpdate(obj, old *appsv1.StatefulSet) field.ErrorList {

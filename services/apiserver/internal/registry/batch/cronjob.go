@@ -39,9 +39,6 @@ func CronJob() *registry.Kind {
 			}
 			return errs
 		},
-		ValidateLevel1: func(obj *batchv1.CronJob) field.ErrorList {
-			return podspec.ValidateLevel1(&obj.Spec.JobTemplate.Spec.Template.Spec, field.NewPath("spec", "jobTemplate", "spec", "template", "spec"))
-		},
 		ValidateUpdate: func(obj, old *batchv1.CronJob) field.ErrorList {
 			var errs field.ErrorList
 			if !ptr.Equal(obj.Spec.TimeZone, old.Spec.TimeZone) {

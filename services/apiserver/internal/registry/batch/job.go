@@ -46,10 +46,7 @@ func Job() *registry.Kind {
 		Validate:             validateJob,
 		ValidateUpdate:       validateJobUpdate,
 		ValidateStatusUpdate: validateJobStatus,
-		ValidateLevel1: func(obj *batchv1.Job) field.ErrorList {
-			return workload.ValidateLevel1(&obj.Spec.Template)
-		},
-		Warnings: jobWarnings,
+		Warnings:             jobWarnings,
 
 		Fields: func(obj *batchv1.Job) fields.Set {
 			return fields.Set{"status.successful": strconv.Itoa(int(obj.Status.Succeeded))}

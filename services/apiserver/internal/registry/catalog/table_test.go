@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -348,28 +347,4 @@ func TestKindsWithoutControllerWarn(t *testing.T) {
 			t.Errorf("%s: warned of though it is not known what acts", k.StoreResource())
 		}
 	}
-}
-
-// Each kind with the spec of pods in it checks which of their fields the feature level allows.
-func TestPodFieldsHaveLevels(t *testing.T) {
-	for _, k := range catalog.All(registry.Options{}) {
-		if k.Stored == nil && k.ValidateLevel1 == nil && holds(reflect.TypeOf(k.New()), reflect.TypeFor[corev1.PodSpec]()) {
-			t.Errorf("%s has no ValidateLevel1", k.StoreResource())
-		}
-	}
-}
-
-// holds tells whether a field of a type, or of one within it, has the other type.
-func holds(t, other reflect.Type) bool {
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice:
-		return holds(t.Elem(), other)
-	case reflect.Struct:
-		for field := range t.Fields() {
-			if strings.HasPrefix(t.PkgPath(), "k8s.io/api/") && holds(field.Type, other) {
-				return true
-			}
-		}
-	}
-	return t == other
 }

@@ -53,14 +53,3 @@ func validateForwarded(port *corev1.ContainerPort, path *field.Path) field.Error
 	}
 	return errs
 }
-
-// ValidateHostPortsLevel1 rejects host ports without hostNetwork, which the first release does not support.
-func ValidateHostPortsLevel1(c *corev1.Container, path *field.Path) field.ErrorList {
-	var errs field.ErrorList
-	for i, port := range c.Ports {
-		if port.HostPort != 0 {
-			errs = append(errs, field.Forbidden(path.Child("ports").Index(i).Child("hostPort"), supportedfields.NotSupported))
-		}
-	}
-	return errs
-}

@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
@@ -133,24 +132,12 @@ func kind(def *apiextensionsv1.CustomResourceDefinition, defined *apiextensionsv
 // setStrategy makes k prepare and validate objects by this version's schema.
 func (v *version) setStrategy(k *registry.Kind) {
 	k.PrepareCreate = func(obj registry.Object, _ time.Time) { v.prepareCreate(obj, k.StoredAs() == nil) }
-	if v.gvk.Group == "snapshot.storage.k8s.io" && v.gvk.Kind == "VolumeSnapshotContent" {
-		k.ValidateLevel2 = validateContentLevel2
-	}
 	k.PrepareUpdate, k.PrepareStatusUpdate = v.prepareUpdate, prepareStatusUpdate
 	k.ValidateCreate = func(obj registry.Object) field.ErrorList { return v.validate(v.inVersion(obj), nil) }
 	k.ValidateUpdate = func(obj, old registry.Object) field.ErrorList { return v.validate(v.inVersion(obj), v.inVersion(old)) }
 	k.ValidateStatusUpdate = func(obj, old registry.Object) field.ErrorList {
 		return v.validateStatus(v.inVersion(obj), v.inVersion(old))
 	}
-}
-
-// validateContentLevel2 rejects snapshots of local volumes, because release 324d21b would never remove their
-// finalizers or their data.
-func validateContentLevel2(obj registry.Object) field.ErrorList {
-	if spec, _ := obj.(*Object).Fields["spec"].(map[string]any); spec["driver"] == volumebinding.LocalDriver {
-		return field.ErrorList{field.Forbidden(field.NewPath("spec", "driver"), "")}
-	}
-	return nil
 }
 
 // inVersion returns the object in this version, converting it if necessary.

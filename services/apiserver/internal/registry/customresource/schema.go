@@ -21,7 +21,7 @@ func newSource(schema *apiextensionsv1.CustomResourceValidation) (source, error)
 	if schema == nil || schema.OpenAPIV3Schema == nil {
 		return nil, nil
 	}
-	NormalizeSchema(schema.OpenAPIV3Schema) // Release v0.4.0 stored schemas as they were sent.
+	NormalizeSchema(schema.OpenAPIV3Schema) // A stored CRD is not defaulted when it is read.
 	properties, err := toInternal(schema.OpenAPIV3Schema)
 	if err != nil {
 		return nil, err

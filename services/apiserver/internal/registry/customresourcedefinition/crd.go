@@ -63,9 +63,6 @@ func CustomResourceDefinition() *registry.Kind {
 				return validation.ValidateUpdateCustomResourceDefinitionStatus(context.Background(), now, before)
 			})
 		},
-		ValidateLevel1: func(*apiextensionsv1.CustomResourceDefinition) field.ErrorList {
-			return field.ErrorList{field.Forbidden(field.NewPath("spec"), "")}
-		},
 
 		Claims: claims,
 		ClaimTaken: func(obj *apiextensionsv1.CustomResourceDefinition, c registry.Claim, holder string) error {

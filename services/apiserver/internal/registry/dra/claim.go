@@ -42,7 +42,6 @@ func ResourceClaim() *registry.Kind {
 			return apivalidation.ValidateImmutableField(obj.Spec, old.Spec, path)
 		},
 		ValidateStatusUpdate: validateClaimStatus,
-		ValidateLevel2:       needsLevel3[claim],
 
 		Columns: []registry.Column{
 			registry.ColumnOf("State", "string", "Whether the claim is pending, allocated, reserved or deleted.", claimState),
@@ -85,7 +84,6 @@ func ResourceClaimTemplate() *registry.Kind {
 		ValidateUpdate: func(obj, old template) field.ErrorList {
 			return apivalidation.ValidateImmutableField(obj.Spec, old.Spec, path)
 		},
-		ValidateLevel2: needsLevel3[template],
 	})
 }
 

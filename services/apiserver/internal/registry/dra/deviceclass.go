@@ -32,7 +32,6 @@ func DeviceClass() *registry.Kind {
 			}
 			return validateSelectors(obj.Spec.Selectors, path)
 		},
-		ValidateLevel2: needsLevel3[class],
 	})
 }
 

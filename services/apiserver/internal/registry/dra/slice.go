@@ -37,7 +37,6 @@ func ResourceSlice() *registry.Kind {
 				apivalidation.ValidateImmutableField(obj.Spec.Driver, old.Spec.Driver, path.Child("driver")),
 				apivalidation.ValidateImmutableField(obj.Spec.NodeName, old.Spec.NodeName, path.Child("nodeName")))
 		},
-		ValidateLevel2: needsLevel3[slice],
 		Warnings: func(obj slice) []string {
 			if obj.Spec.Driver == strings.ToLower(obj.Spec.Driver) {
 				return nil

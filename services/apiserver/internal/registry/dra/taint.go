@@ -39,7 +39,6 @@ func DeviceTaintRule() *registry.Kind {
 		ValidateStatusUpdate: func(obj, _ rule) field.ErrorList {
 			return validateConditions(obj.Status.Conditions, resourcev1.DeviceTaintRuleStatusMaxConditions, field.NewPath("status", "conditions"))
 		},
-		ValidateLevel2: needsLevel3[rule],
 
 		Columns: []registry.Column{
 			registry.ColumnOf("Key", "string", doc["key"], func(obj rule) any { return obj.Spec.Taint.Key }),

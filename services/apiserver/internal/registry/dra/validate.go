@@ -23,11 +23,6 @@ import (
 // unlimited is the limit of a list that only the size of an object bounds.
 const unlimited = -1
 
-// needsLevel3 rejects every object, because release 324d21b does not serve the group.
-func needsLevel3[T registry.Object](T) field.ErrorList {
-	return field.ErrorList{field.Forbidden(field.NewPath("spec"), "")}
-}
-
 // keepMetadata discards the metadata changes of a status update.
 func keepMetadata[T registry.Object](obj, old T) {
 	obj.SetLabels(old.GetLabels())

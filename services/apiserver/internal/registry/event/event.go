@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
@@ -23,9 +22,7 @@ func Event(o registry.Options) *registry.Kind {
 
 		Validate: func(obj *corev1.Event) field.ErrorList { return validateEvent(obj, "reportingComponent") },
 		// Recorders derive the name from that of the involved object, such as system:controller.
-		ValidateName:   validators.PathSegmentName,
-		ValidateLevel2: validators.SubdomainName[*corev1.Event],
-		Level4:         func(obj *corev1.Event) { delete(obj.Annotations, finding.Annotation) },
+		ValidateName: validators.PathSegmentName,
 
 		Fields:       eventFields,
 		Expires:      func(_ *corev1.Event, now time.Time) time.Time { return now.Add(o.EventTTL) },

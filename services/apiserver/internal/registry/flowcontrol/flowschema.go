@@ -25,9 +25,6 @@ func FlowSchema() *registry.Kind {
 		ValidateStatusUpdate: func(obj, _ *flowcontrolv1.FlowSchema) field.ErrorList {
 			return validateConditions(obj.Status.Conditions, func(c flowcontrolv1.FlowSchemaCondition) string { return string(c.Type) })
 		},
-		ValidateLevel1: func(*flowcontrolv1.FlowSchema) field.ErrorList {
-			return field.ErrorList{field.Forbidden(field.NewPath("spec"), "")}
-		},
 		Columns: []registry.Column{
 			registry.ColumnOf("PriorityLevel", "string", flowcontrolv1.PriorityLevelConfigurationReference{}.SwaggerDoc()["name"], func(obj *flowcontrolv1.FlowSchema) any {
 				return obj.Spec.PriorityLevelConfiguration.Name

@@ -33,9 +33,6 @@ func PriorityLevelConfiguration() *registry.Kind {
 		ValidateStatusUpdate: func(obj, _ *flowcontrolv1.PriorityLevelConfiguration) field.ErrorList {
 			return validateConditions(obj.Status.Conditions, func(c flowcontrolv1.PriorityLevelConfigurationCondition) string { return string(c.Type) })
 		},
-		ValidateLevel1: func(*flowcontrolv1.PriorityLevelConfiguration) field.ErrorList {
-			return field.ErrorList{field.Forbidden(field.NewPath("spec"), "")}
-		},
 		Columns: []registry.Column{
 			registry.ColumnOf("Type", "string", flowcontrolv1.PriorityLevelConfigurationSpec{}.SwaggerDoc()["type"], func(obj *flowcontrolv1.PriorityLevelConfiguration) any {
 				return string(obj.Spec.Type)

@@ -6,12 +6,9 @@ import (
 	"strings"
 
 	networkingv1 "k8s.io/api/networking/v1"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
-	"github.com/musterhq/muster/internal/model/ingressconfig"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
-	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
 // ingressClassAnnotation is the predecessor of spec.ingressClassName.
@@ -26,13 +23,6 @@ func Ingress() *registry.Kind {
 		Validate:             validateIngress,
 		ValidateCreate:       validateIngressCreate,
 		ValidateStatusUpdate: validateIngressStatus,
-		ValidateLevel4: func(obj *networkingv1.Ingress) field.ErrorList {
-			return validators.WithoutAnnotations(obj.Annotations, ingressconfig.FilterKeys(), field.NewPath("metadata"))
-		},
-		ValidateLevel5: func(obj *networkingv1.Ingress) field.ErrorList {
-			keys := append(ingressconfig.AccessKeys(), ingressconfig.CompressionKey)
-			return validators.WithoutAnnotations(obj.Annotations, keys, field.NewPath("metadata"))
-		},
 		Warnings: func(obj *networkingv1.Ingress) []string {
 			if _, ok := obj.Annotations[ingressClassAnnotation]; ok {
 				return []string{`annotation "` + ingressClassAnnotation + `" is deprecated, please use 'spec.ingressClassName' instead`}

@@ -53,12 +53,6 @@ func ServiceCIDR(o registry.Options) *registry.Kind {
 
 		Validate:       validateServiceCIDR,
 		ValidateCreate: cluster.validate,
-		ValidateLevel1: func(obj *networkingv1.ServiceCIDR) field.ErrorList {
-			if obj.Name == DefaultServiceCIDR {
-				return nil
-			}
-			return field.ErrorList{field.Forbidden(field.NewPath("spec", "cidrs"), "")}
-		},
 		ValidateUpdate: func(obj, old *networkingv1.ServiceCIDR) field.ErrorList {
 			if len(old.Spec.CIDRs) == 1 && len(obj.Spec.CIDRs) == 2 && obj.Spec.CIDRs[0] == old.Spec.CIDRs[0] {
 				return cluster.validate(obj) // The update makes it dual-stack.

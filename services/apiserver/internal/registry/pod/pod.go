@@ -22,7 +22,6 @@ import (
 	"github.com/musterhq/muster/internal/model/qos"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/podspec"
-	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
 // Pod defines the Pod kind.
@@ -44,19 +43,6 @@ func Pod() *registry.Kind {
 		ValidateCreate: func(obj *corev1.Pod) field.ErrorList {
 			return append(podspec.NoEphemeral(&obj.Spec, field.NewPath("spec"), "cannot be set on create"),
 				slices.Concat(validateDeletionCost(obj, nil), validateAppArmorAnnotations(obj))...)
-		},
-		ValidateLevel1: podspec.ValidatePodLevel1,
-		ValidateLevel2: func(obj *corev1.Pod) field.ErrorList {
-			return append(podspec.ValidateLevel2(&obj.Spec, field.NewPath("spec")), podspec.ValidateSleepLevel2(obj.Annotations, field.NewPath("metadata"))...)
-		},
-		ValidateLevel3: func(obj *corev1.Pod) field.ErrorList {
-			return validators.WithoutAnnotations(obj.Annotations, dockercompat.PodKeys(), field.NewPath("metadata"))
-		},
-		ValidateLevel4: func(obj *corev1.Pod) field.ErrorList {
-			return dockercompat.ValidateLevel4(obj.Annotations, field.NewPath("metadata", "annotations"))
-		},
-		ValidateLevel5: func(obj *corev1.Pod) field.ErrorList {
-			return dockercompat.ValidateLevel5(obj.Annotations, field.NewPath("metadata", "annotations"))
 		},
 		Ratcheted: func(obj *corev1.Pod) field.ErrorList {
 			errs := podspec.ValidateRatcheted(&obj.Spec, field.NewPath("spec"))

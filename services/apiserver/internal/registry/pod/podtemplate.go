@@ -25,9 +25,6 @@ func Template() *registry.Kind {
 		Validate: func(obj *corev1.PodTemplate) field.ErrorList {
 			return workload.ValidateTemplate(&obj.Template, field.NewPath("template"))
 		},
-		ValidateLevel1: func(obj *corev1.PodTemplate) field.ErrorList {
-			return podspec.ValidateLevel1(&obj.Template.Spec, field.NewPath("template", "spec"))
-		},
 		Warnings: func(obj *corev1.PodTemplate) []string {
 			return podspec.Warnings(&obj.Template, field.NewPath("template"))
 		},

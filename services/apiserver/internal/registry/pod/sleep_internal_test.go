@@ -17,7 +17,7 @@ func TestColumnsOfASleepingPod(t *testing.T) {
 	if got, want := summarize(p, time.Now()), (summary{ready: 1, total: 1, reason: "Sleeping", restarts: "0"}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	// An older agent restarts the container, and leaves the condition.
+	// The container runs, and the condition is stale.
 	p.Status.ContainerStatuses[0] = corev1.ContainerStatus{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}
 	if got, want := summarize(p, time.Now()), (summary{total: 1, reason: "Running", restarts: "0"}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)

@@ -142,34 +142,6 @@ func TestUserNamespaces(t *testing.T) {
 	})
 }
 
-// What the first released version does not know must not be stored while it may still run.
-func TestLevel1(t *testing.T) {
-	for path, spec := range map[string]string{
-		"spec.resources":                                                     "resources: {requests: {cpu: 1}}",
-		"spec.volumes[0].emptyDir.medium":                                    "volumes: [{name: a, emptyDir: {medium: HugePages-2Mi}}]",
-		"spec.containers[0].resources.limits[hugepages-2Mi]":                 "containers: [{name: a, image: a, resources: {limits: {hugepages-2Mi: 2Mi}}}]",
-		"spec.volumes[0].projected.sources[0].clusterTrustBundle":            "volumes: [{name: a, projected: {sources: [{clusterTrustBundle: {name: a, path: a}}]}}]",
-		"spec.volumes[0].projected.sources[0].podCertificate":                "volumes: [{name: a, projected: {sources: [{podCertificate: {signerName: a.b/c, keyType: ED25519, keyPath: a}}]}}]",
-		"spec.hostUsers":                                                     "hostUsers: false",
-		"spec.schedulingGates":                                               "schedulingGates: [{name: a}]",
-		"spec.securityContext.supplementalGroupsPolicy":                      "securityContext: {supplementalGroupsPolicy: Strict}",
-		"spec.securityContext.seccompProfile.localhostProfile":               "securityContext: {seccompProfile: {type: Localhost, localhostProfile: a}}",
-		"spec.containers[0].securityContext.seccompProfile.localhostProfile": "containers: [{name: a, image: a, securityContext: {seccompProfile: {type: Localhost, localhostProfile: a}}}]",
-		"spec.securityContext.sysctls[0].name":                               "securityContext: {sysctls: [{name: kernel.msgmax, value: '1'}]}",
-		"spec.containers[0].securityContext.procMount":                       "containers: [{name: a, image: a, securityContext: {procMount: Unmasked}}]",
-		"spec.ephemeralContainers[0].securityContext.procMount":              "ephemeralContainers: [{name: a, image: a, securityContext: {procMount: Unmasked}}]",
-		"spec.containers[0].ports[0].hostPort":                               "containers: [{name: a, image: a, ports: [{containerPort: 80, hostPort: 80}]}]",
-	} {
-		errs := podspec.ValidatePodLevel1(decode(t, spec))
-		if len(errs) != 1 || errs[0].Error() != path+notSupported {
-			t.Errorf("%s: got %v, want %s refused", spec, errs, path)
-		}
-	}
-	if errs := podspec.ValidatePodLevel1(decode(t, "{}")); len(errs) > 0 {
-		t.Errorf("a plain pod: %v", errs)
-	}
-}
-
 func TestNodeSelectorTermsAreBounded(t *testing.T) {
 	for expressions, want := range map[int]int{256: 0, 257: 2} {
 		term := "{matchExpressions: [" + strings.Repeat("{key: a, operator: Exists},", expressions) + "]}"

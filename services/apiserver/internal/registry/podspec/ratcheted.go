@@ -15,7 +15,7 @@ import (
 // maxContainers bounds the containers of a pod. A container of 30 bytes decodes to more than 1 KiB, in each replica and each cache.
 const maxContainers = 500
 
-// ValidateRatcheted checks the rules that an earlier release did not enforce.
+// ValidateRatcheted checks the rules that a stored object may violate.
 func ValidateRatcheted(spec *corev1.PodSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if len(spec.InitContainers)+len(spec.Containers) > maxContainers {

@@ -3,14 +3,10 @@ package podspec
 import (
 	"fmt"
 	"regexp"
-	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/component-helpers/node/util/sysctl"
-
-	"github.com/musterhq/muster/services/apiserver/internal/registry/supportedfields"
 )
 
 // The syntax of a sysctl name.
@@ -47,23 +43,4 @@ func validateSysctls(spec *corev1.PodSpec, list []corev1.Sysctl, path *field.Pat
 		return errs
 	}
 	return notNamespaced
-}
-
-// level1Sysctls are the sysctls that the first release accepts.
-var level1Sysctls = strings.Fields(`kernel.shm_rmid_forced net.ipv4.ip_local_port_range net.ipv4.tcp_syncookies
-	net.ipv4.ping_group_range net.ipv4.ip_unprivileged_port_start net.ipv4.ip_local_reserved_ports
-	net.ipv4.tcp_keepalive_time net.ipv4.tcp_fin_timeout net.ipv4.tcp_keepalive_intvl net.ipv4.tcp_keepalive_probes
-	net.ipv4.tcp_rmem net.ipv4.tcp_wmem`)
-
-func validateSysctlsLevel1(sc *corev1.PodSecurityContext, path *field.Path) field.ErrorList {
-	if sc == nil {
-		return nil
-	}
-	var errs field.ErrorList
-	for i, s := range sc.Sysctls {
-		if !slices.Contains(level1Sysctls, strings.ReplaceAll(s.Name, "/", ".")) {
-			errs = append(errs, field.Forbidden(path.Index(i).Child("name"), supportedfields.NotSupported))
-		}
-	}
-	return errs
 }

@@ -107,7 +107,7 @@ func validateNames(spec *corev1.PodSpec, path *field.Path) field.ErrorList {
 		errs = append(errs, validators.Invalid(path.Child("runtimeClassName"), *spec.RuntimeClassName, apivalidation.NameIsDNSSubdomain(*spec.RuntimeClassName, false))...)
 	}
 	errs = append(errs, validateHostnameOverride(spec, path.Child("hostnameOverride"))...)
-	return append(errs, ValidateHostNames(spec, path)...)
+	return append(errs, validateHostNames(spec, path)...)
 }
 
 // maxHostname is the length of the longest hostname that Linux accepts.
@@ -131,8 +131,8 @@ func validateHostnameOverride(spec *corev1.PodSpec, path *field.Path) field.Erro
 	return append(errs, validators.Invalid(path, *name, validation.IsDNS1123Subdomain(*name))...)
 }
 
-// ValidateHostNames checks the names that the pod has in DNS.
-func ValidateHostNames(spec *corev1.PodSpec, path *field.Path) field.ErrorList {
+// validateHostNames checks the names that the pod has in DNS.
+func validateHostNames(spec *corev1.PodSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if spec.Hostname != "" {
 		errs = append(errs, validators.Invalid(path.Child("hostname"), spec.Hostname, validation.IsDNS1123Label(spec.Hostname))...)

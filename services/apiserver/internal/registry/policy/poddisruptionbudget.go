@@ -17,9 +17,8 @@ func PodDisruptionBudget() *registry.Kind {
 	return registry.Define(policyv1.SchemeGroupVersion, &policyv1.PodDisruptionBudgetList{}, registry.Definition[*policyv1.PodDisruptionBudget]{
 		ShortNames: []string{"pdb"}, Namespaced: true, Status: true, Generation: true, RequireResourceVersion: true,
 
-		Validate:       validateBudget,
-		ValidateName:   validators.PathSegmentName,
-		ValidateLevel2: validators.SubdomainName[*policyv1.PodDisruptionBudget],
+		Validate:     validateBudget,
+		ValidateName: validators.PathSegmentName,
 		Ratcheted: func(obj *policyv1.PodDisruptionBudget) field.ErrorList {
 			return validators.SelectorSize(obj.Spec.Selector, field.NewPath("spec", "selector"))
 		},

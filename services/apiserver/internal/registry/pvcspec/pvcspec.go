@@ -131,15 +131,6 @@ func validateSameSource(spec *corev1.PersistentVolumeClaimSpec, path *field.Path
 	return field.ErrorList{field.Invalid(path, path.Child("dataSource").String(), "must match dataSourceRef")}
 }
 
-// ValidateTemplateLevel1 applies the first release's rule that a template with dataSourceRef must also set
-// dataSource.
-func ValidateTemplateLevel1(spec *corev1.PersistentVolumeClaimSpec, path *field.Path) field.ErrorList {
-	if ref := spec.DataSourceRef; ref == nil || ptr.Deref(ref.Namespace, "") != "" {
-		return nil
-	}
-	return validateSameSource(spec, path)
-}
-
 func validateDataSource(apiGroup *string, kind, name string, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if name == "" {

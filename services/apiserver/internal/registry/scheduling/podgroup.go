@@ -52,9 +52,6 @@ func PodGroup() *registry.Kind {
 			errs := metav1validation.ValidateConditions(obj.Status.Conditions, path.Child("conditions"))
 			return append(errs, supportedfields.Check(&obj.Status, supportedfields.Fields("conditions"), path)...)
 		},
-		ValidateLevel1: func(*schedulingv1beta1.PodGroup) field.ErrorList {
-			return field.ErrorList{field.Forbidden(field.NewPath("spec"), "")}
-		},
 
 		Columns: []registry.Column{
 			registry.ColumnOf("Policy", "string", schedulingv1beta1.PodGroupSpec{}.SwaggerDoc()["schedulingPolicy"], func(obj *schedulingv1beta1.PodGroup) any {

@@ -44,9 +44,6 @@ func Workload() *registry.Kind {
 			}
 			return errs
 		},
-		ValidateLevel1: func(*schedulingv1beta1.Workload) field.ErrorList {
-			return field.ErrorList{field.Forbidden(field.NewPath("spec"), "")}
-		},
 
 		Columns: []registry.Column{registry.Age()},
 	})

@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/musterhq/muster/internal/model/lbpool"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 )
 
@@ -69,7 +68,7 @@ func (a *serviceAllocator) claims(obj *corev1.Service) []registry.Claim {
 		list = append(list, portClaim(corev1.ProtocolTCP, obj.Spec.HealthCheckNodePort))
 	}
 	for _, ip := range lbpool.Addresses(obj) {
-		list = append(list, registry.Claim{Table: BalancerIPTable, Value: ip.String(), Level: level.ClusterNetworking})
+		list = append(list, registry.Claim{Table: BalancerIPTable, Value: ip.String()})
 	}
 	return list
 }
@@ -106,12 +105,6 @@ func ipError(obj *corev1.Service, ip, why string) *field.Error {
 }
 
 func (a *serviceAllocator) allocate(obj, old *corev1.Service, from registry.AllocationSource) *field.Error {
-	if old == nil && headlessWithoutSelector(&obj.Spec) && wantsClusterIP(obj.Spec.Type) {
-		if from.Level > 1 { // The first released version supports only SingleStack.
-			registry.OrDefault(&obj.Spec.IPFamilyPolicy, corev1.IPFamilyPolicyRequireDualStack)
-		}
-		a.stack.complete(obj, nil)
-	}
 	if wantsClusterIP(obj.Spec.Type) {
 		if err := a.allocateIPs(obj, old, from); err != nil {
 			return err

@@ -62,9 +62,10 @@ func prepareService(stack families) func(obj *corev1.Service) {
 	return func(obj *corev1.Service) {
 		normalizeClusterIPs(obj, nil)
 		clearTrafficPolicy(&obj.Spec)
-		if !headlessWithoutSelector(&obj.Spec) { // The allocator completes these, because it knows the feature level.
-			stack.complete(obj, nil)
+		if headlessWithoutSelector(&obj.Spec) && wantsClusterIP(obj.Spec.Type) {
+			registry.OrDefault(&obj.Spec.IPFamilyPolicy, corev1.IPFamilyPolicyRequireDualStack)
 		}
+		stack.complete(obj, nil)
 	}
 }
 

@@ -12,8 +12,8 @@ func TestNetworkAnnotations(t *testing.T) {
 	for key, valid := range map[string]string{dockercompat.Published: "true", dockercompat.Networks: "[]"} {
 		obj := newService(t, `{type: LoadBalancer, ports: [{port: 80}]}`)
 		obj.Annotations = map[string]string{key: valid}
-		if len(k.ValidateCreate(obj)) > 0 || len(k.ValidateLevel4(obj)) != 1 {
-			t.Errorf("%s must be valid from feature level 5 only", key)
+		if len(k.ValidateCreate(obj)) > 0 {
+			t.Errorf("%s rejects a valid value", key)
 		}
 		obj.Annotations[key] = "not valid"
 		if len(k.ValidateCreate(obj)) != 1 {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
-	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
 // Service defines the Service kind.
@@ -24,13 +23,6 @@ func Service(o registry.Options) *registry.Kind {
 		PrepareUpdate: updateService(allocator.stack),
 
 		Validate:       validateService(allocator.stack),
-		ValidateLevel1: validateServiceLevel1,
-		ValidateLevel3: func(obj *corev1.Service) field.ErrorList {
-			return validators.WithoutAnnotations(obj.Annotations, dockercompat.ServiceKeys(), field.NewPath("metadata"))
-		},
-		ValidateLevel4: func(obj *corev1.Service) field.ErrorList {
-			return validators.WithoutAnnotations(obj.Annotations, dockercompat.NetworkKeys(), field.NewPath("metadata"))
-		},
 		ValidateUpdate: validateServiceUpdate,
 		Ratcheted: func(obj *corev1.Service) field.ErrorList {
 			return append(dockercompat.ValidateService(obj), dockercompat.ValidateNetworking(obj)...)

@@ -23,13 +23,6 @@ func PersistentVolume(o registry.Options) *registry.Kind {
 		Status:     true, Finalizers: protection(o, volumebinding.VolumeProtection),
 
 		Default: defaultPersistentVolume,
-		Level1: func(obj *corev1.PersistentVolume) {
-			unprotect(obj, volumebinding.VolumeProtection)
-			if !metav1.HasAnnotation(obj.ObjectMeta, volumebinding.AnnotationProvisionedBy) {
-				unprotect(obj, volumebinding.LocalData)
-			}
-		},
-		Level4: dropProblemReason,
 		PrepareCreate: func(obj *corev1.PersistentVolume) {
 			obj.Status.Phase = corev1.VolumePending
 			setPhaseTransition(obj)
@@ -46,14 +39,9 @@ func PersistentVolume(o registry.Options) *registry.Kind {
 			}
 		},
 
-		Validate:  validatePersistentVolume,
-		Ratcheted: validatePersistentVolumeRatcheted,
-		ValidateLevel2: func(obj *corev1.PersistentVolume) field.ErrorList {
-			return append(volume.ValidatePersistentLevel2(&obj.Spec.PersistentVolumeSource, field.NewPath("spec")), validateLocalLevel2(obj)...)
-		},
-		ValidateLevel3: validateLocalLevel3,
-		ValidateLevel4: validateLocalLevel4,
-		ValidateLevel6: validateLocalLevel6,
+		Validate:       validatePersistentVolume,
+		Ratcheted:      validatePersistentVolumeRatcheted,
+		ValidateLevel:  validateLocalLevel,
 		ValidateUpdate: validatePersistentVolumeUpdate,
 		ValidateStatusUpdate: func(obj, old *corev1.PersistentVolume) field.ErrorList { // It can change annotations.
 			return append(validateLocal(obj), validateLocalUpdate(obj, old)...)

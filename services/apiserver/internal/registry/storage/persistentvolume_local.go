@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/musterhq/muster/internal/bounded"
-	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
@@ -18,47 +18,11 @@ import (
 
 func annotationPath(key string) *field.Path { return field.NewPath("metadata", "annotations").Key(key) }
 
-// stateAnnotations are those that release 324d21b would ignore at the cost of data.
-func stateAnnotations() []string {
-	return []string{localvolume.AnnotationPlacement, localvolume.AnnotationSource, localvolume.AnnotationMoveTo, localvolume.AnnotationPromote}
-}
-
-func validateLocalLevel2(obj *corev1.PersistentVolume) (errs field.ErrorList) {
-	for _, key := range stateAnnotations() {
-		if _, ok := obj.Annotations[key]; ok {
-			errs = append(errs, field.Forbidden(annotationPath(key), ""))
-		}
+// validateLocalLevel rejects optional standbys, which release v0.6.0 would take for requested standbys.
+func validateLocalLevel(obj *corev1.PersistentVolume, current uint32) (errs field.ErrorList) {
+	if current >= level.DefaultProtection {
+		return nil
 	}
-	return errs
-}
-
-// validateLocalLevel3 rejects what the controller of release ad4ce6d8 would carry over to the next primary, or drop.
-func validateLocalLevel3(obj *corev1.PersistentVolume) (errs field.ErrorList) {
-	if _, ok := obj.Annotations[localvolume.AnnotationDataLost]; ok {
-		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationDataLost), ""))
-	}
-	if strings.HasPrefix(obj.Annotations[localvolume.AnnotationPromote], localvolume.PromoteLost) {
-		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationPromote), ""))
-	}
-	if len(localvolume.PlacementOf(obj).Lost) > 0 {
-		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationPlacement).Child("lost"), ""))
-	}
-	return errs
-}
-
-// validateLocalLevel4 rejects the annotations of the trash, which release v0.4.0 lacks.
-func validateLocalLevel4(obj *corev1.PersistentVolume) (errs field.ErrorList) {
-	if source, _ := localvolume.SourceOf(obj); source.Trash != "" {
-		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationSource).Child("trash"), ""))
-	}
-	if _, ok := obj.Annotations[localvolume.AnnotationTrashDays]; ok {
-		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationTrashDays), ""))
-	}
-	return errs
-}
-
-// validateLocalLevel6 rejects optional standbys, which release v0.6.0 would take for requested standbys.
-func validateLocalLevel6(obj *corev1.PersistentVolume) (errs field.ErrorList) {
 	if localvolume.PlacementOf(obj).Optional {
 		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationPlacement).Child("optional"), ""))
 	}
@@ -66,17 +30,6 @@ func validateLocalLevel6(obj *corev1.PersistentVolume) (errs field.ErrorList) {
 		errs = append(errs, field.Forbidden(annotationPath(localvolume.AnnotationLengthened), ""))
 	}
 	return errs
-}
-
-// dropProblemReason removes the fields of a placement that release v0.4.0 lacks. Any other annotation keeps its bytes.
-func dropProblemReason(obj *corev1.PersistentVolume) {
-	p := localvolume.PlacementOf(obj)
-	if p.Reason == "" && p.Cause == (finding.Finding{}) {
-		return
-	}
-	p.Reason = ""
-	p.Cause = finding.Finding{}
-	localvolume.SetPlacement(obj, p)
 }
 
 // validateLocal checks the annotations of package localvolume.

@@ -42,33 +42,10 @@ func TestLocalVolumeAnnotations(t *testing.T) {
 			t.Errorf("%s: %v", text, errs)
 		}
 	}
-	if pv := localVolume("a move-to=b"); len(kind.ValidateLevel(pv, 2)) != 1 || len(kind.ValidateLevel(pv, 3)) != 0 {
-		t.Error("a move must need feature level 3")
-	}
-	for _, text := range []string{`data-lost=missing`, `promote=lost-0`, `placement={"lost":["b"]}`} {
-		if pv := localVolume("a " + text); len(kind.ValidateLevel(pv, 3)) != 1 || len(kind.ValidateLevel(pv, 4)) != 0 {
-			t.Errorf("%s must need feature level 4", text)
-		}
-	}
 	for _, text := range []string{`standby-lengthened=5m`, `placement={"standby":"b","optional":true}`} {
 		pv := localVolume("a " + text)
-		if len(kind.ValidateLevel(pv, 5)) != 1 || len(kind.ValidateLevel(pv, 6)) != 1 || len(kind.ValidateLevel(pv, 7)) != 0 {
+		if len(kind.ValidateLevel(pv, 6)) != 1 || len(kind.ValidateLevel(pv, 7)) != 0 {
 			t.Errorf("%s must need feature level 7", text)
-		}
-	}
-}
-
-func TestProblemReasonNeedsFeatureLevel5(t *testing.T) {
-	kind := storage.PersistentVolume(registry.Options{})
-	for text, want := range map[string]string{
-		`a`: ``,
-		`a placement={"term":2,"problem":"p","reason":"MoveFailed","cause":{"code":"VolumeDataLost"}}`: `{"term":2,"problem":"p"}`,
-		`a placement={"problem":"p","term":2}`:                                                         `{"problem":"p","term":2}`,
-	} {
-		pv := localVolume(text)
-		kind.Level4(pv)
-		if got := pv.Annotations["muster.io/placement"]; got != want {
-			t.Errorf("%s is stored as %q, want %q", text, got, want)
 		}
 	}
 }

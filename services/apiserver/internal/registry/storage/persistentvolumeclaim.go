@@ -24,7 +24,6 @@ func PersistentVolumeClaim(o registry.Options) *registry.Kind {
 		Admission: []string{"LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize"},
 
 		Default:       DefaultClaim,
-		Level1:        func(obj *corev1.PersistentVolumeClaim) { unprotect(obj, volumebinding.ClaimProtection) },
 		PrepareCreate: func(obj *corev1.PersistentVolumeClaim) { preparePersistentVolumeClaim(o, obj) },
 		PrepareUpdate: func(obj, _ *corev1.PersistentVolumeClaim) { normalizeDataSource(&obj.Spec) },
 

@@ -21,8 +21,3 @@ func protection(o registry.Options, finalizer string) []string {
 	}
 	return []string{finalizer}
 }
-
-// unprotect removes the finalizer, for clusters whose controllers may be too old to do so.
-func unprotect(obj registry.Object, finalizer string) {
-	obj.SetFinalizers(slices.DeleteFunc(obj.GetFinalizers(), func(f string) bool { return f == finalizer }))
-}

@@ -37,12 +37,6 @@ func StorageClass() *registry.Kind {
 		Validate:  validateStorageClass,
 		Ratcheted: validateEmptyTopologies,
 		Warnings:  localClassWarnings,
-		ValidateLevel4: func(obj *storagev1.StorageClass) field.ErrorList {
-			if _, ok := obj.Parameters["trashDays"]; !ok || obj.Provisioner != volumebinding.LocalProvisioner {
-				return nil
-			}
-			return field.ErrorList{field.Forbidden(field.NewPath("parameters").Key("trashDays"), "")}
-		},
 		ValidateUpdate: func(obj, old *storagev1.StorageClass) field.ErrorList {
 			errs := validators.Immutable("parameters", obj.Parameters, old.Parameters)
 			errs = append(errs, validators.Immutable("provisioner", obj.Provisioner, old.Provisioner)...)
@@ -98,7 +92,7 @@ func validateStorageClass(obj *storagev1.StorageClass) field.ErrorList {
 }
 
 // localClassWarnings reports parameters with which no local volume can be provisioned. They are not rejected,
-// because the first release accepted them.
+// because Kubernetes accepts any parameters.
 func localClassWarnings(obj *storagev1.StorageClass) []string {
 	if obj.Provisioner != volumebinding.LocalProvisioner {
 		return nil
@@ -146,7 +140,6 @@ func VolumeAttributesClass(o registry.Options) *registry.Kind {
 		NeedsController: true,
 		ShortNames:      []string{"vac"},
 
-		Level2:        func(obj *storagev1.VolumeAttributesClass) { unprotect(obj, volumebinding.AttributesProtection) },
 		PrepareCreate: func(obj *storagev1.VolumeAttributesClass) { protect(o, obj, volumebinding.AttributesProtection) },
 
 		Validate: func(obj *storagev1.VolumeAttributesClass) field.ErrorList {

@@ -105,15 +105,10 @@ func TestVolumeAttachmentValidation(t *testing.T) {
 	kindtest.CheckShown(t, []kindtest.Shown{{volumeAttachments, `{spec: {attacher: a.example, nodeName: node1, source: {persistentVolumeName: pv}}, status: {attached: true}}`, `a.example | pv | node1 | true`}})
 }
 
-// The controllers of release 324d21b would never remove the finalizer.
-func TestAttributesClassIsProtectedFromLevel3(t *testing.T) {
+func TestAttributesClassIsProtected(t *testing.T) {
 	k := kindtest.Kind(t, attributesClasses)
 	class := kindtest.Prepare(k, kindtest.Decode(t, k, `{driverName: a, parameters: {a: b}}`))
 	if got := strings.Join(class.GetFinalizers(), ","); got != "kubernetes.io/vac-protection" {
 		t.Errorf("finalizers %q", got)
-	}
-	k.Level2(class)
-	if len(class.GetFinalizers()) > 0 {
-		t.Errorf("finalizers at level 2: %q", class.GetFinalizers())
 	}
 }

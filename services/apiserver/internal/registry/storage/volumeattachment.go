@@ -12,7 +12,6 @@ import (
 
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/pvcspec"
-	"github.com/musterhq/muster/services/apiserver/internal/registry/supportedfields"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 	"github.com/musterhq/muster/services/apiserver/internal/registry/volume"
 )
@@ -31,12 +30,6 @@ func VolumeAttachment() *registry.Kind {
 
 		Validate:       validateVolumeAttachment,
 		ValidateCreate: validateNewAttachment,
-		ValidateLevel2: func(obj *storagev1.VolumeAttachment) field.ErrorList {
-			if obj.Spec.Source.InlineVolumeSpec == nil {
-				return nil
-			}
-			return field.ErrorList{field.Forbidden(field.NewPath("spec", "source", "inlineVolumeSpec"), supportedfields.NotSupported)}
-		},
 		ValidateUpdate: func(obj, old *storagev1.VolumeAttachment) field.ErrorList {
 			return apivalidation.ValidateImmutableField(obj.Spec, old.Spec, field.NewPath("spec"))
 		},

@@ -28,9 +28,6 @@ func StorageVersionMigration() *registry.Kind {
 			return apivalidation.ValidateImmutableField(obj.Spec, old.Spec, field.NewPath("spec"))
 		},
 		ValidateStatusUpdate: validateStatus,
-		ValidateLevel1: func(*storagemigrationv1.StorageVersionMigration) field.ErrorList {
-			return field.ErrorList{field.Forbidden(field.NewPath("spec"), "")}
-		},
 
 		Columns: []registry.Column{
 			registry.ColumnOf("Resource", "string", "GroupResource to migrate", func(obj *storagemigrationv1.StorageVersionMigration) any {

@@ -2,7 +2,6 @@
 package supportedfields
 
 import (
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -33,19 +32,6 @@ func Fields(paths ...string) Set {
 		}
 	}
 	return set
-}
-
-// Without returns the set without the given fields and what is below them.
-func (s Set) Without(fields Set) Set {
-	out := maps.Clone(s)
-	for name, below := range fields {
-		if len(below) == 0 {
-			delete(out, name)
-		} else if out[name] != nil {
-			out[name] = out[name].Without(below)
-		}
-	}
-	return out
 }
 
 // Check rejects every field of v that has a value and is not in set.

@@ -137,6 +137,6 @@ func PathSegmentName(name string, prefix bool) []string {
 }
 
 // SubdomainName requires the name of obj to be a DNS subdomain.
-func SubdomainName[T metav1.Object](obj T) field.ErrorList {
+func SubdomainName(obj metav1.Object) field.ErrorList {
 	return Invalid(field.NewPath("metadata", "name"), obj.GetName(), validation.IsDNS1123Subdomain(obj.GetName()))
 }

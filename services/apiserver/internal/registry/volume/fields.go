@@ -27,9 +27,6 @@ var Fields = slices.Concat(
 	legacyFields(),
 )
 
-// Level2 lists the Fields that need feature level 2, because the first release does not support them.
-var Level2 = []string{"nfs", "csi", "image", "ephemeral", "projected.sources.clusterTrustBundle", "projected.sources.podCertificate"}
-
 // claimFields are the supported fields of an ephemeral volume's PVC template.
 var claimFields = slices.Concat(
 	[]string{"accessModes", "selector", "resources.requests", "resources.limits", "volumeName", "storageClassName", "volumeMode", "volumeAttributesClassName"},

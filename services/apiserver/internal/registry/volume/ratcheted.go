@@ -13,7 +13,7 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/registry/validators"
 )
 
-// ValidateRatcheted checks the rules for a pod's volume that release 324d21b did not enforce.
+// ValidateRatcheted checks the rules for a pod's volume that a stored object may violate.
 func ValidateRatcheted(v *corev1.Volume, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	versions := func(items []corev1.DownwardAPIVolumeFile, path *field.Path) {
@@ -93,12 +93,4 @@ func validateAzureDisk(s *corev1.AzureDiskVolumeSource, path *field.Path) field.
 		errs = append(errs, field.Invalid(path.Child("diskURI"), s.DataDiskURI, "must begin with "+prefix))
 	}
 	return errs
-}
-
-// ValidatePersistentLevel2 rejects the sources that release 324d21b does not accept.
-func ValidatePersistentLevel2(s *corev1.PersistentVolumeSource, path *field.Path) field.ErrorList {
-	if s.CSI == nil || s.CSI.NodeStageSecretRef == nil {
-		return nil
-	}
-	return validateSecretReference(s.CSI.NodeStageSecretRef, path.Child("csi", "nodeStageSecretRef"))
 }

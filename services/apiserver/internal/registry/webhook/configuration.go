@@ -29,8 +29,7 @@ func MutatingWebhookConfiguration() *registry.Kind {
 		ValidateUpdate: func(obj, old *admissionregistrationv1.MutatingWebhookConfiguration) field.ErrorList {
 			return validate(mutating(obj), mutating(old))
 		},
-		ValidateLevel1: rejectAtLevel1[*admissionregistrationv1.MutatingWebhookConfiguration],
-		Columns:        columns(func(obj *admissionregistrationv1.MutatingWebhookConfiguration) int { return len(obj.Webhooks) }),
+		Columns: columns(func(obj *admissionregistrationv1.MutatingWebhookConfiguration) int { return len(obj.Webhooks) }),
 	})
 }
 
@@ -53,8 +52,7 @@ func ValidatingWebhookConfiguration() *registry.Kind {
 		ValidateUpdate: func(obj, old *admissionregistrationv1.ValidatingWebhookConfiguration) field.ErrorList {
 			return validate(validating(obj), validating(old))
 		},
-		ValidateLevel1: rejectAtLevel1[*admissionregistrationv1.ValidatingWebhookConfiguration],
-		Columns:        columns(func(obj *admissionregistrationv1.ValidatingWebhookConfiguration) int { return len(obj.Webhooks) }),
+		Columns: columns(func(obj *admissionregistrationv1.ValidatingWebhookConfiguration) int { return len(obj.Webhooks) }),
 	})
 }
 
@@ -65,9 +63,4 @@ func columns[T registry.Object](count func(T) int) []registry.Column {
 		}),
 		registry.Age(),
 	}
-}
-
-// rejectAtLevel1 is the ValidateLevel1 of kinds that the first release does not have.
-func rejectAtLevel1[T registry.Object](T) field.ErrorList {
-	return field.ErrorList{field.Forbidden(field.NewPath("webhooks"), "")}
 }

@@ -58,11 +58,6 @@ func ValidateTemplate(t *corev1.PodTemplateSpec, path *field.Path) field.ErrorLi
 	return append(errs, podspec.Validate(&t.Spec, path.Child("spec"))...)
 }
 
-// ValidateLevel1 rejects the fields of spec.template that the first release does not support.
-func ValidateLevel1(t *corev1.PodTemplateSpec) field.ErrorList {
-	return podspec.ValidateLevel1(&t.Spec, field.NewPath("spec", "template", "spec"))
-}
-
 // ValidateLongRunning requires restartPolicy Always and no deadline, for workloads that keep their pods
 // running.
 func ValidateLongRunning(t *corev1.PodTemplateSpec, kind string, path *field.Path) field.ErrorList {
