@@ -21,7 +21,10 @@ func (s *Server) Obstacle() error { return s.replica.Obstacle() }
 
 // migration returns what the steps of a migration read and write.
 func (s *Server) migration(view state.View) migrate.Cluster {
-	return migrate.Cluster{Objects: s.objects, Store: s.replica.Replica, View: view, Logger: s.logger}
+	return migrate.Cluster{
+		Objects: s.objects, Store: s.replica.Replica, View: view, Logger: s.logger,
+		UnreachableSeconds: s.config.DefaultTolerations.Unreachable,
+	}
 }
 
 // migrateToFloor converts the data of older releases.
