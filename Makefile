@@ -23,18 +23,15 @@ ISOLATE    := -exec "'$(CURDIR)/scripts/isolate'"
 INPLACE    := $(foreach p,muster/store muster/api muster/cluster/v1/replica.proto muster/history/v1/journal.proto,--path proto/$p)
 GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/endpoints/openapi ./services/apiserver/internal/endpoints/descriptors \
 	./services/apiserver/internal/features/alerts/receiver/typelist ./cmd/muster/internal/{application/apply/gatewayapi,application/apply/snapshotapi,docgen} \
-	./services/apiserver/internal/features/dashboard/jsonrpc/typegen && scripts/dashboard run build
+	./services/apiserver/internal/features/dashboard/jsonrpc/typegen ./integration/suites && scripts/dashboard run build
 GENERATED  := { find proto -name '*.pb.go'; echo services/apiserver/internal/endpoints/openapi/markers.txt; echo services/apiserver/internal/endpoints/descriptors/kubernetes.binpb.gz; ls cmd/muster/internal/application/apply/{gatewayapi/standard,snapshotapi/crds}.yaml.gz; ls docs/reference/{annotations,commands,commands/*,configuration}.md; \
+	ls scripts/suites.mk docs/contributing/{test-suites,benchmarks}.md; \
 	find cmd/muster/internal/cli/alerts_types.go dashboard/src/api/{messages,receiverTypes}.ts services/apiserver/internal/features/dashboard/dist -type f; } | sort
 # The slowest packages come first, so that they do not run alone at the end.
 PACKAGES   := ./integration/sim ./cmd/muster/internal/cli ./integration/... ./...
-RANDOMIZED  = $$(go list -f '{{.ImportPath}} {{.Deps}} {{.TestImports}} {{.XTestImports}}' $(PACKAGES) | awk '/internal\/testing\/randtest/ {print $$1}')
 # Two packages at a time. Their tests mostly wait, so more of them run than there are cores. The parallel tests of
 # e2e/cluster need two cores, so only the dashboard's tests run with that package, during its serial tests.
 E2E        := -p 2 -parallel 4 -count 1
-# Packages whose goroutines share state.
-CONCURRENT := ./sdk/... ./agent ./agent/{network,network/proxy,network/dns,pod/...,probe,logs,stream} ./internal/{membership/gossip,transport/serve} ./cmd/muster/internal/daemon/localapi \
-	./services/{apiserver,controllermanager} ./services/{scheduler,ingress}/... ./services/apiserver/internal/{store/replica,store/state,objects,endpoints/rest,endpoints/rpc,fairness}/...
 USER_KUBECONFIG := $(KUBECONFIG)
 export KUBECONFIG := $(DATA_DIR)/kubeconfig
 # Where Go and Node.js are installed when the machine has none that is new enough.
@@ -145,45 +142,6 @@ test-e2e: setup images debian-docker debian-kubectl debian-nginx released-latest
 	@scripts/go-test $@-cluster e2e integration/e2e/{cluster,dashboard} -- -tags e2e $(E2E) -timeout 25m $(ARGS) || failed=1; \
 	EXCEPT='e2e/(cluster|dashboard|quickstart)/' scripts/go-test $@ e2e integration/api integration -- -tags e2e $(E2E) -timeout 25m $(ARGS); exit $${failed:-0}
 
-test-long: ## Upgrades, key rotation, crash points, random seeds and the race detector; needs root
-	@scripts/stages test-random crash-points test-kernel-long test-e2e-long race
-
-test-e2e-long:
-	@scripts/stages test-cluster-long test-workloads-long test-volumes-long
-
-# The parts are qualified separately, so that a failure does not discard hours. test-closed, test-hosts, test-distros, test-wan, test-git and screenshots run the other long tests.
-E2E_LONG = scripts/go-test $@ long $1 -- -tags e2e,long -skip '^TestScreens' $(E2E) -timeout 60m $(ARGS)
-
-test-cluster-long: setup images debian-kubectl released
-	@$(TOOL) -n nfpm >/dev/null
-	@EXCEPT='e2e/(closed|hosts|distros|ssh|wan|git|dashboard|observability|rollout|sequences|volumes|plugins)/' $(call E2E_LONG,integration/e2e/upgrade integration/e2e)
-
-test-workloads-long: setup images browser debian-servers debian-sshd
-	@$(call E2E_LONG,$(addprefix integration/e2e/,dashboard observability rollout))
-
-test-volumes-long: setup images
-	@$(call E2E_LONG,$(addprefix integration/e2e/,volumes sequences plugins))
-
-test-kernel-long: setup images debian-alerts
-	@EXCEPT=gitsource/sops/ scripts/go-test $@ long agent cmd internal sdk services integration/{sim,api,chaos,ingress,volumesim} -- -tags root,long $(ISOLATE) -p 2 -count 1 -timeout 20m $(ARGS)
-
-SOPS := $(CURDIR)/build/sops-3.13.1
-test-sops: setup-go ## Decrypt the same random files with SOPS and with Muster, and compare; needs micromamba
-	@test -x $(SOPS)/bin/sops || micromamba create --quiet --yes --prefix $(SOPS) --channel conda-forge go-sops=3.13.1
-	@PATH=$(SOPS)/bin:$$PATH scripts/go-test $@ long cmd/muster/internal/application/gitsource/sops -- -tags long -count 1 $(ARGS)
-
-crash-points: setup-go ## Kill Raft members at every failpoint, one at a time and all together
-	@scripts/go-test $@ - ./services/apiserver/internal/store/crash -- -count 1 -timeout 20m -args -every
-
-test-random: setup-go
-	@MUSTER_TEST_SEED=random scripts/go-test $@ - $(RANDOMIZED) -- -count 1 -timeout 25m $(ARGS)
-
-# The race detector crashes if two threads run timers of one synctest bubble at once (https://go.dev/issue/78156).
-# With -cpu 1, it still reports accesses that no synchronization orders.
-race: setup-go ## The concurrent packages with the race detector
-	@command -v gcc >/dev/null || scripts/setup gcc libc6-dev
-	@CGO_ENABLED=1 scripts/go-test $@ - $(CONCURRENT) -- -race -cpu 1 -parallel 2 -count 1 -timeout 30m $(ARGS)
-
 lint: setup-go lint-clients ## Lint and type-check every Go, TypeScript and Python file, the protos and the workflow
 	@scripts/lint
 
@@ -254,10 +212,6 @@ released-latest: setup-go
 
 released: setup-go
 	@for commit in $$(awk '/^v/ {print $$2}' scripts/releases.txt); do scripts/released $$commit >/dev/null; done
-
-record-cluster: setup images ## Store a stopped cluster of a release in the tests' data: RELEASE=v1.2.3; needs root
-	@scripts/released $(or $(RELEASE),$(error set RELEASE to a version in scripts/releases.txt)) >/dev/null
-	go test -tags e2e,long -count 1 -v -run '^TestRecordCluster$$' ./integration/e2e/released -record $(RELEASE)
 
 cni-plugins:
 	@GOWORK=off GOBIN='$(CURDIR)/build/cni' go install github.com/containernetworking/plugins/plugins/{main/bridge,ipam/host-local,meta/portmap}@v1.10.0

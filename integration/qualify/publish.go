@@ -69,8 +69,13 @@ type recordedSuite struct {
 }
 
 // tests returns all suites except the benchmarks. A suite that has not run with its own command has no Result.
-func (c Checkout) tests() (all []recordedSuite, err error) {
-	for _, s := range Suites() {
+func (c Checkout) tests() ([]recordedSuite, error) {
+	suites, err := c.Suites()
+	if err != nil {
+		return nil, err
+	}
+	var all []recordedSuite
+	for _, s := range suites {
 		r, err := c.load(s.Name)
 		if err != nil {
 			return nil, err

@@ -126,13 +126,13 @@ func TestReportsKeepReasons(t *testing.T) {
 
 func TestPublishReplacesOnlyBlocks(t *testing.T) {
 	c := newCheckout(t)
-	c.shell(t, `mkdir -p docs/results docs/explanation
+	c.shell(t, `mkdir -p results docs/explanation
 printf 'a\n<!-- results: x -->\nold\n<!-- end -->\nb\n' | tee `+strings.Join(pages, " ")+`
-echo '{{define "x"}}{{(benchmark "b").Cells "put" "peer" "nomad"}}{{end}}' >docs/results/tables.tmpl`)
+echo '{{define "x"}}{{(benchmark "b").Cells "put" "peer" "nomad"}}{{end}}' >results/tables.tmpl`)
 	if err := c.Publish(); err == nil {
 		t.Error("a table was published without a result")
 	}
-	c.shell(t, `echo '{"figures": [{"name": "put", "value": 12345.6, "peer": 1.234, "unit": "/s"}]}' >docs/results/b.json`)
+	c.shell(t, `echo '{"figures": [{"name": "put", "value": 12345.6, "peer": 1.234, "unit": "/s"}]}' >results/b.json`)
 	if err := c.Publish(); err != nil {
 		t.Fatal(err)
 	}
@@ -144,8 +144,9 @@ echo '{{define "x"}}{{(benchmark "b").Cells "put" "peer" "nomad"}}{{end}}' >docs
 
 func TestTablesShowTheOutcomeAndCommitOfEachRun(t *testing.T) {
 	c := newCheckout(t)
-	c.shell(t, `mkdir -p docs/results docs/explanation
-cp '`+Checkout(harness.Root()).path(recordDir, "tables.tmpl")+`' docs/results
+	c.shell(t, `mkdir -p results docs/explanation integration
+cp '`+Checkout(harness.Root()).path("integration", "suites.yaml")+`' integration
+cp '`+Checkout(harness.Root()).path(recordDir, "tables.tmpl")+`' results
 printf '<!-- results: %s -->\n<!-- end -->\n' suites conformance | tee `+strings.Join(pages, " "))
 	results := map[string]*Result{
 		"ci":          {Command: ".ci/run", Commit: "0123456789ab", Passed: 3},

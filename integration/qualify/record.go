@@ -16,7 +16,7 @@ import (
 )
 
 // recordDir has one file for each suite, so that you can merge the results of several machines with Git.
-const recordDir = "docs/results"
+const recordDir = "results"
 
 // Result is the last completed run of a suite.
 type Result struct {

@@ -7,10 +7,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/musterhq/muster/integration/framework/harness"
 )
 
-func suiteNamed(name string) Suite {
-	all := Suites()
+func suiteNamed(t *testing.T, name string) Suite {
+	t.Helper()
+	all, err := Checkout(harness.Root()).Suites()
+	if err != nil {
+		t.Fatal(err)
+	}
 	return all[slices.IndexFunc(all, func(s Suite) bool { return s.Name == name })]
 }
 
@@ -33,7 +39,7 @@ func TestSuitesReadFailedRuns(t *testing.T) {
 		{"bench-wan", "--- FAIL: BenchmarkA\n", 0, "BenchmarkA"},
 	} {
 		r := Result{Error: "exit status 2", Failed: Cases{}, Skipped: Cases{}}
-		err := suiteNamed(c.suite).report.parse([]byte(c.report), &r)
+		err := suiteNamed(t, c.suite).report.parse([]byte(c.report), &r)
 		failed := slices.Concat(slices.Collect(maps.Values(r.Failed))...)
 		slices.Sort(failed)
 		if err != nil || r.Passed != c.passed || strings.Join(failed, ", ") != c.failed {
@@ -44,7 +50,7 @@ func TestSuitesReadFailedRuns(t *testing.T) {
 
 func TestSkippedConformanceSpecFails(t *testing.T) {
 	r := Result{Failed: Cases{}, Skipped: Cases{}}
-	if suiteNamed("conformance").report.parse([]byte(`[{"state":"passed"},{"state":"skipped","why":"one node"}]`), &r) == nil {
+	if suiteNamed(t, "conformance").report.parse([]byte(`[{"state":"passed"},{"state":"skipped","why":"one node"}]`), &r) == nil {
 		t.Errorf("the suite passed with %v", &r)
 	}
 }
@@ -56,7 +62,7 @@ func TestBenchmarksKeepFigures(t *testing.T) {
 		{"bench-ingress", "null\n", ""},
 	} {
 		var r Result
-		if err := suiteNamed(c[0]).report.parse([]byte(c[1]), &r); err != nil || string(r.Figures) != c[2] {
+		if err := suiteNamed(t, c[0]).report.parse([]byte(c[1]), &r); err != nil || string(r.Figures) != c[2] {
 			t.Errorf("%s: %s, %v; want %s", c[0], r.Figures, err, c[2])
 		}
 	}

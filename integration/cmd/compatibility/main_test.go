@@ -52,7 +52,7 @@ func TestReportFailsForAChangeWithoutAStep(t *testing.T) {
 func TestManualIsWhatUsersRead(t *testing.T) {
 	pages := map[string]bool{
 		"README.md": true, "docs/how-to/a.md": true, "sdk/README.md": true, "sdk/examples/python/main.py": true,
-		"CHANGELOG.md": false, "docs/contributing/a.md": false, "docs/results/a.md": false, "sdk/client.go": false,
+		"CHANGELOG.md": false, "docs/contributing/a.md": false, "sdk/client.go": false,
 	}
 	tree := fstest.MapFS{}
 	for name := range pages {

@@ -12,14 +12,14 @@ import (
 // manual is the text that a release shows to its users.
 type manual string
 
-// readManual reads the manual from a source tree. The pages for contributors and the results of tests promise nothing.
+// readManual reads the manual from a source tree. The pages for contributors promise nothing.
 func readManual(tree fs.FS) (manual, error) {
 	var text strings.Builder
 	read := func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case name == "docs/contributing", name == "docs/results":
+		case name == "docs/contributing":
 			return fs.SkipDir
 		case entry.IsDir(), !slices.Contains([]string{".md", ".py", ".ts", ".go"}, path.Ext(name)):
 			return nil

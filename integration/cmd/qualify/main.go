@@ -29,6 +29,7 @@ func run(ctx context.Context) error {
 	var only, skip regexp.Regexp
 	flag.TextVar(&only, "run", regexp.MustCompile(""), "select the suites whose names match this regular `expression`")
 	flag.TextVar(&skip, "skip", regexp.MustCompile("^$"), "omit the suites whose names match this regular `expression`")
+	set := flag.String("set", "", "select the suites of the `set` with this name in integration/suites.yaml, such as release")
 	keep := flag.Bool("keep", false, "do not repeat suites that have passed on any commit since the latest release, except ci and conformance")
 	status := flag.Bool("status", false, "print the record, and run nothing")
 	publish := flag.Bool("publish", false, "write the record into the manual's tables, and run nothing")
@@ -37,7 +38,14 @@ func run(ctx context.Context) error {
 		return fmt.Errorf("unexpected argument %q; select suites with -run", flag.Arg(0))
 	}
 	checkout := qualify.Checkout(harness.Root())
-	suites := slices.DeleteFunc(qualify.Suites(), func(s qualify.Suite) bool { return !only.MatchString(s.Name) || skip.MatchString(s.Name) })
+	suites, err := checkout.Suites()
+	if err != nil {
+		return err
+	}
+	suites = slices.DeleteFunc(suites, func(s qualify.Suite) bool {
+		inSet := *set == "" || slices.Contains(s.Sets, *set)
+		return !inSet || !only.MatchString(s.Name) || skip.MatchString(s.Name)
+	})
 	keepAfter := ""
 	if *keep {
 		keepAfter = harness.LatestRelease().Commit
@@ -46,7 +54,7 @@ func run(ctx context.Context) error {
 	case *publish:
 		return checkout.Publish()
 	case len(suites) == 0:
-		return errors.New("-run and -skip select no suite; -status alone lists all suites")
+		return errors.New("-set, -run and -skip select no suite; make qualify ARGS=-status lists all suites")
 	case *status:
 	case os.Geteuid() != 0:
 		return errors.New("the suites start clusters, which needs root; run the command with sudo")

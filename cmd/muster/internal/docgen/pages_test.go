@@ -202,7 +202,7 @@ func flagOf(c *cobra.Command, look func(*pflag.FlagSet) *pflag.Flag) *pflag.Flag
 func TestLinksInPages(t *testing.T) {
 	all := pages(t)
 	var makefile string
-	for _, name := range []string{"Makefile", "scripts/suites.mk"} {
+	for _, name := range []string{"Makefile", "scripts/suites.mk", "scripts/suites/shared.mk"} {
 		content, err := os.ReadFile(filepath.Join(root, name))
 		if err != nil {
 			t.Fatal(err)
@@ -236,7 +236,7 @@ var (
 	testName = regexp.MustCompile(`^Test[A-Z]\w+$`)
 	function = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	// path is one of the source tree.
-	path = regexp.MustCompile(`^(agent|cmd|deploy|docs|integration|internal|proto|scripts|sdk|services)/`)
+	path = regexp.MustCompile(`^(agent|cmd|deploy|docs|integration|internal|proto|results|scripts|sdk|services)/`)
 )
 
 func checkLink(all map[string]*page.Page, from, link string) error {
