@@ -15,12 +15,9 @@ import (
 	"testing"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/internal/model/ingressconfig"
-	"github.com/musterhq/muster/internal/model/message/cause"
-	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/offline"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
@@ -175,14 +172,6 @@ func (w *world) expect(findings []translate.Finding, warnings []string) {
 	for _, f := range findings {
 		if !f.Note {
 			got = append(got, f.Ingress.Name+": "+f.Message)
-		}
-		if f.Reason == warning.NotGranted { // Its feature level excludes older servers.
-			continue
-		}
-		// Older servers must parse the same cause from the message.
-		e := &corev1.Event{InvolvedObject: corev1.ObjectReference{Kind: "Ingress"}, Reason: f.Reason, Message: f.Message}
-		if parsed := cause.OfEvent(e); f.Cause != parsed {
-			w.Errorf("%s: cause = %+v, but the message has %+v", f.Message, f.Cause, parsed)
 		}
 	}
 	if !slices.EqualFunc(got, warnings, strings.Contains) {

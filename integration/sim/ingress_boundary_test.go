@@ -14,6 +14,7 @@ import (
 
 	"github.com/musterhq/muster/integration/sim"
 	"github.com/musterhq/muster/internal/model/ingressconfig"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/testing/randtest"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
@@ -62,7 +63,7 @@ func detourBecomes(c *sim.Cluster, namespace, want string) {
 
 func TestUpgradeSharesOnlyTheBackendsInUse(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {
-		c := sim.NewReleased(t, 1)
+		c := sim.NewPrepared(t, 1, 0, func(c *sim.Cluster) { c.Servers[0].Level = level.Floor })
 		for _, name := range []string{"bank", "early", "late"} {
 			sim.Create(c, &corev1.Namespace{Name: name})
 		}

@@ -185,7 +185,6 @@ func (x *index) find(k blobKey) (location, error) {
 	case x.damage != nil:
 		return l, x.damage
 	default:
-		// A server of v0.4.0 recognizes a node's error by this wording.
 		message := fmt.Sprintf("%v: %s blob %.8s is in no index", ErrDamaged, k.Type, k.ID)
 		return l, &DamageError{Message: message, NotIndexed: true}
 	}

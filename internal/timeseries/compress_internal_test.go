@@ -9,11 +9,9 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-func always() bool { return true }
-
 func TestCompressedFlushesHaveTheSameSamples(t *testing.T) {
 	for count, shrinks := range map[int]bool{500: true, 6000: false} {
-		plain, small := open(t, Config{}), open(t, Config{Compress: always})
+		plain, small := open(t, Config{}), open(t, Config{Compress: true})
 		var list []labels.Labels
 		for i := range count {
 			list = append(list, named("apiserver_request_total", "instance", "server1", "job", "apiserver", "resource", strconv.Itoa(i)))

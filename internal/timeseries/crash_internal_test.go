@@ -12,7 +12,7 @@ import (
 // A damaged file loses only its own samples, never silently, and never yields a wrong sample.
 func TestDamageAtEveryByte(t *testing.T) {
 	damageEveryByte(t, open(t, Config{}))
-	damageEveryByte(t, open(t, Config{Compress: always}))
+	damageEveryByte(t, open(t, Config{Compress: true}))
 }
 
 func damageEveryByte(t *testing.T, s *Store) {

@@ -6,8 +6,6 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
-	"github.com/musterhq/muster/internal/compat/serieslimit"
 )
 
 // reasonLimit is the ErrorInfo reason for ErrLimit. The code ResourceExhausted alone is ambiguous, because gRPC
@@ -29,7 +27,7 @@ func remoteError(err error) error {
 	if s.Code() != codes.ResourceExhausted {
 		return err
 	}
-	if hasLimitReason(s) || serieslimit.IsExceeded(s.Message()) {
+	if hasLimitReason(s) {
 		return remoteLimitError(fmt.Sprintf("%.500s", s.Message()))
 	}
 	return err

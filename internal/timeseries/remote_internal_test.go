@@ -58,9 +58,8 @@ func TestHintsAndLimits(t *testing.T) {
 
 func TestLimitCrossesGRPC(t *testing.T) {
 	typed := limitStatus(errors.New("any wording"))
-	released := status.Error(codes.ResourceExhausted, "metrics history limit exceeded: a query may read 64 MiB")
 	other := status.Error(codes.ResourceExhausted, "grpc: received message larger than max")
-	for err, want := range map[error]bool{typed: true, released: true, other: false} {
+	for err, want := range map[error]bool{typed: true, other: false} {
 		if got := errors.Is(remoteError(err), ErrLimit); got != want {
 			t.Errorf("%v: is ErrLimit: %t, want %t", err, got, want)
 		}

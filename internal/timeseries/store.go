@@ -52,9 +52,8 @@ type Config struct {
 	MaxSeries int
 	// MaxNamespaceSeries limits the active series of one namespace. The default is 10,000.
 	MaxNamespaceSeries int
-	// Compress reports whether flushes may be compressed. Versions before feature level 6 cannot read those. The default
-	// is not to compress.
-	Compress func() bool
+	// Compress makes flushes smaller. A query then decompresses each flush into memory.
+	Compress bool
 	// Logger receives the failures of Open and Run.
 	Logger *slog.Logger
 }
@@ -189,7 +188,7 @@ func (s *Store) write(list []*series) (*segment, error) {
 	sortSeries(list)
 	s.order++
 	return writeSegment(s.config.Dir, s.order, levelFlushed, func(w *segmentWriter) error {
-		w.compress = s.config.Compress != nil && s.config.Compress()
+		w.compress = s.config.Compress
 		for _, one := range list {
 			w.add(one)
 		}

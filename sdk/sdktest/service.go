@@ -25,6 +25,11 @@ type service struct {
 	unserved *unserved
 }
 
+// ClearNamespace finds nothing, because the cluster has no aggregated APIs.
+func (*service) ClearNamespace(context.Context, *apiv1.ClearNamespaceRequest) (*apiv1.ClearNamespaceResponse, error) {
+	return &apiv1.ClearNamespaceResponse{}, nil
+}
+
 func secondsOf(n int64) time.Duration { return time.Duration(n) * time.Second }
 
 // Refuse converts a StatusError to a gRPC error, as the real server does. Use it in a function passed to

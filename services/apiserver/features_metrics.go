@@ -14,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/membership/join"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/internal/timeseries"
@@ -47,7 +46,7 @@ func (s *Server) wireMetricsHistory() {
 	store, err := timeseries.Open(timeseries.Config{
 		Dir: dir, MaxBytes: int64(s.config.MetricsHistoryMiB) << 20, Reserve: s.config.Eviction.Floor,
 		MaxSeries: maxRecordedSeries, MaxNamespaceSeries: maxSeriesOfNamespace, Logger: s.logger,
-		Compress: func() bool { return s.replica.Store().View().Level() >= level.Operations },
+		Compress: true,
 	})
 	if err != nil {
 		s.logger.Error("opening the server's metrics history failed; it stays disabled until the server restarts", "path", dir, "error", err)

@@ -171,7 +171,7 @@ func TestWithdrawnEndpointsRemainForPreviews(t *testing.T) {
 		traits := upstream.Traits{Side: side, MaySleep: true}
 		r.wants("web traits", fmt.Sprintf("map[10.0.0.1:80:%v 10.0.0.3:80:%[1]v]", traits))
 
-		// An earlier release removes the labels, and leaves the annotation.
+		// The annotation means nothing without the labels.
 		s.Labels = slice("new", "web").Labels
 		put(r, s)
 		r.wants("web", "map[p:[10.0.0.3:80]]")

@@ -18,7 +18,7 @@ import (
 
 // watchDevices records the objects of resource.k8s.io in the device cache.
 func (s *Scheduler) watchDevices() {
-	s.devices = []cached{
+	s.others = append(s.others,
 		watch(s, s.resourceClaimChanged),
 		watch(s, func(old, now *resourcev1.ResourceSlice) {
 			s.recordDevices(func(d *devices.Cache) { d.SetSlice(old, now) })
@@ -29,10 +29,8 @@ func (s *Scheduler) watchDevices() {
 		watch(s, func(old, now *resourcev1.DeviceTaintRule) {
 			s.recordDevices(func(d *devices.Cache) { d.SetRule(old, now) })
 		}),
-	}
+	)
 }
-
-func (s *Scheduler) enableDevices() { s.recordDevices(func(d *devices.Cache) { d.Synced = true }) }
 
 // recordDevices applies a change to the device cache, and retries the pods that could use freed devices.
 func (s *Scheduler) recordDevices(change func(*devices.Cache)) {

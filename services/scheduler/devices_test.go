@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/internal/model/nodefeatures"
-	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
 
@@ -334,23 +333,6 @@ func TestClaimsNeedAnAgentThatSupportsThem(t *testing.T) {
 		create(f, using(pod("p", "1"), "c"))
 		f.wantPending("p", "node(s) didn't match Pod's required features")
 		updateStatus(f, "", "a", func(n *corev1.Node) { n.Status.DeclaredFeatures = nodefeatures.Declared() })
-		f.wantNode("p", "a")
-	})
-}
-
-func TestServersWithoutDynamicResourceAllocation(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		f.cluster.Unserve(sdk.TypeNameOf[*resourcev1.ResourceClaim](), sdk.TypeNameOf[*resourcev1.ResourceSlice]())
-		create(f, node("a", "4"))
-		f.start("s")
-		create(f, pod("plain", "1"))
-		f.wantNode("plain", "a")
-		f.cluster.Unserve()
-		create(f, gpuClass())
-		create(f, gpus("a", "x"))
-		create(f, gpuClaim("c"))
-		create(f, using(pod("p", "1"), "c"))
-		time.Sleep(20 * time.Second)
 		f.wantNode("p", "a")
 	})
 }

@@ -40,7 +40,7 @@ func (s *Scheduler) catchUp(ctx context.Context) <-chan struct{} {
 	s.cache.RecordDevices(func(d *devices.Cache) { d.Behind = true })
 	go func() {
 		defer close(done)
-		for allSynced(ctx, s.devices...) && ctx.Err() == nil && !s.observesAllocations(ctx) {
+		for s.waitSynced(ctx) == nil && ctx.Err() == nil && !s.observesAllocations(ctx) {
 			wait.Sleep(ctx, catchUpDelay)
 		}
 	}()

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"slices"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -69,8 +68,7 @@ type Scheduler struct {
 	services *informer.Informer[*corev1.Service]
 	budgets  *informer.Informer[*policyv1.PodDisruptionBudget]
 	groups   *informer.Informer[*schedulingv1beta1.PodGroup]
-	devices  []cached // the informers of resource.k8s.io
-	others   []cached // the other informers that are only read through handlers
+	others   []cached // the informers that are only read through handlers
 	synced   chan struct{}
 	cache    *cache.Cache
 	queue    *queue.Queue
@@ -131,7 +129,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 	g.Go(func() error { return s.services.Run(ctx) })
 	g.Go(func() error { return s.budgets.Run(ctx) })
 	g.Go(func() error { return s.groups.Run(ctx) })
-	for _, i := range slices.Concat(s.others, s.devices) {
+	for _, i := range s.others {
 		g.Go(func() error { return i.Run(ctx) })
 	}
 	g.Go(func() error { s.sync(ctx); return nil })

@@ -3,15 +3,10 @@ package scheduler
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/informer"
 )
-
-// deviceSyncDelay is how long scheduling waits for the informers of resource.k8s.io after the others have
-// synced. An older API server does not serve that group.
-const deviceSyncDelay = time.Second
 
 // cached is what the informers have in common.
 type cached interface {
@@ -26,21 +21,10 @@ func watch[T sdk.AnyObject](s *Scheduler, handler func(old, now T)) cached {
 	return i
 }
 
-// sync enables scheduling, and device allocation, once their informers have synced.
+// sync enables scheduling once the informers have synced.
 func (s *Scheduler) sync(ctx context.Context) {
-	if !allSynced(ctx, s.nodes, s.pods, s.services, s.budgets) || !allSynced(ctx, s.others...) {
-		return
-	}
-	soon, cancel := context.WithTimeout(ctx, deviceSyncDelay)
-	defer cancel()
-	if allSynced(soon, s.devices...) {
-		s.enableDevices()
+	if allSynced(ctx, s.nodes, s.pods, s.services, s.budgets) && allSynced(ctx, s.others...) {
 		close(s.synced)
-		return
-	}
-	close(s.synced)
-	if allSynced(ctx, s.devices...) {
-		s.enableDevices()
 	}
 }
 

@@ -43,7 +43,8 @@ func (m *Manager) inPlace(ctx context.Context, targets []*target, noSpace error)
 // and before relying on what was read.
 func (t Tree) Verify(ctx context.Context) error {
 	if t.inPlace && !hasVersion(ctx, t.Dir, t.Version) {
-		return cmp.Or(ctx.Err(), fmt.Errorf("volume %s: %w", t.Handle, errNewWriter))
+		var changed error = &remote.VolumeError{Handle: t.Handle, Err: fmt.Errorf("volume %s: %w", t.Handle, errNewWriter)}
+		return cmp.Or(ctx.Err(), changed)
 	}
 	return t.Evicted()
 }

@@ -190,7 +190,7 @@ func TestManualPromotion(t *testing.T) {
 	number := l.awaitReplicated()
 	promote := []string{"annotate", "pv", l.volume, localvolume.AnnotationPromote + "=0"}
 	l.kubectl.Output(t, promote...)
-	primary, p := l.awaitPlacement(func(p localvolume.Placement) bool { return strings.HasPrefix(p.Problem, localvolume.PromotionFailed) })
+	primary, p := l.awaitPlacement(func(p localvolume.Placement) bool { return p.Reason == localvolume.ProblemPromotionFailed })
 	l.cluster.MustDev(l, "kill", primary)
 	l.kubectl.Do(t, harness.Step{Args: "get node " + primary, Want: "NotReady", Poll: true})
 	l.kubectl.Output(t, promote...)

@@ -79,7 +79,7 @@ func nameOf(decl ast.Decl) string {
 	return decl.(*ast.GenDecl).Tok.String()
 }
 
-func TestOnlyCompatParsesOwnMessages(t *testing.T) {
+func TestOwnMessagesAreParsedInTwoPlaces(t *testing.T) {
 	found := findParsers(loadSource(t).files)
 	listed := map[messageParser]bool{}
 	for _, r := range rows(t, parsersPage, "| File |") {
@@ -95,13 +95,14 @@ func TestOnlyCompatParsesOwnMessages(t *testing.T) {
 	}
 	var missing []string
 	for _, p := range found {
-		if !listed[p] && !strings.HasPrefix(p.file, "internal/compat/") && !strings.HasPrefix(p.file, "internal/model/message/") {
+		mayParse := strings.HasPrefix(p.file, "internal/model/message/") || strings.HasPrefix(p.file, "services/apiserver/internal/migrate/")
+		if !listed[p] && !mayParse {
 			missing = append(missing, "| "+p.file+" | "+p.name+" | PROGRAM |")
 		}
 	}
 	if len(missing) > 0 {
 		t.Errorf("These functions match the text of a message. If Muster writes the message, use a typed error or a field, "+
-			"and keep a parser for older members in internal/compat. If another program writes it, add the row to %s:\n%s",
+			"and convert stored messages in package migrate. If another program writes it, add the row to %s:\n%s",
 			parsersPage, strings.Join(missing, "\n"))
 	}
 }

@@ -1,5 +1,5 @@
 // Package wording_test checks the product's messages: log lines name their objects, every message that
-// the error reference quotes exists in the source, and only internal/compat and internal/model/message parse Muster's own messages.
+// the error reference quotes exists in the source, and only internal/model/message and package migrate parse Muster's own messages.
 package wording_test
 
 import (

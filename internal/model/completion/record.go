@@ -21,7 +21,7 @@ import (
 	"github.com/musterhq/muster/internal/model/dockercompat"
 )
 
-// Annotation holds a workload's Record, from feature level 5. ReplicaSets have a copy.
+// Annotation holds a workload's Record. ReplicaSets have a copy.
 const Annotation = "muster.io/completed"
 
 const (

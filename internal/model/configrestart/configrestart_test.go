@@ -54,7 +54,6 @@ func TestMarkOf(t *testing.T) {
 		"due,1000,2000 1": due,
 		"outdated 1":      {State: configrestart.Outdated},
 		"due,soon 1":      {State: configrestart.Outdated},
-		"surge 1":         {State: configrestart.Due},
 		"recreate 1":      {State: configrestart.Due},
 		"":                {},
 	} {

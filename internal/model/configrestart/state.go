@@ -22,12 +22,12 @@ const (
 	Outdated State = "outdated"
 	// Due asks the pod's controller to replace the pod within the workload's update strategy.
 	Due State = "due"
-	// Recreating is how Due is written once a pod of a Recreate Deployment terminates. A leader of v0.4.0 waits only
-	// for such pods before it creates their successors.
-	Recreating State = "recreate"
 )
 
-// dueFormat adds the times of the Restart, in Unix seconds. v0.4.0 reads such a state as Outdated.
+// recreating is how v0.6.0 writes Due once a pod of a Recreate Deployment terminates.
+const recreating = "recreate"
+
+// dueFormat adds the times of the Restart, in Unix seconds.
 const dueFormat = string(Due) + ",%d,%d"
 
 // Restart describes the changes that a workload's pods have yet to follow.
@@ -56,7 +56,7 @@ func MarkOf(pod *corev1.Pod) Mark {
 	if uid == "" || uid != string(pod.UID) {
 		return Mark{}
 	}
-	if state == "surge" || State(state) == Recreating { // With "surge", v0.4.0 has begun to replace the pod.
+	if state == recreating {
 		return Mark{State: Due}
 	}
 	var began, corrected int64

@@ -150,7 +150,6 @@ const (
 	PodNetworkUnencrypted Code = "PodNetworkUnencrypted"
 	QuorumLost            Code = "QuorumLost"
 	ServerDiskFull        Code = "ServerDiskFull"
-	ServerOutdated        Code = "ServerOutdated"
 	ServerUnreachable     Code = "ServerUnreachable"
 	UpgradePaused         Code = "UpgradePaused"
 )

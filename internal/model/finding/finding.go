@@ -1,7 +1,8 @@
 // Package finding describes the cause of a failure as data. The component that knows a cause attaches a Finding to its
 // message, and everything that shows or acts on the cause reads the Finding. The message can then be reworded freely.
 //
-// Below feature level 5, events may have no findings, so readers use package message/cause, which falls back to the message.
+// The events of kubelets and of other controllers have no findings, so readers use package message/cause, which falls back to
+// the message.
 package finding
 
 import (
@@ -14,7 +15,7 @@ import (
 	"github.com/musterhq/muster/internal/bounded"
 )
 
-// Annotation lists an event's findings in JSON, from feature level 5. The list is empty if the message has no cause
+// Annotation lists an event's findings in JSON. The list is empty if the message has no cause
 // that a reader should act on.
 const Annotation = "muster.io/findings"
 

@@ -35,7 +35,7 @@ func (r *Rejection) AddTo(status *metav1.Status) {
 	status.Details = details
 }
 
-// OfRejection returns the findings in the API server's error, or nil. Servers of v0.4.0 send none.
+// OfRejection returns the findings in the API server's error, or nil.
 func OfRejection(err error) []Finding {
 	cause, _ := apierrors.StatusCause(err, causeType)
 	findings, _ := decode(cause.Message)

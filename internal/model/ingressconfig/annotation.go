@@ -12,10 +12,10 @@ const ShareHostsKey = "muster.io/share-hosts-with"
 // ShareBackendsKey on a Service or a Namespace lists the namespaces whose routes may use its backends, or is "*".
 const ShareBackendsKey = "muster.io/share-backends-with"
 
-// CompressionKey on an Ingress is "true" or "false", and overrides the proxies' default. It needs feature level 6.
+// CompressionKey on an Ingress is "true" or "false", and overrides the proxies' default.
 const CompressionKey = "muster.io/compression"
 
-// The annotations with which an Ingress changes requests and responses. They need feature level 5.
+// The annotations with which an Ingress changes requests and responses.
 const (
 	// RequestHeadersKey names a Secret whose keys are request headers. An empty value removes a header.
 	RequestHeadersKey = "muster.io/request-headers-secret"
@@ -30,7 +30,7 @@ func FilterKeys() []string {
 	return []string{RequestHeadersKey, ResponseHeadersKey, RegexRedirectsKey}
 }
 
-// The annotations with which an Ingress restricts its clients as Traefik does. They need feature level 6.
+// The annotations with which an Ingress restricts its clients as Traefik does.
 const (
 	// RateLimitsKey has a JSON list of RateLimit.
 	RateLimitsKey = "muster.io/rate-limits"

@@ -3,11 +3,11 @@ package localvolume
 import corev1 "k8s.io/api/core/v1"
 
 // AnnotationDataLost says why the primary cannot read the volume's data, although its node runs. Only the primary
-// writes it, and removes it when the data is back. It needs feature level 4, so its absence proves nothing.
+// writes it, and removes it when the data is back.
 const AnnotationDataLost = "muster.io/data-lost"
 
 // PromoteLost precedes the epoch in an AnnotationPromote that does not confirm that the primary's node is off. Such a
-// request applies only while that node is Ready and has lost data. It needs feature level 4.
+// request applies only while that node is Ready and has lost data.
 const PromoteLost = "lost-"
 
 // AnnotationNoStandbys on a cordoned Node has the standbys that it keeps replaced or removed.

@@ -55,14 +55,13 @@ type Placement struct {
 	// Former lists the nodes that still have to give up their data.
 	Former []Former `json:"former,omitempty"`
 	// Lost lists the former primaries that had lost the data when they were replaced. They may still read the
-	// PersistentVolume, so that they can set the data aside if their disk returns. It needs feature level 4.
+	// PersistentVolume, so that they can set the data aside if their disk returns.
 	Lost []string `json:"lost,omitempty"`
 	// Group is the same for all volumes of a group of several. It keeps the group together while it has no pod.
 	Group string `json:"group,omitempty"`
 	// Problem explains why the volume has no standby, or why the last request waits or has failed.
 	Problem string `json:"problem,omitempty"`
 	// Reason classifies Problem. Cause is set if Problem includes the full explanation of lost data or of a deleted PVC.
-	// Both are stored from feature level 5, so read them with package compat/volumetext.
 	Reason ProblemReason   `json:"reason,omitempty"`
 	Cause  finding.Finding `json:"cause,omitzero"`
 }

@@ -27,15 +27,14 @@ const (
 	ProblemFailoverOff ProblemReason = "FailoverOff"
 )
 
-// MoveFailed and PromotionFailed begin the Problem of a failed request. Clients of release v0.4.0 match them.
-const (
-	MoveFailed      = "The move failed: "
-	PromotionFailed = "The promotion failed: "
-)
-
 // RequestFailed reports whether the controller has rejected or abandoned a move or a promotion.
 func (r ProblemReason) RequestFailed() bool {
 	return r == ProblemMoveFailed || r == ProblemPromotionFailed
+}
+
+// Explains reports whether the placement's Problem includes the full explanation of a cause.
+func (p Placement) Explains(cause finding.Finding) bool {
+	return p.Cause.Code == cause.Code && p.Cause.Subject == cause.Subject
 }
 
 // CauseDataLost is the Cause of a problem that explains the lost data of a PersistentVolume.

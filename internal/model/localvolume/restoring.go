@@ -12,7 +12,7 @@ import (
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
 )
 
-// The annotations of an in-place restore. The servers write them from feature level 6.
+// The annotations of an in-place restore.
 const (
 	// AnnotationHeld on a PersistentVolume has the ID of the restore that keeps pods off the volume.
 	AnnotationHeld = "muster.io/held-for-restore"

@@ -20,7 +20,7 @@ type Source struct {
 	Backup bool `json:"backup,omitempty"`
 	// Trash is the ID of an entry in the trash of the volume's node.
 	Trash string `json:"trash,omitempty"`
-	// Copy, with Trash, leaves the entry in the trash. It needs feature level 6.
+	// Copy, with Trash, leaves the entry in the trash.
 	Copy bool `json:"copy,omitempty"`
 }
 

@@ -31,7 +31,7 @@ func (r *Reason) String() string {
 	return "not allowed by any of the pod's " + r.Direction + " policies: " + strings.Join(r.Policies, ", ")
 }
 
-// Denial returns the message of the event for a denied connection, with its finding. Servers of v0.4.0 parse the message.
+// Denial returns the message of the event for a denied connection, with its finding.
 func (c *Cluster) Denial(from netip.Addr, to netip.AddrPort, protocol corev1.Protocol, why *Reason) error {
 	connection := &finding.Connection{
 		Protocol: string(protocol),

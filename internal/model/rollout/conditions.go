@@ -11,7 +11,7 @@ import (
 // Condition is the type of a Deployment's condition that summarizes its State: the reason is the Phase, and the
 // message is the Label. It serves readers that have only the workload.
 //
-// From feature level 5, the condition is False with the reason Succeeded if a pause has followed a complete rollout.
+// The condition is False with the reason Succeeded if a pause has followed a complete rollout.
 const Condition = "muster.io/Rollout"
 
 // PhaseOf returns the phase of a checked rollout that has not succeeded, and the workload's condition whose reason

@@ -11,8 +11,7 @@ import (
 const (
 	// SideLabel is "new" or "stable", on an EndpointSlice whose pods take part in a rollout that has Traffic.
 	SideLabel = "muster.io/rollout-side"
-	// TrafficAnnotation accompanies SideLabel with the rest of the SliceSide. It means nothing without the label, which
-	// a controller of an earlier release removes.
+	// TrafficAnnotation accompanies SideLabel with the rest of the SliceSide. It means nothing without the label.
 	TrafficAnnotation = "muster.io/rollout-traffic"
 
 	newSide    = "new"

@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/bounded"
-	"github.com/musterhq/muster/internal/compat/rollouttext"
+	"github.com/musterhq/muster/internal/model/message/kubemessage"
 )
 
 const (
@@ -70,7 +70,7 @@ type State struct {
 	// Message is a sentence about the phase, followed by one about the Hold. After a failure, it gives the cause.
 	// Change it with SetMessage.
 	Message string `json:"message,omitempty"`
-	// Hold is set while the rollout or its rollback keeps pods that use a deleted PVC. It is stored from feature level 5.
+	// Hold is set while the rollout or its rollback keeps pods that use a deleted PVC.
 	Hold *Hold `json:"hold,omitempty"`
 	// Results are the latest results of the checks, and those of the verdict once there is one.
 	Results []Result `json:"results,omitempty"`
@@ -90,7 +90,7 @@ type State struct {
 	// Rejection is why the API server has rejected the set's pods since RejectedSince.
 	Rejection     string      `json:"rejection,omitempty"`
 	RejectedSince metav1.Time `json:"rejectedSince,omitzero"`
-	// RejectionCause classifies the Rejection. It is stored from feature level 5.
+	// RejectionCause classifies the Rejection.
 	RejectionCause RejectionCause `json:"rejectionCause,omitempty"`
 }
 
@@ -102,7 +102,7 @@ type Hold struct {
 	PhaseMessage string `json:"phaseMessage,omitempty"`
 }
 
-// Message returns the sentence about the hold. Release v0.4.0 parses it, so the wording must not change.
+// Message returns the sentence about the hold.
 func (h Hold) Message() string { return "The pods are not replaced, because " + h.Reason + "." }
 
 // RejectionCause is why the API server rejects new pods. It is empty for other errors, such as a timeout.
@@ -119,9 +119,9 @@ const (
 // RejectionCauseOf classifies a rejection of which only the API server's message is known.
 func RejectionCauseOf(message string) RejectionCause {
 	switch {
-	case rollouttext.ExceedsQuota(message):
+	case kubemessage.ExceedsQuota(message):
 		return QuotaExceeded
-	case rollouttext.Denied(message):
+	case kubemessage.IsDenied(message):
 		return Denied
 	}
 	return ""
@@ -198,38 +198,8 @@ type Result struct {
 	Stable string `json:"stable,omitempty"`
 }
 
-// StateOf returns the state of a revision, or nil if it has none or an unreadable one. It derives the fields of feature
-// level 5 from the messages if they are missing, so the result does not depend on the level.
-//
-// Those fields cannot be stale: release v0.4.0 ignores them, and drops them whenever it writes the state.
+// StateOf returns the state of a revision, or nil if it has none or an unreadable one.
 func StateOf(revision metav1.Object) *State {
-	state := decode(revision)
-	if state == nil {
-		return nil
-	}
-	if state.Hold == nil {
-		if phaseMessage, reason, held := rollouttext.SplitHold(state.Message); held {
-			state.Hold = &Hold{Reason: reason, PhaseMessage: phaseMessage}
-		}
-	}
-	if state.RejectionCause == "" {
-		state.RejectionCause = RejectionCauseOf(state.Rejection)
-	}
-	return state
-}
-
-// ToLevel4 removes the fields of feature level 5 from a revision's state. It leaves any other state unchanged.
-func ToLevel4(revision metav1.Object) {
-	state := decode(revision)
-	if state == nil || (state.Hold == nil && state.RejectionCause == "") {
-		return
-	}
-	state.Hold = nil
-	state.RejectionCause = ""
-	revision.GetAnnotations()[StateAnnotation] = state.String()
-}
-
-func decode(revision metav1.Object) *State {
 	text := revision.GetAnnotations()[StateAnnotation]
 	if text == "" {
 		return nil

@@ -38,7 +38,7 @@ type Key struct {
 	MayDiffer bool
 	// With is the key whose source also supplies this key, or empty.
 	With string
-	// Level is the feature level from which the cluster stores the key, if that is above level.Operations.
+	// Level is the feature level from which the cluster stores the key, if that is above level.Floor.
 	Level uint32
 
 	// normalize converts a value as typed to the stored form, which parse reads. It is nil if every byte matters.

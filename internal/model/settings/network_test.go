@@ -46,10 +46,10 @@ func TestChooseTrustedNetworks(t *testing.T) {
 
 func TestNetworkSettingsNeedTheirLevel(t *testing.T) {
 	values := settings.Values{settings.Overlay: "vxlan", "backup-keep": "3"}
-	if settings.CheckLevel(level.Operations, values) == nil || settings.CheckLevel(level.NetworkSettings, values) != nil {
+	if settings.CheckLevel(level.Floor, values) == nil || settings.CheckLevel(level.NetworkSettings, values) != nil {
 		t.Error("the overlay must be rejected exactly below its level")
 	}
-	if got := fmt.Sprint(values.At(level.Operations)); got != "map[backup-keep:3]" {
+	if got := fmt.Sprint(values.At(level.Floor)); got != "map[backup-keep:3]" {
 		t.Errorf("a cluster below the level stores %s", got)
 	}
 }

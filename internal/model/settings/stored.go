@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/musterhq/muster/internal/bounded"
-	"github.com/musterhq/muster/internal/model/level"
 )
 
 // The settings are in two ConfigMaps, each with a Secret of the same name for the secret keys.
@@ -29,12 +28,9 @@ const (
 // serverPrefix begins the key of a server's record in the ConfigMap FilesName.
 const serverPrefix = "server."
 
-// CheckLevel returns an error if a cluster at a feature level has no settings, or cannot store one of the values.
+// CheckLevel returns an error if a cluster at a feature level cannot store one of the values.
 func CheckLevel(current uint32, values Values) error {
 	const remedy = "upgrade all servers, and run `muster upgrade confirm`"
-	if current < level.Operations {
-		return fmt.Errorf("cluster settings need feature level %d, but the cluster is at level %d: %s", level.Operations, max(current, level.First), remedy)
-	}
 	for _, key := range Keys() {
 		if key.Level > current && values.Has(key.Name) {
 			return fmt.Errorf("the setting %s needs feature level %d, but the cluster is at level %d: %s", key.Name, key.Level, current, remedy)

@@ -188,9 +188,6 @@ func EvaluateHostPath(ctx context.Context, conn grpc.ClientConnInterface, path s
 	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
 	response, err := volumev1.NewNodeBackupServiceClient(conn).EvaluateHostPath(ctx, &volumev1.EvaluateHostPathRequest{Path: path})
-	if status.Code(err) == codes.Unimplemented {
-		return nil, errors.New("the node's agent is too old: upgrade the node")
-	}
 	if err != nil {
 		return nil, streamError(err)
 	}
@@ -207,8 +204,6 @@ func streamError(err error) error {
 		return ErrHasData
 	case codes.DataLoss:
 		return &describedError{text, damageOf(s)}
-	case codes.Unimplemented:
-		return &describedError{"the node's agent does not support volume backups: upgrade the node", err}
 	case codes.Unavailable:
 		// The CLI would report gRPC's wording as an unreachable server.
 		if _, cause, ok := strings.Cut(text, "Error while dialing: "); ok {

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/internal/compat/backuperror"
 	"github.com/musterhq/muster/internal/restic"
 )
 
@@ -72,8 +71,7 @@ func fieldsOf(s *status.Status) map[string]string {
 func damageOf(s *status.Status) *restic.DamageError {
 	fields := fieldsOf(s)
 	if fields[keyDamage] == "" {
-		parsed := backuperror.NodeDamage(printable(s.Message()))
-		return &restic.DamageError{Message: parsed.Message, File: parsed.File, NotIndexed: parsed.NotIndexed}
+		return &restic.DamageError{Message: printable(s.Message())}
 	}
 	return &restic.DamageError{
 		Message:    printable(fields[keyDamage]),
@@ -86,8 +84,7 @@ func damageOf(s *status.Status) *restic.DamageError {
 func attribute(err error, volumes []Volume) error {
 	named := fieldsOf(status.Convert(err))[keyVolume]
 	for _, v := range volumes {
-		inText := named == "" && backuperror.NamesVolume(err.Error(), v.Handle)
-		if v.Handle == named || inText {
+		if v.Handle == named {
 			return &VolumeError{Handle: v.Handle, Err: err}
 		}
 	}

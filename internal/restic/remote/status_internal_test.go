@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/restic"
 )
@@ -15,9 +14,8 @@ func TestFailedVolumeReachesTheServer(t *testing.T) {
 	group := []Volume{{Handle: "pvc-a"}, {Handle: "pvc-b"}}
 	typed := &VolumeError{Handle: "pvc-b", Err: errors.New(`open "volume pvc-a: x": permission denied`)}
 	for sent, want := range map[error]string{
-		Status(codes.Unknown, typed):                                     "pvc-b",
-		Status(codes.Unknown, errors.New("the pause was too long")):      "",
-		status.Error(codes.Unknown, "copy volume pvc-b: too many files"): "pvc-b", // v0.4.0
+		Status(codes.Unknown, typed):                                "pvc-b",
+		Status(codes.Unknown, errors.New("the pause was too long")): "",
 	} {
 		var got string
 		if failed, ok := errors.AsType[*VolumeError](attribute(streamError(sent), group)); ok {
@@ -35,7 +33,7 @@ func TestDamageReachesTheServer(t *testing.T) {
 	text := "the repository is damaged: " + file + " is truncated"
 	for sent, want := range map[error]restic.DamageError{
 		Status(codes.DataLoss, fmt.Errorf("restore: %w", &typed)): typed,
-		status.Error(codes.DataLoss, "restore: "+text):            {Message: text, File: file}, // v0.4.0
+		Status(codes.DataLoss, errors.New(text)):                  {Message: text},
 	} {
 		err := streamError(sent)
 		got, ok := errors.AsType[*restic.DamageError](err)

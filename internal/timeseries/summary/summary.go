@@ -1,5 +1,5 @@
 // Package summary reduces a node's series to a few values for the node, each workload and each route. Agents do that
-// for their own series, and servers for those of older agents. It avoids the PromQL engine, which would cost every
+// for their own series, and servers for a namespace that has just been created. It avoids the PromQL engine, which would cost every
 // idle machine memory and CPU time. A test compares the results with the engine's.
 package summary
 

@@ -37,7 +37,7 @@ type Volume struct {
 	Taken time.Time `json:"taken,omitzero"`
 	Size  int64     `json:"size,omitempty"`
 	// Inconsistent is true if other volumes of the same application or Helm release were captured at another instant than
-	// Snapshot. It is never set below level.Moments, where only the volumes of one pod share an instant.
+	// Snapshot.
 	Inconsistent bool `json:"inconsistent,omitempty"`
 	// Unpaused is true if the volume was too busy to be paused, so that even its own files in Snapshot are of different
 	// instants. Inconsistent is then true too, and ConsistentSnapshot is the newest snapshot with a pause, if there is one.

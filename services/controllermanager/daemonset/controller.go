@@ -25,7 +25,6 @@ import (
 	"github.com/musterhq/muster/services/controllermanager/internal/ownership"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
 	"github.com/musterhq/muster/services/controllermanager/internal/replacement"
-	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 	"github.com/musterhq/muster/services/controllermanager/internal/setrollout"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 )
@@ -150,7 +149,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if err != nil {
 		return controller.Result{}, err
 	}
-	set, retry, err := podcontrol.RecordCompletion(ctx, c.client, set, finishedWork(o, past.Old))
+	set, err = podcontrol.RecordCompletion(ctx, c.client, set, finishedWork(o, past.Old))
 	if err != nil {
 		return controller.Result{}, err
 	}
@@ -168,7 +167,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 			return controller.Result{}, errors.Join(acted, err)
 		}
 	}
-	return controller.Result{RequeueAfter: c.control.Next(set, requeue.Sooner(plan.RequeueAfter, retry))}, acted
+	return controller.Result{RequeueAfter: c.control.Next(set, plan.RequeueAfter)}, acted
 }
 
 func historyOf(set *appsv1.DaemonSet) history.Set {

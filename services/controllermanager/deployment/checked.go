@@ -279,8 +279,7 @@ func (c *checked) dropState() {
 	c.State = nil
 }
 
-// save writes the changed states to their sets. It compares decoded states, because below feature level 5 the stored
-// text lacks some fields.
+// save writes the changed states to their sets.
 func (c *checked) save() {
 	for _, rs := range c.all() {
 		state := c.states[rs]

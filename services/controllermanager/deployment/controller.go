@@ -23,7 +23,6 @@ import (
 	"github.com/musterhq/muster/services/controllermanager/internal/lookup"
 	"github.com/musterhq/muster/services/controllermanager/internal/ownership"
 	"github.com/musterhq/muster/services/controllermanager/internal/podcontrol"
-	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
 	"github.com/musterhq/muster/services/controllermanager/internal/verdict"
 	"github.com/musterhq/muster/services/controllermanager/internal/volumes"
 )
@@ -121,7 +120,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 		// The watch event for this change triggers the next reconcile.
 		return controller.Result{}, ownership.Claim(ctx, c.client, d, kind, sets)
 	}
-	d, retry, err := podcontrol.RecordCompletion(ctx, c.client, d, c.finishedWork(d, sets.Owned))
+	d, err = podcontrol.RecordCompletion(ctx, c.client, d, c.finishedWork(d, sets.Owned))
 	if err != nil {
 		return controller.Result{}, err
 	}
@@ -146,7 +145,7 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 	if err := c.apply(ctx, d, plan); err != nil {
 		return controller.Result{}, err
 	}
-	return controller.Result{RequeueAfter: requeue.Sooner(plan.RequeueAfter, retry)}, nil
+	return controller.Result{RequeueAfter: plan.RequeueAfter}, nil
 }
 
 // now truncates to seconds, like the timestamps in conditions.

@@ -4,7 +4,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/compat/rollouttext"
 	model "github.com/musterhq/muster/internal/model/rollout"
 )
 
@@ -27,7 +26,6 @@ func (r *rollout) setPauseCondition(reason, message string) {
 	record := r.d.Annotations[model.StrategyAnnotation] != "" && wasComplete(*s)
 	removeCompletion(s)
 	if record {
-		message += " after a complete rollout" // Release v0.4.0 parses this suffix.
 		setCondition(s, r.newCondition(model.Condition, corev1.ConditionFalse, string(model.Succeeded), "The rollout is complete."))
 	}
 	r.setProgressing(s, corev1.ConditionUnknown, reason, message)
@@ -39,11 +37,11 @@ func wasComplete(s appsv1.DeploymentStatus) bool {
 	if c == nil {
 		return false
 	}
-	return c.Reason == reasonAvailable || hasCompletion(s) || rollouttext.CompleteBeforePause(c.Message)
+	return c.Reason == reasonAvailable || hasCompletion(s)
 }
 
 // hasCompletion reports whether the status has a completion condition that was written together with its Progressing
-// condition. Release v0.4.0 can replace the Progressing condition and leave the completion condition.
+// condition. It becomes false when the Deployment makes progress again.
 func hasCompletion(s appsv1.DeploymentStatus) bool {
 	completion := condition(s, model.Condition)
 	pause := condition(s, appsv1.DeploymentProgressing)

@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 )
 
@@ -22,9 +19,6 @@ type aggregated struct {
 func (c *Controller) clearAggregated(ctx context.Context, namespace string) (aggregated, error) {
 	var out aggregated
 	got, err := apiv1.NewObjectServiceClient(c.client.Conn()).ClearNamespace(ctx, &apiv1.ClearNamespaceRequest{Namespace: namespace})
-	if status.Code(err) == codes.Unimplemented { // An older server has no aggregated APIs.
-		return out, nil
-	}
 	if err != nil {
 		return out, fmt.Errorf("delete aggregated API objects in namespace %s: %w", namespace, err)
 	}

@@ -111,7 +111,7 @@ func (m *Monitor) probeIndirectly(ctx context.Context, name string) Report {
 	return Report{Outcome: NoResponse}
 }
 
-// askPeers has a few other nodes probe a node. Peers that cannot, such as older agents, do not count as having
+// askPeers has a few other nodes probe a node. Peers that cannot, such as kubelets, do not count as having
 // responded.
 func (m *Monitor) askPeers(ctx context.Context, name string) (reached, responded bool) {
 	ctx, cancel := context.WithCancel(ctx)

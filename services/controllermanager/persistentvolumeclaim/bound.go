@@ -66,7 +66,6 @@ func (d *decision) protect() {
 	if !slices.Contains(d.Claim.Finalizers, volumebinding.ClaimProtection) {
 		claim := d.edit()
 		claim.Finalizers = append(claim.Finalizers, volumebinding.ClaimProtection)
-		d.plan.RequeueAfter = eventInterval // At feature level 1 the API server drops it.
 	}
 }
 

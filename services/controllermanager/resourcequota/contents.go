@@ -60,9 +60,6 @@ func (c contents) Each(resource string, do func(runtime.Object)) error {
 
 func each[T sdk.Object](c contents, do func(runtime.Object)) error {
 	for obj, err := range sdk.All[T](c.ctx, c.client, sdk.ListOptions{Namespace: c.namespace}) {
-		if sdk.IsNotServed(err) {
-			return nil // The API server is older, so there are no such objects.
-		}
 		if err != nil {
 			return err
 		}

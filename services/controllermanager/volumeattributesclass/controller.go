@@ -21,8 +21,6 @@ import (
 
 const (
 	classIndex = "volume attributes class"
-	// levelRetry is the delay before the finalizer is added again. The API server drops it below feature level 3.
-	levelRetry = 15 * time.Minute
 	// cacheLag is the delay before a class is checked again if the caches lacked one of its users.
 	cacheLag = time.Second
 )
@@ -85,15 +83,14 @@ func (c *Controller) Outputs() []string { return []string{"volumeattributesclass
 
 // Reconcile implements controller.Controller.
 func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (controller.Result, error) {
-	var result controller.Result
 	class, ok := c.classes.Get("", req.Name)
 	if !ok {
-		return result, nil
+		return controller.Result{}, nil
 	}
 	class = class.DeepCopy()
 	switch i := slices.Index(class.Finalizers, volumebinding.AttributesProtection); {
 	case i < 0 && class.DeletionTimestamp == nil:
-		class.Finalizers, result.RequeueAfter = append(class.Finalizers, volumebinding.AttributesProtection), levelRetry
+		class.Finalizers = append(class.Finalizers, volumebinding.AttributesProtection)
 	case i >= 0 && class.DeletionTimestamp != nil && len(c.claims.ByIndex(classIndex, req.Name))+len(c.volumes.ByIndex(classIndex, req.Name)) == 0:
 		// The caches may lack a PVC or a volume that was created just before the deletion.
 		if used, err := c.inUse(ctx, req.Name); used || err != nil {
@@ -101,13 +98,13 @@ func (c *Controller) Reconcile(ctx context.Context, req controller.Request) (con
 		}
 		class.Finalizers = slices.Delete(class.Finalizers, i, i+1)
 	default:
-		return result, nil
+		return controller.Result{}, nil
 	}
 	// After a conflict, the watch event triggers the next reconcile.
 	if _, err := sdk.Update(ctx, c.client, class); err != nil && !apierrors.IsConflict(err) && !apierrors.IsNotFound(err) {
-		return result, fmt.Errorf("update the finalizers of VolumeAttributesClass %s: %w", req.Name, err)
+		return controller.Result{}, fmt.Errorf("update the finalizers of VolumeAttributesClass %s: %w", req.Name, err)
 	}
-	return result, nil
+	return controller.Result{}, nil
 }
 
 // inUse asks the API server whether a PVC or a PersistentVolume refers to a class.

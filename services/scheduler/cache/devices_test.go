@@ -17,7 +17,6 @@ import (
 func withDevices(nodes, perPool int, shared bool) *cache.Cache {
 	c := cache.New(nil)
 	c.RecordDevices(func(d *devices.Cache) {
-		d.Synced = true
 		d.SetClass(nil, &resourcev1.DeviceClass{Name: "gpu", Spec: resourcev1.DeviceClassSpec{
 			Selectors: []resourcev1.DeviceSelector{{CEL: &resourcev1.CELDeviceSelector{Expression: `device.attributes["example.com"].model == "big"`}}}}})
 	})

@@ -19,7 +19,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
-	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
@@ -101,18 +100,10 @@ type orphan struct {
 // listOrphans returns the volumes that have no PersistentVolume.
 func listOrphans(ctx context.Context, client *sdk.Client) ([]orphan, error) {
 	listed, err := volumeclient.ListTrash(ctx, client, "")
-	if errors.Is(err, volumeclient.ErrNoTrash) {
-		return reportedOrphans(ctx, client, func(string) bool { return true })
-	}
 	if err != nil {
 		return nil, err
 	}
 	found := []orphan{}
-	if old := listed.GetOldNodes(); len(old) > 0 {
-		if found, err = reportedOrphans(ctx, client, func(node string) bool { return slices.Contains(old, node) }); err != nil {
-			return nil, err
-		}
-	}
 	for _, e := range listed.GetEntries() {
 		if e.GetReason() != trashv1.Reason_REASON_ORPHANED {
 			continue
@@ -129,35 +120,6 @@ func listOrphans(ctx context.Context, client *sdk.Client) ([]orphan, error) {
 
 func compareOrphans(a, b orphan) int {
 	return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Handle, b.Handle))
-}
-
-// reportedOrphans is listOrphans for the nodes of release v0.4.0, which report their orphans only in events.
-func reportedOrphans(ctx context.Context, client *sdk.Client, isOld func(node string) bool) ([]orphan, error) {
-	events, err := sdk.List[*corev1.Event](ctx, client, sdk.ListOptions{Namespace: metav1.NamespaceDefault, FieldSelector: "reason=OrphanedVolumes,involvedObject.kind=Node"})
-	if err != nil {
-		return nil, err
-	}
-	volumes, err := sdk.List[*corev1.PersistentVolume](ctx, client, sdk.ListOptions{})
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(parseOrphans(events.Items), func(o orphan) bool {
-		return !isOld(o.Node) || slices.ContainsFunc(volumes.Items, func(pv *corev1.PersistentVolume) bool {
-			return volumebinding.LocalHost(pv) == access.HostLabel(o.Node) && pv.Spec.CSI.VolumeHandle == o.Handle
-		})
-	}), nil
-}
-
-// parseOrphans reads the events of the agent's provisioner.
-func parseOrphans(events []*corev1.Event) []orphan {
-	found := []orphan{}
-	for _, e := range events {
-		for _, o := range volumetext.Orphans(e.Message) {
-			found = append(found, orphan{o.Handle, e.InvolvedObject.Name, o.Dir, o.Claim})
-		}
-	}
-	slices.SortFunc(found, compareOrphans)
-	return slices.CompactFunc(found, func(a, b orphan) bool { return a.Node == b.Node && a.Handle == b.Handle })
 }
 
 func printOrphans(out io.Writer, found []orphan) error {

@@ -330,25 +330,3 @@ func (c snapshotCluster) readinessFollowsTheData() {
 	c.join()
 	await("data is missing")
 }
-
-// The previous release would never remove the finalizers.
-func TestVolumeSnapshotsAddNoFinalizerWhileRollbackIsPossible(t *testing.T) {
-	c := startSnapshotCluster(t, func(config *apiserver.Config) { config.Level = 2 })
-	c.claim("data", "now", "2Gi", "")
-	c.volume("data")
-	for _, args := range [][]string{{"volume", "snapshot-api"}, {"volume", "snapshot", "pvc/data", "--set", "one", "--wait=false"}} {
-		if code, out, errs := run(args...); code != 0 {
-			t.Fatal(out, errs)
-		}
-	}
-	c.awaitEvent("data-one", "muster upgrade confirm")
-	snapshot, err := sdk.Get[*snapshotv1.VolumeSnapshot](c.Context(), c.client, "default", "data-one")
-	c.must(err)
-	claim, err := sdk.Get[*corev1.PersistentVolumeClaim](c.Context(), c.client, "default", "data")
-	c.must(err)
-	if len(snapshot.Finalizers) > 0 || !slices.Equal(claim.Finalizers, []string{volumebinding.ClaimProtection}) {
-		t.Errorf("the snapshot has the finalizers %v, and the PVC has %v", snapshot.Finalizers, claim.Finalizers)
-	}
-	c.claim("clone", "later", "2Gi", "dataSource: {kind: PersistentVolumeClaim, name: data}")
-	c.awaitEvent("clone", "muster upgrade confirm")
-}

@@ -69,9 +69,6 @@ func (f *trashFlags) list(c *cobra.Command, client *sdk.Client, namespace, fallb
 	if silent := listed.GetSilentNodes(); len(silent) > 0 {
 		c.Root().PrintErrln("Warning: the trash of these nodes is missing, because they do not respond:", printable.Escape(strings.Join(silent, ", ")))
 	}
-	if old := listed.GetOldNodes(); len(old) > 0 {
-		c.Root().PrintErrln("Warning: these nodes have no trash until you upgrade them:", printable.Escape(strings.Join(old, ", ")))
-	}
 	return listed, err
 }
 

@@ -1,10 +1,9 @@
 // Package cause returns the findings of messages. It parses a message only if no finding is attached:
 //
-//   - Members and clusters below feature level 5 attach none.
 //   - A status has no place for a finding, and the event that has the finding can expire or be unreadable.
-//   - Other schedulers and autoscalers write Kubernetes' wording, without findings.
+//   - Kubelets, other schedulers and autoscalers write Kubernetes' wording, without findings.
 //
-// The parsers accept the wording of Muster v0.4.0 and of Kubernetes. Do not extend them for a new message: attach a finding.
+// The parsers accept Kubernetes' wording, and that of Muster's statuses. Do not extend them for a new message: attach a finding.
 package cause
 
 import (
@@ -24,8 +23,6 @@ func OfEvent(e *corev1.Event) finding.Finding {
 	switch e.InvolvedObject.Kind {
 	case "Pod":
 		return ofPodEvent(e)
-	case "Ingress", "Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute":
-		return ofRouteEvent(e)
 	case "CronJob":
 		if e.Reason == "SawCompletedJob" && strings.HasSuffix(e.Message, string(batchv1.JobFailed)) {
 			return finding.Finding{Code: finding.JobFailed}

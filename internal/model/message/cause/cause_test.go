@@ -23,14 +23,14 @@ func event(kind, reason, message string) *corev1.Event {
 }
 
 func TestAttachedFindingsWinOverTheMessage(t *testing.T) {
-	e := event("Ingress", "HostClosed", "shop.example returns 503")
+	e := event("Pod", "Unhealthy", "Readiness probe failed: no response")
 	e.Annotations = (&finding.Error{}).EventAnnotations()
 	expect(t, "no finding", cause.OfEvent(e), `{"code":""}`)
-	e.Annotations = (&finding.Error{Findings: []finding.Finding{{Code: finding.RoutePending}}}).EventAnnotations()
-	expect(t, "another finding", cause.OfEvent(e), `{"code":"RoutePending"}`)
+	e.Annotations = (&finding.Error{Findings: []finding.Finding{{Code: finding.SandboxFailed}}}).EventAnnotations()
+	expect(t, "another finding", cause.OfEvent(e), `{"code":"SandboxFailed"}`)
 }
 
-func TestEventsOfOlderMembers(t *testing.T) {
+func TestEventsInKubernetesWording(t *testing.T) {
 	for _, tt := range []struct{ kind, reason, message, want string }{
 		{"Pod", "Killing", "Container app failed liveness probe, will be restarted",
 			`{"code":"ProbeFailed","args":{"fault":"ContainerStopped","container":"app","probe":"Liveness"}}`},
@@ -44,18 +44,10 @@ func TestEventsOfOlderMembers(t *testing.T) {
 			`{"code":"MissingSecret","subject":{"kind":"Secret","name":"db"}}`},
 		{"Pod", "FailedMount", `MountVolume.SetUp failed for volume "v" : configmap references non-existent config key: a.conf`,
 			`{"code":"MissingKey","subject":{"kind":"ConfigMap","name":""},"args":{"key":"a.conf"}}`},
-		{"Pod", "NetworkPolicy", "Denied UDP from 10.244.0.5 (pod shop/web) to 10.96.0.10 (DNS), port 53: not allowed by any of the pod's egress policies: a, b",
-			`{"code":"NetworkPolicyDenies","args":{"connection":{"protocol":"UDP","from":"10.244.0.5","to":"10.96.0.10","toName":"DNS","port":53,` +
-				`"dns":true,"policies":["a","b"]},"detail":"not allowed by any of the pod's egress policies: a, b"}}`},
 		{"CronJob", "SawCompletedJob", "Saw completed job: nightly-1, condition: Failed", `{"code":"JobFailed"}`},
 		{"CronJob", "SawCompletedJob", "Saw completed job: nightly-1, condition: Complete", `{"code":""}`},
 		{"PersistentVolumeClaim", "ProvisioningFailed", `storageclass.storage.k8s.io "fast" not found`,
 			`{"code":"MissingStorageClass","subject":{"kind":"StorageClass","name":"fast"}}`},
-		{"Ingress", "InvalidAnnotation", "auth-url is invalid. Until you correct or remove the annotation, this Ingress returns 503",
-			`{"code":"RouteRejected","severity":"Failing","args":{"fault":"AnnotationFailsClosed"}}`},
-		{"Ingress", "InvalidAnnotation", "proxy-buffering is ignored", `{"code":""}`},
-		{"Gateway", "InvalidCertificate", `the Secret "tls" has no key`,
-			`{"code":"CertificateFailed","subject":{"kind":"Secret","name":"tls"},"severity":"Degraded"}`},
 	} {
 		expect(t, tt.message, cause.OfEvent(event(tt.kind, tt.reason, tt.message)), tt.want)
 	}

@@ -2,10 +2,8 @@ package cause
 
 import (
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -19,8 +17,6 @@ func ofPodEvent(e *corev1.Event) finding.Finding {
 		return ofStop(e.Message)
 	case "Unhealthy":
 		return ofProbe(e.Message)
-	case "NetworkPolicy":
-		return ofDenial(e.Message)
 	case "FailedMount", "FailedAttachVolume":
 		return ofMissingConfig(e.Message)
 	case "FailedCreatePodSandBox", "FailedPrepareDynamicResources":
@@ -62,31 +58,6 @@ func ofProbe(message string) finding.Finding {
 		args.Status = status
 	}
 	return finding.Finding{Code: finding.ProbeFailed, Args: args}
-}
-
-var denialPattern = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^Denied (\w+) from (\S+)(?: \([^)]*\))? to (\S+)(?: \(([^)]*)\))?, port (\d+): (.* policies: (.*))$`)
-})
-
-func ofDenial(message string) finding.Finding {
-	match := denialPattern().FindStringSubmatch(message)
-	if match == nil {
-		return finding.Finding{}
-	}
-	port, err := strconv.ParseUint(match[5], 10, 16)
-	if err != nil {
-		return finding.Finding{}
-	}
-	connection := &finding.Connection{
-		Protocol: match[1],
-		From:     match[2],
-		To:       match[3],
-		ToName:   match[4],
-		Port:     uint16(port),
-		DNS:      match[4] == "DNS",
-		Policies: strings.Split(match[7], ", "),
-	}
-	return finding.Finding{Code: finding.NetworkPolicyDenies, Args: finding.Args{Connection: connection, Detail: match[6]}}
 }
 
 // OfImagePull parses the message of a container that waits for its image.

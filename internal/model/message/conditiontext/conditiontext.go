@@ -1,5 +1,5 @@
 // Package conditiontext reads state that the conditions of pods and nodes hold only in their messages. Members of
-// v0.4.0 write and read the same messages, so their wording cannot change.
+// two versions write and read these messages during an upgrade, so their wording cannot change.
 package conditiontext
 
 import "strings"

@@ -28,3 +28,16 @@ func IsUnknownPath(message string) bool {
 func IsPullFailure(message string) bool {
 	return strings.HasPrefix(message, "Failed to pull image ")
 }
+
+// ExceedsQuota reports whether the API server's message says that an object exceeds a ResourceQuota.
+func ExceedsQuota(message string) bool {
+	return strings.Contains(message, "exceeded quota")
+}
+
+// IsDenied reports whether the API server's message says that authorization, admission or validation has rejected an
+// object. That includes an exceeded quota.
+func IsDenied(message string) bool {
+	return strings.Contains(message, "is forbidden") ||
+		strings.Contains(message, "is invalid") ||
+		strings.Contains(message, "denied the request")
+}

@@ -11,6 +11,13 @@ func floorSteps() []step {
 		{"lengthen the six-second tolerations of pods", lengthenTolerations},
 
 		// The records of features.
+		{"list the manifests of tagged images", listTaggedImages},
+		{"complete the open incidents", completeIncidents},
+		{"record the damage of volume backups", recordBackupDamage},
+		{"mark the unverified backups", markUnverifiedBackups},
+		{"classify the problems of local volumes", classifyVolumeProblems},
+		{"complete the states of rollouts", completeRolloutStates},
+		{"record the complete rollouts of paused Deployments", recordCompleteRollouts},
 	}
 }
 

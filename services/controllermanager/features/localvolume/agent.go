@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/compat/volumetext"
 	model "github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -163,7 +162,7 @@ func hasCopy(ctx context.Context, agent volumev1.ReplicaServiceClient, volumes [
 		if i >= len(statuses) || !statuses[i].GetComplete() || statuses[i].GetEpoch() != model.PlacementOf(pv).Epoch {
 			return errCopying
 		}
-		if needsSpace && volumetext.DiskFull(statuses[i]) {
+		if needsSpace && statuses[i].GetDiskFull() {
 			return errors.New("has " + model.CopyDiskFull)
 		}
 	}

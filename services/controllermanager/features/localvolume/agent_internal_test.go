@@ -12,17 +12,18 @@ import (
 )
 
 // failingReceiver has a complete copy whose last update failed.
+const full = "receive tree: " + model.CopyDiskFull
+
 type failingReceiver struct {
 	volumev1.ReplicaServiceClient
 	failure string
 }
 
 func (r failingReceiver) Status(context.Context, *volumev1.ReplicaServiceStatusRequest, ...grpc.CallOption) (*volumev1.ReplicaServiceStatusResponse, error) {
-	return &volumev1.ReplicaServiceStatusResponse{Volumes: []*volumev1.ReplicaStatus{{Complete: true, Error: r.failure}}}, nil
+	return &volumev1.ReplicaServiceStatusResponse{Volumes: []*volumev1.ReplicaStatus{{Complete: true, Error: r.failure, DiskFull: new(r.failure == full)}}}, nil
 }
 
 func TestFullDiskDelaysAMoveButNoPromotion(t *testing.T) {
-	const full = "receive tree: " + model.CopyDiskFull
 	for _, test := range []struct {
 		method  Method
 		failure string

@@ -109,9 +109,7 @@ func (d *decision) unable(host string) string {
 		host == d.standbyHost() && slices.Contains(d.MissingCopies, model.ReasonDiskFailed):
 		return "has a failed disk"
 	case !slices.Contains(node.Status.DeclaredFeatures, nodefeatures.VolumeData):
-		return "needs a newer version of Muster"
-	case !slices.Contains(d.node.Status.DeclaredFeatures, nodefeatures.VolumeData):
-		return fmt.Sprintf("cannot receive the volume until node %s has a newer version of Muster", d.host)
+		return "does not run a current Muster agent"
 	}
 	if other := d.sameHandle(host); other != "" {
 		return fmt.Sprintf("has PersistentVolume %s with the same volume handle", other)

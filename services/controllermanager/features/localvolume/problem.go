@@ -3,7 +3,6 @@ package localvolume
 import (
 	"fmt"
 
-	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/finding"
 	model "github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -16,11 +15,10 @@ type problem struct {
 	cause  finding.Finding
 }
 
-// prefixes begin the text of the problems that quote an error. Below feature level 5, readers depend on the beginning
-// of every problem's text.
+// prefixes begin the text of the problems that quote an error.
 var prefixes = map[model.ProblemReason]string{
-	model.ProblemMoveFailed:       model.MoveFailed,
-	model.ProblemPromotionFailed:  model.PromotionFailed,
+	model.ProblemMoveFailed:       "The move failed: ",
+	model.ProblemPromotionFailed:  "The promotion failed: ",
 	model.ProblemMoveWaiting:      "The move is waiting: ",
 	model.ProblemPromotionWaiting: "The promotion is waiting: ",
 	model.ProblemDeletionWaiting:  "The deletion is waiting, because another node may have the only copy: ",
@@ -42,9 +40,9 @@ func heldError(held volumebinding.Held) error {
 	return model.CauseDeletedClaim(held.Claim.Name).Errorf("%s", held.String())
 }
 
-// hasProblem compares only the text. Below feature level 5 the API server drops the other fields, and the controller
-// would never see its write take effect.
-func (v volume) hasProblem(p problem) bool { return v.Problem == p.text }
+func (v volume) hasProblem(p problem) bool {
+	return v.Problem == p.text && v.Reason == p.reason && v.Explains(p.cause)
+}
 
 func (v *volume) setProblem(p problem) {
 	v.Problem = p.text
@@ -55,4 +53,4 @@ func (v *volume) setProblem(p problem) {
 func (v *volume) clearProblem() { v.setProblem(problem{}) }
 
 // requestFailed reports whether the volume's problem is a failed move or promotion.
-func (v volume) requestFailed() bool { return volumetext.Reason(v.Placement).RequestFailed() }
+func (v volume) requestFailed() bool { return v.Reason.RequestFailed() }

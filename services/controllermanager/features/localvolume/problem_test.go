@@ -6,14 +6,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/finding"
 	model "github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/services/controllermanager/features/localvolume"
 )
 
-// withoutReason returns a volume as the API server stores it below feature level 5.
+// withoutReason returns a volume whose problem has only its text.
 func withoutReason(pv *corev1.PersistentVolume) *corev1.PersistentVolume {
 	pv = pv.DeepCopy()
 	p := model.PlacementOf(pv)
@@ -23,15 +22,14 @@ func withoutReason(pv *corev1.PersistentVolume) *corev1.PersistentVolume {
 	return pv
 }
 
-// checkReasons checks that each written problem has a reason, and that readers of its text find the same reason.
+// checkReasons checks that each written problem has a reason.
 func checkReasons(t *testing.T, name string, steps []localvolume.Step) {
 	t.Helper()
 	for _, s := range steps {
 		for _, pv := range s.Write {
 			p := model.PlacementOf(pv)
-			parsed := volumetext.Reason(model.Placement{Problem: p.Problem})
-			if p.Reason != parsed || (p.Reason == "") != (p.Problem == "") {
-				t.Errorf("%s: %q has the reason %q, and its text has %q", name, p.Problem, p.Reason, parsed)
+			if (p.Reason == "") != (p.Problem == "") {
+				t.Errorf("%s: %q has the reason %q", name, p.Problem, p.Reason)
 			}
 		}
 	}
@@ -42,21 +40,22 @@ func decide(w *world, pv *corev1.PersistentVolume, held ...volumebinding.Held) [
 	return localvolume.Decide(g, w, time.Time{})
 }
 
-func TestProblemIsWrittenOnceAtEachFeatureLevel(t *testing.T) {
+func TestProblemIsWrittenOnce(t *testing.T) {
 	w := newWorld()
 	down("a")(w)
 	written := decide(w, volume("0", `standby=true placement={"standby":"b"}`))[0].Write[0]
-	for _, stored := range []*corev1.PersistentVolume{written, withoutReason(written)} {
-		if steps := decide(w, stored); len(steps) > 0 {
-			t.Errorf("%s is written again: %s", stored.Annotations[model.AnnotationPlacement], describe(steps))
-		}
+	if steps := decide(w, written); len(steps) > 0 {
+		t.Errorf("%s is written again: %s", written.Annotations[model.AnnotationPlacement], describe(steps))
+	}
+	if steps := decide(w, withoutReason(written)); len(steps) != 1 {
+		t.Errorf("a problem without its reason is followed by %s", describe(steps))
 	}
 }
 
 func TestFailedRequestStaysVisible(t *testing.T) {
 	for _, p := range []model.Placement{
 		{Problem: "Reworded", Reason: model.ProblemPromotionFailed},
-		{Problem: "The move failed: node b is cordoned"},
+		{Problem: "The move failed: node b is cordoned", Reason: model.ProblemMoveFailed},
 	} {
 		pv := volume("0", "")
 		model.SetPlacement(pv, p)

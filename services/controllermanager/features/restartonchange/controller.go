@@ -165,9 +165,6 @@ func (c *Controller) restart(ctx context.Context, w *workload, s *session, now t
 	if err := c.mark(ctx, w.outdated(), mark); err != nil {
 		return 0, err
 	}
-	if err := c.mark(ctx, w.recreating(), configrestart.Mark{State: configrestart.Recreating}); err != nil {
-		return 0, err
-	}
 	switch {
 	case p.done:
 		return 0, c.complete(ctx, w, s, now)

@@ -135,17 +135,6 @@ func (w *workload) outdated() []*corev1.Pod {
 	})
 }
 
-// recreating returns the due pods whose termination a Deployment with the strategy Recreate waits for.
-func (w *workload) recreating() []*corev1.Pod {
-	d, ok := w.Object.(*appsv1.Deployment)
-	if !ok || d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(w.pods), func(pod *corev1.Pod) bool {
-		return pod.DeletionTimestamp == nil || !replacement.Due(pod)
-	})
-}
-
 // podsUse reports whether a pod has the use of that name.
 func (w *workload) podsUse(name string) bool {
 	return slices.ContainsFunc(w.pods, func(pod *corev1.Pod) bool {

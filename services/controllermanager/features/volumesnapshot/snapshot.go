@@ -41,7 +41,7 @@ func (s *served) syncSnapshot(ctx context.Context, req controller.Request) (time
 		return 0, s.bind(ctx, snapshot, content)
 	case claimName(snapshot) != "" && statusOf(snapshot).BoundVolumeSnapshotContentName == nil:
 		err := s.createContent(ctx, snapshot)
-		if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) { // By the feature level, or by admission.
+		if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) { // By admission.
 			return rejectedDelay, s.report(ctx, snapshot, "SnapshotContentCreationFailed", err.Error())
 		}
 		return 0, err

@@ -15,7 +15,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
-	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/sdk"
@@ -83,11 +82,8 @@ func (s *served) locate(ctx context.Context, batch []*snapshotv1.VolumeSnapshotC
 	}
 	host := volumebinding.LocalHost(volumes[0])
 	node = s.cache.NodeOf(host)
-	switch {
-	case node == nil:
+	if node == nil {
 		return nil, nil, later("node %s not found", host)
-	case !slices.Contains(node.Status.DeclaredFeatures, nodefeatures.VolumeData):
-		return nil, nil, fmt.Errorf("the agent of node %s cannot take snapshots; upgrade the node, and create the VolumeSnapshot again", node.Name)
 	}
 	return volumes, node, nil
 }

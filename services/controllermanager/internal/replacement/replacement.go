@@ -113,7 +113,7 @@ type Reader struct {
 }
 
 // NewReader creates a Reader. Call it before the caches run, and declare that the controller reads PVCs and
-// PersistentVolumes. Only a restart waits for the PodDisruptionBudgets, which an older server may not serve.
+// PersistentVolumes. Only a restart waits for the PodDisruptionBudgets.
 func NewReader(caches *controller.Caches) Reader {
 	return Reader{holds: volumes.NewHolds(caches), budgets: lookup.Namespaces[*policyv1.PodDisruptionBudget](caches)}
 }

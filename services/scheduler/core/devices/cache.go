@@ -32,8 +32,6 @@ type Limiter interface {
 // Cache holds the observed claims, classes, slices and taint rules, overlaid with assumed allocations, so
 // that no device is allocated twice. It is not safe for concurrent use, and modifies no object.
 type Cache struct {
-	// Synced must be set once all objects have been recorded. No device is allocated before that.
-	Synced bool
 	// Behind suspends allocation while a new leader may lack allocations of the previous one.
 	Behind bool
 

@@ -62,7 +62,7 @@ func (c *Cache) ResolveClaims(pod *corev1.Pod, requests map[corev1.ResourceName]
 	}
 	slices.Sort(extended)
 	out := &Claims{cache: c, pod: pod, extended: extended, searches: map[string]*search{}}
-	if !c.Synced || c.Behind {
+	if c.Behind {
 		out.RetrySoon, out.Blocked = true, "the scheduler has not loaded the ResourceClaims and ResourceSlices yet"
 		return out
 	}

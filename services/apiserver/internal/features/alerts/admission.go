@@ -11,7 +11,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/rules"
 	"github.com/musterhq/muster/services/apiserver/internal/registry"
@@ -66,21 +65,14 @@ func (s *Service) validateReceiver(r *admission.Request, secret *corev1.Secret) 
 	if r.Operation == admission.Create && len(receiversIn(view)) >= maxReceivers {
 		return fmt.Errorf("the cluster has reached the limit of %d receivers", maxReceivers)
 	}
-	if view.Level() < level.Alerts {
-		r.Warn(fmt.Sprintf("below feature level %d, a leader with an older version sends no alerts", level.Alerts))
-	}
 	c := readReceiver(secret)
 	if c.invalid != nil {
 		return c.invalid
 	}
-	// An older leader rejects the key, whatever its value.
-	if _, ok := secret.Data[includeLogKey]; ok && view.Level() < level.MoreReceivers {
-		return levelError(includeLogKey, level.MoreReceivers, view)
-	}
 	if warning := c.receiver.Warning(); warning != "" {
 		r.Warn(warning)
 	}
-	return checkLevel(c.spec, view)
+	return nil
 }
 
 func (s *Service) validateRules(r *admission.Request) error {

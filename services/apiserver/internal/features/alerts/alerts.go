@@ -8,11 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/text/clip"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
@@ -116,15 +113,6 @@ func (s *Service) message(now time.Time) receiver.Message {
 func (s *Service) authorize(ctx context.Context, r auth.Request) error {
 	r.User, _ = access.UserFrom(ctx) // The guard admits only authenticated callers.
 	return rpc.Refused(s.config.Objects.Authorizer().Authorize(r))
-}
-
-func requireLevel(view state.View) error {
-	if view.Level() >= level.Alerts {
-		return nil
-	}
-	return status.Errorf(codes.FailedPrecondition,
-		"alerts need feature level %d, and the cluster is at level %d: "+
-			"upgrade all servers, and run `muster upgrade confirm`", level.Alerts, view.Level())
 }
 
 // Audited describes a request of AlertService for the audit log. It omits a name that may be a misplaced URL.

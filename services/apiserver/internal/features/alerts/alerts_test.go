@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -13,32 +12,11 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 )
-
-func TestNothingRunsOrRemainsWithoutAReceiverAtLevel5(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newClusterAt(t, level.AlertIncidents)
-		c.after(time.Hour, func() { c.problems = []string{"shop/A"} })
-		if c.searches > 0 || c.list(admin()).GetEnabled() {
-			t.Fatalf("%d searches", c.searches)
-		}
-		c.add("hook", "")
-		c.wait(2 * time.Minute)
-		c.expect("hook", "firing A")
-		if _, err := c.service.RemoveReceiver(admin(), &alertsv1.RemoveReceiverRequest{Name: "hook"}); err != nil {
-			t.Fatal(err)
-		}
-		c.after(time.Hour, func() { c.searches = 0 })
-		if stored := c.Store().View().Count("_alerts", ""); c.searches > 0 || stored != 1 {
-			t.Errorf("%d searches, and %d entries including the version", c.searches, stored)
-		}
-	})
-}
 
 func TestOnlyTransitionsAreStoredAndARestartRepeatsNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster) {
@@ -141,24 +119,6 @@ func TestAddReceiverVerifiesFirst(t *testing.T) {
 		add(codes.OK)
 		add(codes.AlreadyExists)
 		c.expect("hook", "resolved Test")
-	})
-}
-
-func TestNothingIsStoredBelowFeatureLevel4(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newClusterAt(t, 3)
-		_, added := c.service.AddReceiver(admin(), &alertsv1.AddReceiverRequest{Name: "hook", Url: "http://localhost/a/hook"})
-		_, silenced := c.service.AddSilence(admin(), &alertsv1.AddSilenceRequest{Duration: durationpb.New(time.Hour)})
-		if !strings.Contains(fmt.Sprint(added), "upgrade confirm") || !strings.Contains(fmt.Sprint(silenced), "upgrade confirm") {
-			t.Errorf("%v; %v", added, silenced)
-		}
-		c.create("secrets", `{metadata: {namespace: kube-system, name: alert-receiver-hook}, type: muster.io/alert-receiver,
-  stringData: {url: "http://localhost/a/hook"}}`)
-		c.after(time.Hour, func() { c.problems = []string{"shop/A"} })
-		c.expect("hook", "firing A")
-		if c.Store().View().Count("_alerts", "") > 0 {
-			t.Error("the alerts were stored")
-		}
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/receiver"
 )
@@ -222,10 +221,7 @@ func (d *dispatcher) healthAfter(h health, done delivery) health {
 	config := d.service.config
 	h.Name = done.to.spec.Name
 	h.Warning = ""
-	h.RetryAt = time.Time{}
-	if config.Replica.Store().View().Level() >= level.MoreReceivers {
-		h.RetryAt = done.retryAt
-	}
+	h.RetryAt = done.retryAt
 	wasSelective := h.Selective
 	h.Rejected, h.Selective = done.rejections()
 	if wasSelective && !h.Selective { // The receiver has worked until now.

@@ -6,14 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/admission"
-	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
 const tooManyRequests = "HTTP/1.1 429 X\r\nRetry-After: 600\r\n\r\nrate_limited"
@@ -157,46 +152,6 @@ func TestEachTestIsASeparateIncidentThatIsResolved(t *testing.T) {
 		for _, got := range states {
 			if got != "firing resolved " || len(states) != 3 {
 				t.Fatalf("the groups are %q", states)
-			}
-		}
-	})
-}
-
-func TestNewReceiversNeedFeatureLevel5(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		old := objectstest.NewReplicaLevel1()
-		if err := old.Raise(4); err != nil {
-			t.Fatal(err)
-		}
-		c := newCluster(t, old)
-		for _, r := range []*alertsv1.AddReceiverRequest{
-			{Name: "a", Url: "http://localhost/workflows/1/triggers/manual/paths/invoke", Type: "teams"},
-			{Name: "a", Url: "http://localhost/a/b", IncludeLog: true},
-		} {
-			if _, err := c.service.AddReceiver(admin(), r); !strings.Contains(fmt.Sprint(err), "feature level 5") {
-				t.Errorf("%v: %v", r, err)
-			}
-		}
-		for key, value := range map[string]string{"type": "googlechat", "include-log": "false"} {
-			secret := &corev1.Secret{
-				Name: "alert-receiver-a",
-				Type: "muster.io/alert-receiver",
-				Data: map[string][]byte{"url": []byte("http://localhost/a/b"), key: []byte(value)},
-			}
-			request := &admission.Request{}
-			request.Kind, _ = c.objects.Kinds().ByStoreResource("secrets")
-			request.Namespace = "kube-system"
-			request.Object = secret
-			if err := c.service.Validate(request); !strings.Contains(fmt.Sprint(err), "feature level 5") {
-				t.Errorf("%s: %v", key, err)
-			}
-		}
-		c.intercepting(func(_, _ string) string { return tooManyRequests })
-		c.add("watchdog", "heartbeat")
-		c.wait(time.Minute)
-		for e := range c.Store().View().List("_alerts", "receivers") {
-			if strings.Contains(string(e.Value()), "retryAt") {
-				t.Errorf("stored %s", e.Value())
 			}
 		}
 	})

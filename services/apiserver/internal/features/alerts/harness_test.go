@@ -74,14 +74,6 @@ func newCluster(t *testing.T, r *objectstest.Replica) *cluster {
 	return c
 }
 
-func newClusterAt(t *testing.T, featureLevel uint32) *cluster {
-	r := objectstest.NewReplicaLevel1()
-	if err := r.Raise(featureLevel); err != nil {
-		t.Fatal(err)
-	}
-	return newCluster(t, r)
-}
-
 func (c *cluster) newService() *alerts.Service {
 	return alerts.New(alerts.Config{
 		Name: "s1", Replica: c, Objects: c.objects, NewSearch: func() alerts.Search { return c }, Query: c.query, Dial: c.dial,

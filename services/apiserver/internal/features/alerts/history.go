@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -105,15 +104,8 @@ func (s *Service) historyNotices(view state.View, quorum bool) (notices []string
 	if !quorum {
 		notices = append(notices, fmt.Sprintf("Server %s cannot reach a quorum, so this history may be out of date.", s.config.Name))
 	}
-	switch {
-	case !hasWork(view):
-		notices = append(notices, "The cluster has no receiver, so no alerts are evaluated or recorded.")
-	case !hasReceiver(view):
+	if !hasReceiver(view) {
 		notices = append(notices, "The cluster has no receiver, so problems are recorded, but nothing is sent and no rules are evaluated.")
-	}
-	if view.Level() < level.AlertIncidents {
-		notices = append(notices, fmt.Sprintf("Below feature level %d, only the leader has a history, and loses it when it restarts. "+
-			"Upgrade all servers, and run `muster upgrade confirm`.", level.AlertIncidents))
 	}
 	return notices
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -17,7 +16,6 @@ import (
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
-	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
 // webIsDown makes the Deployment web the victim of the problems in shop.
@@ -144,44 +142,6 @@ func TestTenantsDoNotCrowdOutTheSystemsRules(t *testing.T) {
 			if got.GetTotal() != want {
 				t.Errorf("%s has %d records: %v", name, got.GetTotal(), err)
 			}
-		}
-	})
-}
-
-func TestIncidentsAreStoredOnlyFromFeatureLevel5(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		old := objectstest.NewReplicaLevel1()
-		if err := old.Raise(4); err != nil {
-			t.Fatal(err)
-		}
-		c := newCluster(t, old)
-		stored := func() (text string) {
-			for _, table := range []string{"_alerts", "_alerthistory"} {
-				for e := range c.Store().View().List(table, "") {
-					text += string(e.Value())
-				}
-			}
-			return text
-		}
-		c.add("hook", "")
-		c.changeCause()
-		if got := strings.Join(c.take("hook"), "; "); !strings.HasPrefix(got, "firing Crash") || strings.Contains(got, "resolved") {
-			t.Errorf("got %q", got)
-		}
-		if len(c.incidents(admin(), &alertsv1.HistoryRequest{})) != 1 || c.list(admin()).GetTotal() != 1 {
-			t.Error("the leader does not have exactly one incident")
-		}
-		for _, field := range []string{"incident", "revision", "updates", "causes"} {
-			if strings.Contains(stored(), field) {
-				t.Errorf("level 4 has stored %s", stored())
-			}
-		}
-		if err := old.Raise(5); err != nil {
-			t.Fatal(err)
-		}
-		c.wait(time.Minute)
-		if !strings.Contains(stored(), `"incident"`) || c.Store().View().Count("_alerthistory", "") != 1 {
-			t.Errorf("level 5 has stored %s", stored())
 		}
 	})
 }

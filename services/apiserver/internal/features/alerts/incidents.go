@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/musterhq/muster/internal/model/level"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
@@ -19,11 +18,8 @@ type recollection struct {
 	incidents diagnosis.Incidents
 }
 
-// Incidents returns the open incidents, from level.Operations on. It checks no permissions, and does not block.
+// Incidents returns the open incidents. It checks no permissions, and does not block.
 func (s *Service) Incidents(view state.View) diagnosis.Incidents {
-	if view.Level() < level.Operations {
-		return diagnosis.Incidents{}
-	}
 	current := &recollection{leading: s.leading.Load(), version: versionOf(view)}
 	last := s.recalled.Load()
 	if last != nil && last.leading == current.leading && last.version == current.version {

@@ -4,12 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/musterhq/muster/internal/model/level"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
@@ -64,34 +62,6 @@ func TestAnEffectHasTheIncidentOfItsCause(t *testing.T) {
 		got := c.newService().Incidents(c.Store().View())
 		if len(got.Open) != 1 || got.Of("shop/Dependent") != got.Open[0] {
 			t.Errorf("the effect has the incident %+v", got.Of("shop/Dependent"))
-		}
-	})
-}
-
-func TestIncidentsBeginWithLevel6(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newClusterAt(t, level.AlertIncidents)
-		c.after(time.Hour, func() { c.problems = []string{"shop/A"} })
-		if err := c.Raise(level.Operations); err != nil {
-			t.Fatal(err)
-		}
-		c.wait(20 * time.Second)
-		if open := c.service.Incidents(c.Store().View()).Open; len(open) != 1 {
-			t.Errorf("got %v", open)
-		}
-	})
-}
-
-func TestNoStartIsStoredAtLevel5(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newClusterAt(t, level.AlertIncidents)
-		c.add("hook", "")
-		c.after(2*time.Minute, func() { c.problems = []string{"shop/A"} })
-		c.expect("hook", "firing A")
-		for e := range c.Store().View().List("_alerts", "alerts") {
-			if stored := string(e.Value()); strings.Contains(stored, "onset") || strings.Contains(stored, "subject") {
-				t.Error(stored)
-			}
 		}
 	})
 }

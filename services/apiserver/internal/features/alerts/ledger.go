@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/musterhq/muster/internal/model/level"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/history"
@@ -53,10 +52,10 @@ type health struct {
 	Since time.Time `json:"since"`
 	// Last is when a rule was last evaluated. It is stored only along with a change.
 	Last time.Time `json:"last,omitzero"`
-	// RetryAt is the time before which a receiver wants no request. It is set only from level.MoreReceivers on.
+	// RetryAt is the time before which a receiver wants no request.
 	RetryAt time.Time `json:"retryAt,omitzero"`
 	// Rejected has the IDs of the alerts that a receiver has rejected while it accepted others. Selective is set if Error
-	// concerns only those alerts. Both are stored from level.AlertIncidents on.
+	// concerns only those alerts.
 	Rejected  []string `json:"rejected,omitempty"`
 	Selective bool     `json:"selective,omitempty"`
 }
@@ -114,31 +113,6 @@ func (l ledger) clone() ledger {
 	}
 }
 
-// storable returns the part of the ledger that may be stored at a feature level.
-func (l ledger) storable(current uint32) ledger {
-	if current >= level.Operations {
-		return l
-	}
-	l.alerts = maps.Clone(l.alerts)
-	for key, a := range l.alerts {
-		l.alerts[key] = a.Level5()
-	}
-	if current >= level.AlertIncidents {
-		return l
-	}
-	l.history = nil
-	for key, a := range l.alerts {
-		l.alerts[key] = a.Level4()
-	}
-	l.receivers = maps.Clone(l.receivers)
-	for id, h := range l.receivers {
-		h.Rejected = nil
-		h.Selective = false
-		l.receivers[id] = h
-	}
-	return l
-}
-
 // ledgerCache is the leader's ledger, with what is stored of it.
 type ledgerCache struct {
 	ledger
@@ -152,29 +126,21 @@ func (c *ledgerCache) refresh(view state.View) {
 	if c.alerts != nil && version == c.version {
 		return
 	}
-	remembered := c.history
 	stored := readLedger(view)
 	stored.history = readHistory(view)
 	*c = ledgerCache{ledger: stored.clone(), stored: stored, version: version}
-	if view.Level() < level.AlertIncidents {
-		maps.Copy(c.history, remembered)
-	}
 }
 
-// clear forgets everything but the history.
-func (c *ledgerCache) clear() { c.ledger = ledger{history: c.history} }
-
 // save stores the transitions, in as many transactions as their size requires.
-func (c *ledgerCache) save(ctx context.Context, replica Replica, current uint32) error {
-	wanted := c.storable(current)
+func (c *ledgerCache) save(ctx context.Context, replica Replica) error {
 	space := func(name string) state.Key { return state.Key{Resource: table, Namespace: name} }
 	sameRecord := func(a, b *history.Record) bool { return a == b }
 	for {
 		var w write
-		diff(&w, space(alertsSpace), c.stored.alerts, wanted.alerts, alert.SameState, putAt)
-		diff(&w, space(receiversSpace), c.stored.receivers, wanted.receivers, sameHealth, putAt)
-		diff(&w, space(rulesSpace), c.stored.rules, wanted.rules, sameHealth, putAt)
-		diff(&w, state.Key{Resource: historyTable}, c.stored.history, wanted.history, sameRecord, putRecord)
+		diff(&w, space(alertsSpace), c.stored.alerts, c.alerts, alert.SameState, putAt)
+		diff(&w, space(receiversSpace), c.stored.receivers, c.receivers, sameHealth, putAt)
+		diff(&w, space(rulesSpace), c.stored.rules, c.rules, sameHealth, putAt)
+		diff(&w, state.Key{Resource: historyTable}, c.stored.history, c.history, sameRecord, putRecord)
 		if len(w.operations) == 0 {
 			return nil
 		}

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
@@ -98,10 +97,6 @@ func (s *Service) List(ctx context.Context, r *alertsv1.ListRequest) (*alertsv1.
 	}
 	if !quorum {
 		out.Notices = append(out.Notices, fmt.Sprintf("Server %s cannot reach a quorum, so this list may be out of date.", s.config.Name))
-	}
-	if view.Level() < level.Alerts {
-		out.Notices = append(out.Notices,
-			fmt.Sprintf("Alerts need feature level %d. Upgrade all servers, and run `muster upgrade confirm`.", level.Alerts))
 	}
 	silences := silencesIn(view, time.Now())
 	for _, a := range snap.alerts[:min(len(snap.alerts), maxListed)] {

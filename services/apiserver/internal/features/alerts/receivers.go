@@ -14,7 +14,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/auth"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
@@ -39,7 +38,7 @@ type configured struct {
 	alert.Audience
 	// spec has the derived type.
 	spec receiver.Spec
-	// receiver is nil if the Secret is invalid, which only an older server admits.
+	// receiver is nil if the Secret is invalid, which admission normally prevents.
 	receiver *receiver.Receiver
 	invalid  error
 }
@@ -61,24 +60,6 @@ func (c configured) notices(h health) (notices []string) {
 		}
 	}
 	return notices
-}
-
-// checkLevel rejects a receiver to which a leader with an older version could not send.
-func checkLevel(spec receiver.Spec, view state.View) error {
-	// A receiver may precede the level of alerts, at which it begins to get messages.
-	current := max(view.Level(), level.Alerts)
-	if t, _ := receiver.TypeNamed(spec.Type); current < t.Level {
-		return levelError("the type "+spec.Type, t.Level, view)
-	}
-	if spec.IncludeLog && current < level.MoreReceivers {
-		return levelError(includeLogKey, level.MoreReceivers, view)
-	}
-	return nil
-}
-
-func levelError(feature string, required uint32, view state.View) error {
-	return fmt.Errorf("%s needs feature level %d, and the cluster is at level %d: upgrade all servers, and run `muster upgrade confirm`",
-		feature, required, view.Level())
 }
 
 // receiverSecrets yields the receivers' Secrets by name, each with the revision of its creation.
@@ -203,12 +184,6 @@ func (s *Service) AddReceiver(ctx context.Context, r *alertsv1.AddReceiverReques
 	}
 	spec.Type = parsed.Type
 	view, _ := s.read(ctx)
-	if err := requireLevel(view); err != nil {
-		return nil, err
-	}
-	if err := checkLevel(spec, view); err != nil {
-		return nil, status.Error(codes.FailedPrecondition, err.Error())
-	}
 	added := configured{spec: spec, receiver: parsed}
 	write := s.createSecret
 	if r.GetReplace() {

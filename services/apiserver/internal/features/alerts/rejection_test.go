@@ -5,11 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
 const badRequest = "HTTP/1.1 400 X\r\n\r\n"
@@ -86,23 +84,5 @@ func TestARejectedIncidentDoesNotDegradeItsReceiver(t *testing.T) {
 		c.take("watchdog")
 		c.wait(3 * time.Minute)
 		c.expect("watchdog")
-	})
-}
-
-func TestRejectionsAreStoredOnlyFromFeatureLevel5(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		old := objectstest.NewReplicaLevel1()
-		if err := old.Raise(4); err != nil {
-			t.Fatal(err)
-		}
-		c := newCluster(t, old)
-		c.intercepting(rejectBad)
-		c.add("hook", "")
-		c.after(4*time.Minute, func() { c.problems = []string{"shop/Bad", "shop/Good"} })
-		for e := range c.Store().View().List("_alerts", "receivers") {
-			if stored := string(e.Value()); strings.Contains(stored, "rejected") || strings.Contains(stored, "selective") {
-				t.Errorf("stored %s", stored)
-			}
-		}
 	})
 }

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/tick"
-	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/alert"
 	"github.com/musterhq/muster/services/apiserver/internal/features/alerts/rules"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -19,34 +17,11 @@ const passInterval = rules.MinInterval
 
 // Run tracks incidents and sends alerts until ctx ends. Failures are logged, because alerts must not stop the server.
 func (s *Service) Run(ctx context.Context) error {
-	for s.awaitWork(ctx) {
-		newEngine(s).run(ctx)
-	}
+	newEngine(s).run(ctx)
 	return nil
 }
 
-// hasWork reports whether incidents are tracked. Below level.Operations, only receivers need them.
-func hasWork(view state.View) bool { return view.Level() >= level.Operations || hasReceiver(view) }
-
-// awaitWork returns false if ctx ends first.
-func (s *Service) awaitWork(ctx context.Context) bool {
-	store := s.config.Replica.Store()
-	for ctx.Err() == nil {
-		view := store.View()
-		if hasWork(view) {
-			return true
-		}
-		if w, err := store.Watch("secrets", secretNamespace, "", view.Revision()); err == nil {
-			ctx, cancel := context.WithTimeout(ctx, tick.Until(passInterval)) // No watch reports a new feature level.
-			_, _ = w.Next(ctx)                                                // The state is read again in any case.
-			cancel()
-		}
-		wait.Sleep(ctx, time.Second)
-	}
-	return false
-}
-
-// engine is the state of Run while it has work.
+// engine is the state of Run.
 type engine struct {
 	*Service
 	cache      ledgerCache
@@ -74,12 +49,10 @@ func newEngine(s *Service) *engine {
 	}
 }
 
-// run returns when ctx ends or there is no more work, and all deliveries have ended.
+// run returns when ctx has ended, and all deliveries have ended.
 func (e *engine) run(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
 	for e.pass(ctx) && e.awaitPass(ctx) {
 	}
-	cancel()
 	e.outageDispatcher.drain(e.outage)
 	e.dispatcher.drain(e.cache.ledger)
 	e.saveDeliveries(ctx)
@@ -122,13 +95,13 @@ func (e *engine) publish() {
 	e.leading.Store(&published)
 }
 
-// pass does all that is due. It returns false if there is no more work.
+// pass does all that is due. It returns false if ctx has ended.
 func (e *engine) pass(ctx context.Context) bool {
 	now := time.Now().UTC()
 	if local := e.config.Replica.Store().View(); !e.config.Replica.IsLeader() && !hasReceiver(local) {
 		e.resign() // A follower reads the state only to report a lost quorum.
 		e.hadQuorum = false
-		return ctx.Err() == nil && hasWork(local)
+		return ctx.Err() == nil
 	}
 	view, quorum := e.read(ctx)
 	if ctx.Err() != nil {
@@ -136,19 +109,13 @@ func (e *engine) pass(ctx context.Context) bool {
 	}
 	in := passInput{Message: e.message(now), receivers: receiversIn(view), silences: silencesIn(view, now)}
 	e.reportQuorum(ctx, in, quorum)
-	switch {
-	case !quorum || !e.config.Replica.IsLeader():
-		e.resign()
-	case !hasWork(view):
-		clear(e.dispatcher.paces) // The deliveries in flight are then not recorded.
-		e.cache.refresh(view)
-		e.cache.clear()
-		e.save(ctx, view)
-	default:
+	if quorum && e.config.Replica.IsLeader() {
 		e.lead(ctx, view, in)
+	} else {
+		e.resign()
 	}
 	e.hadQuorum = quorum
-	return hasWork(view)
+	return true
 }
 
 func (e *engine) lead(ctx context.Context, view state.View, in passInput) {
@@ -179,13 +146,10 @@ func (e *engine) lead(ctx context.Context, view state.View, in passInput) {
 // failure, such as a full disk, the ledger is kept in memory and sending continues.
 func (e *engine) save(ctx context.Context, view state.View) bool {
 	e.cache.recordHistory(view, time.Now().UTC())
-	if view.Level() < level.Alerts {
-		return true
-	}
 	// A server that stops must still record what it has sent.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.config.Objects.ReadTimeout(raftTimeout))
 	defer cancel()
-	err := e.cache.save(ctx, e.config.Replica, view.Level())
+	err := e.cache.save(ctx, e.config.Replica)
 	if errors.Is(err, errSuperseded) {
 		return false
 	}

@@ -85,7 +85,7 @@ func (s *Service) AddSilence(ctx context.Context, r *alertsv1.AddSilenceRequest)
 	} else if err := s.checkNamespace(ctx, view, silence.Namespace); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(s.authorizeSilence(ctx, "create", silence.Namespace), requireLevel(view)); err != nil {
+	if err := s.authorizeSilence(ctx, "create", silence.Namespace); err != nil {
 		return nil, err
 	}
 	others := slices.DeleteFunc(silencesIn(view, now), func(other alert.Silence) bool { return other.Namespace != silence.Namespace })

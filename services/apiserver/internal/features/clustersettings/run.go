@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/access"
@@ -17,7 +16,7 @@ import (
 const (
 	// checkInterval is how often the server rereads the files that its flags name, and the list of members.
 	checkInterval = time.Minute
-	// retryInterval follows a failure, and applies while the feature level is too low.
+	// retryInterval follows a failure, and applies while the feature level is too low for a flag.
 	retryInterval = time.Second
 	// writeTimeout keeps a write without quorum from delaying new values.
 	writeTimeout = 10 * time.Second
@@ -91,9 +90,6 @@ func concernsSettings(event state.Event) bool {
 // reconcile applies the current settings and records this server's flags. It returns when to run again.
 func (s *Service) reconcile(ctx context.Context) time.Duration {
 	view := s.config.Replica.Store().View()
-	if view.Level() < level.Operations {
-		return retryInterval
-	}
 	flags, err := s.config.Flags()
 	stored := s.follow(view, flags)
 	if err != nil { // The component that uses the file reports that. An empty value must not be copied.

@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
@@ -65,11 +64,8 @@ func New(config Config) *Service {
 // Loaded is closed when Config.Live has the settings of a state that has caught up with the cluster.
 func (s *Service) Loaded() <-chan struct{} { return s.loaded }
 
-// Read returns the settings of a view. Below level.Operations, a cluster has none.
+// Read returns the settings of a view.
 func Read(view state.View) settings.Stored {
-	if view.Level() < level.Operations {
-		return settings.Stored{}
-	}
 	return settings.Read(objectsIn(view, settings.Name), objectsIn(view, settings.FilesName))
 }
 

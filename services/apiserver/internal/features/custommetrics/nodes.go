@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	corev1 "k8s.io/api/core/v1"
@@ -139,8 +138,6 @@ func (n *nodes) call(ctx context.Context, node string, request *podscrapev1.Read
 	}
 	response, err := client.Read(ctx, request)
 	switch {
-	case status.Code(err) == codes.Unimplemented:
-		return nil, fmt.Errorf("node %s runs an older version of Muster: upgrade it", node)
 	case err != nil:
 		return nil, fmt.Errorf("node %s: %.300s", node, status.Convert(err).Message())
 	case len(response.GetReadings()) != len(request.GetPods()):

@@ -10,9 +10,8 @@ import (
 func TestTentativeProblems(t *testing.T) {
 	const policy = "networking.k8s.io/v1 NetworkPolicy shop/deny spec: {policyTypes: [Egress]}"
 	denied := func(to, count string) list {
-		message := "Denied TCP from 10.0.0.1 to " + to + ", port 53: not allowed by any of the pod's egress policies: deny"
 		db := strings.ReplaceAll(pod("db-1", "", onNode, running("@1h")), "10.0.0.1", "10.0.0.2")
-		return site(policy, db, event("Pod", "web-1", "NetworkPolicy", message)+", count: "+count)
+		return site(policy, db, denialTo(to)+", count: "+count)
 	}
 	runsAgain := pod("web-1", "", onNode, restarted("@3s", "exitCode: 1"))
 	for name, c := range map[string]struct {
@@ -26,8 +25,8 @@ func TestTentativeProblems(t *testing.T) {
 		"was out of memory":     {objects: list{pod("web-1", "", onNode, restarted("@3s", "exitCode: 137, reason: OOMKilled"))}},
 		"one denial":            {objects: denied("10.0.0.2", "1"), tentative: true},
 		"denials continue":      {objects: denied("10.0.0.2", "2")},
-		"one DNS query":         {objects: denied("10.96.0.10 (DNS)", "1"), tentative: true},
-		"DNS is denied":         {objects: denied("10.96.0.10 (DNS)", "2")},
+		"one DNS query":         {objects: denied("10.96.0.10", "1"), tentative: true},
+		"DNS is denied":         {objects: denied("10.96.0.10", "2")},
 		"denied requests fail":  {objects: denied("10.0.0.2", "1"), measured: traffic("backend", [2]int{9, 9}, [2]int{9, 9})},
 	} {
 		source := parse(t, c.objects...)

@@ -112,7 +112,7 @@ func TestDiskPressureNamesTheVolumeThatHasFilledTheDisk(t *testing.T) {
 func TestASingleDenialEnds(t *testing.T) {
 	const policy = "networking.k8s.io/v1 NetworkPolicy shop/deny spec: {policyTypes: [Egress]}"
 	denied := func(first string, count int) list {
-		e := event("Pod", "web-1", "NetworkPolicy", "Denied UDP from 10.0.0.1 to 10.96.0.10 (DNS), port 53: not allowed by any of the pod's egress policies: deny")
+		e := denialTo("10.96.0.10")
 		e = strings.NewReplacer("@5m", first, "@5s", "@4m").Replace(e)
 		return list{policy, site()[0], fmt.Sprintf("%s, count: %d", e, count)}
 	}

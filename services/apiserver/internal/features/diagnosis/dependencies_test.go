@@ -96,7 +96,7 @@ func TestThePodsAgeDoesNotDateADependent(t *testing.T) {
 
 // Otherwise the failed requests would become the title of the incident while the database starts again.
 func TestTheCauseKnowsItsEffectOnARouteWithAnotherProblem(t *testing.T) {
-	web := append(component("web", "args: [db]", ready), ingress("web", 80), event("Ingress", "site", "CertificateFailed", "no DNS record"))
+	web := append(component("web", "args: [db]", ready), ingress("web", 80), failedOrder("no DNS record"))
 	source := parse(t, join(component("db", "", crashed("exitCode: 1")), web)...)
 	source.measured = traffic("backend", samples(4, 1000)...)
 	problems := new(diagnosis.Finder).Report(source, nil, now).Problems

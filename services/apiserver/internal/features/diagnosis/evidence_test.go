@@ -146,18 +146,15 @@ func TestFullVolumes(t *testing.T) {
 
 func TestDeniedConnections(t *testing.T) {
 	const policy = "networking.k8s.io/v1 NetworkPolicy shop/deny spec: {policyTypes: [Ingress, Egress]}"
-	denied := func(to string) string {
-		return event("Pod", "web-1", "NetworkPolicy", "Denied TCP from 10.0.0.1 to "+to+", port 53: not allowed by any of the pod's egress policies: deny")
-	}
 	web, db := site()[0], strings.ReplaceAll(pod("db-1", "", onNode, running("@1h")), "10.0.0.1", "10.0.0.2")
 	unreadyWeb := pod("web-1", "", onNode, unready("@5m")+", podIPs: [{ip: 10.0.0.1}]")
 	rules{
-		"DNS":               {list{policy, web, denied("10.96.0.10 (DNS)")}, list{"DEGRADED NetworkPolicyDenies … [Deployment/web] … the cluster DNS"}},
-		"neighbour":         {list{policy, web, db, denied("10.0.0.2")}, list{"DEGRADED NetworkPolicyDenies … of pod db-1"}},
-		"internet":          {list{policy, web, denied("192.0.2.1")}, nil},
-		"with a symptom":    {list{policy, unreadyWeb, denied("192.0.2.1")}, list{"FAILING NotReady … of 192.0.2.1 was denied"}},
-		"policy is deleted": {list{web, denied("10.96.0.10 (DNS)")}, nil},
-		"policy is added": {list{policy, web, denied("10.96.0.10 (DNS)"), "networking.k8s.io/v1 NetworkPolicy shop/dns meta: {creationTimestamp: @1s}"},
+		"DNS":               {list{policy, web, denialTo("10.96.0.10")}, list{"DEGRADED NetworkPolicyDenies … [Deployment/web] … the cluster DNS"}},
+		"neighbour":         {list{policy, web, db, denialTo("10.0.0.2")}, list{"DEGRADED NetworkPolicyDenies … of pod db-1"}},
+		"internet":          {list{policy, web, denialTo("192.0.2.1")}, nil},
+		"with a symptom":    {list{policy, unreadyWeb, denialTo("192.0.2.1")}, list{"FAILING NotReady … of 192.0.2.1 was denied"}},
+		"policy is deleted": {list{web, denialTo("10.96.0.10")}, nil},
+		"policy is added": {list{policy, web, denialTo("10.96.0.10"), "networking.k8s.io/v1 NetworkPolicy shop/dns meta: {creationTimestamp: @1s}"},
 			nil},
 	}.run(t)
 }

@@ -2,10 +2,13 @@ package diagnosis_test
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/networkpolicy"
+	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 )
 
@@ -14,8 +17,31 @@ const reworded = "a new wording"
 
 // eventWith returns a reworded event with findings.
 func eventWith(kind, name, reason string, findings ...finding.Finding) string {
+	return withFindings(event(kind, name, reason, reworded), findings...)
+}
+
+func withFindings(event string, findings ...finding.Finding) string {
 	annotation := (&finding.Error{Findings: findings}).EventAnnotations()[finding.Annotation]
-	return event(kind, name, reason, reworded) + fmt.Sprintf(", meta: {annotations: {%s: %q}}", finding.Annotation, annotation)
+	return event + fmt.Sprintf(", meta: {annotations: {%s: %q}}", finding.Annotation, annotation)
+}
+
+// routeEvent returns a warning about the Ingress site.
+func routeEvent(reason, message string, cause finding.Finding) string {
+	return withFindings(event("Ingress", "site", reason, message), cause)
+}
+
+// failedOrder returns the ACME client's warning about the Ingress site.
+func failedOrder(message string) string {
+	return routeEvent("CertificateFailed", message, warning.CertificateFailed(""))
+}
+
+// denialTo returns the event for a connection of the pod web-1 that the policy deny has denied. The cluster DNS is 10.96.0.10.
+func denialTo(address string) string {
+	cluster := networkpolicy.Cluster{DNS: netip.MustParseAddr("10.96.0.10")}
+	to := netip.AddrPortFrom(netip.MustParseAddr(address), 53)
+	why := &networkpolicy.Reason{Direction: "egress", Policies: []string{"deny"}}
+	denial := cluster.Denial(netip.MustParseAddr("10.0.0.1"), to, "TCP", why)
+	return withFindings(event("Pod", "web-1", networkpolicy.DenialReason, denial.Error()), finding.In(denial)...)
 }
 
 func TestFindingsNeedNoWording(t *testing.T) {

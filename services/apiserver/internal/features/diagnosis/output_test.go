@@ -28,7 +28,7 @@ func TestAlertsHaveOutputOnlyApart(t *testing.T) {
 		"start error":         {objects: web(crashed("exitCode: 128, reason: StartError, message: sesame")), want: "could not start."},
 		"termination message": {objects: web(crashed("exitCode: 2, message: sesame")), want: "exited with code 2"},
 		"configuration":       {objects: web(waiting("CreateContainerError", "sesame")), want: "cannot be created."},
-		"an old agent's probe": {
+		"a kubelet's probe": {
 			objects: web(unready("@5m"), event("Pod", "web-1", "Unhealthy", "Readiness probe failed: sesame")), want: "fails its readiness probe",
 		},
 		"Git":         {objects: git(gitstatus.Parts{}), want: "the deployment has failed"},

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/localvolume"
@@ -159,7 +158,7 @@ func (s *volumeRules) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.
 			explanation: fmt.Sprintf("Node %s has the volume, but is not ready. The standby on node %s has a copy as of %s.", host, placement.Standby, at),
 			next:        "Repair the node, which loses no writes. Or power it off and promote the standby, which loses the writes after that time.",
 			command:     promote(claim), plural: "The volumes of node " + host + " wait for the promotion of their standbys"}
-		if volumetext.Reason(placement) == localvolume.ProblemPrimaryNotReady { // It repeats the explanation.
+		if placement.Reason == localvolume.ProblemPrimaryNotReady { // It repeats the explanation.
 			return p
 		}
 	case placement.Optional: // A notice names the volume.
@@ -171,7 +170,7 @@ func (s *volumeRules) standbyProblem(pv *corev1.PersistentVolume, claim *corev1.
 	case placement.Standby != "" && lack != "" && lack != localvolume.ReasonNoCopy:
 		p = &problem{cause: finding.StandbyMissing, title: claim.Name + " has no complete standby copy", next: check,
 			explanation: sentence(localvolume.StandbyCondition(claim).Message)}
-		if volumetext.Reason(placement) == localvolume.ProblemStandbyUnfit { // It repeats the explanation.
+		if placement.Reason == localvolume.ProblemStandbyUnfit { // It repeats the explanation.
 			return p
 		}
 	case placement.Standby != "" && copied.IsZero() && s.past(modified(pv), firstCopyGrace):

@@ -1,11 +1,15 @@
 package diagnosis_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/musterhq/muster/internal/model/warning"
+)
 
 func TestAFailedOrderExplainsItsMissingSecret(t *testing.T) {
-	missing := event("Ingress", "site", "InvalidCertificate", `the Secret "tls" in spec.tls does not exist`)
+	missing := routeEvent("InvalidCertificate", `the Secret "tls" in spec.tls does not exist`, warning.CertificateFailed("tls"))
 	withOrderOf := func(secret string) []string {
-		failed := event("Ingress", "site", "CertificateFailed", "Secret "+secret+": no DNS record")
+		failed := failedOrder("Secret " + secret + ": no DNS record")
 		return []string{site()[0], site()[1], ingress("web", 80), missing, failed}
 	}
 	expect(t, find(parse(t, withOrderOf("tls")...)), "DEGRADED CertificateFailed … Secret tls: no DNS record.")

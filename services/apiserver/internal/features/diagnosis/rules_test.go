@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 )
 
@@ -274,11 +275,11 @@ func TestServicesAndRoutes(t *testing.T) {
 		"load balancer": {list{`v1 Service shop/lb spec: {type: LoadBalancer}, status: {conditions: [{type: Served, status: "False", lastTransitionTime: @2m, message: the pool is empty}]}`},
 			list{"DEGRADED LoadBalancerPending … The pool is empty. | muster explain service lb -n shop"}},
 		"new load balancer":       {list{"v1 Service shop/lb meta: {" + young + "}, spec: {type: LoadBalancer}"}, nil},
-		"host taken":              {list{ingress("web", 80), web, webPod, event("Ingress", "site", "HostTaken", "the host is taken")}, list{"FAILING RouteRejected … The host is taken."}},
+		"host taken":              {list{ingress("web", 80), web, webPod, routeEvent("HostTaken", "the host is taken", warning.RouteRejected(""))}, list{"FAILING RouteRejected … The host is taken."}},
 		"harmless warning":        {list{ingress("web", 80), web, webPod, event("Ingress", "site", "InvalidAnnotation", "has no effect")}, nil},
-		"no proxy":                {list{ingress("web", 80), web, webPod, event("Ingress", "site", "Pending", "no proxy is ready")}, list{"FAILING RoutePending"}},
-		"ACME fails":              {list{ingress("web", 80), web, webPod, event("Ingress", "site", "CertificateFailed", "no DNS record")}, list{"DEGRADED CertificateFailed … No DNS record."}},
-		"cert-manager fails":      {list{ingress("web", 80), web, webPod, cert, event("Ingress", "site", "InvalidCertificate", `the Secret "tls" does not exist`)}, list{"DEGRADED CertificateFailed certificates.cert-manager.io/c [Ingress/site]"}},
+		"no proxy":                {list{ingress("web", 80), web, webPod, routeEvent("Pending", "no proxy is ready", warning.RoutePending())}, list{"FAILING RoutePending"}},
+		"ACME fails":              {list{ingress("web", 80), web, webPod, failedOrder("no DNS record")}, list{"DEGRADED CertificateFailed … No DNS record."}},
+		"cert-manager fails":      {list{ingress("web", 80), web, webPod, cert, routeEvent("InvalidCertificate", `the Secret "tls" does not exist`, warning.CertificateFailed("tls"))}, list{"DEGRADED CertificateFailed certificates.cert-manager.io/c [Ingress/site]"}},
 		"HTTPRoute rejected":      {list{route("web", "Accepted"), web, webPod}, list{"FAILING RouteRejected … Not allowed. | muster explain httproute site -n shop"}},
 		"HTTPRoute lacks Service": {list{route("web", "ResolvedRefs")}, list{"FAILING MissingService httproutes.gateway.networking.k8s.io/site"}},
 		"Gateway rejected":        {list{route("web", "Accepted"), web, webPod, gateway}, list{"FAILING RouteRejected gateways.gateway.networking.k8s.io/gw [HTTPRoute/site] … Port in use."}},

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/musterhq/muster/internal/compat/backuperror"
 	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/message/backuptext"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
@@ -58,7 +58,7 @@ func (s *serverRules) run(c *viewv1.GetControlPlaneResponse) {
 // retries have a longer backoff.
 func (s *serverRules) retriesAfterRestart(place *backupv1.Place) bool {
 	const firstRetry = 6 * time.Minute
-	return backuperror.Interrupted(place.GetProblem()) && place.GetNext().AsTime().Sub(s.now).Abs() < firstRetry
+	return backuptext.IsInterrupted(place.GetProblem()) && place.GetNext().AsTime().Sub(s.now).Abs() < firstRetry
 }
 
 // servers reports the Raft members, as the server self sees them.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/text/clip"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -18,7 +17,7 @@ import (
 
 // storedSettings returns the cluster's settings without the secret keys, or none if the caller may not read them.
 func storedSettings(s *scan, raft *clusterv1.ListMembersResponse) settings.Stored {
-	if raft.GetLevel() < level.Operations {
+	if raft == nil {
 		return settings.Stored{}
 	}
 	set, _ := get[corev1.ConfigMap](s, ref{configMaps, settings.Namespace, settings.Name})

@@ -16,7 +16,7 @@ func TestSettingProblems(t *testing.T) {
 		return fmt.Sprintf(`v1 ConfigMap kube-system/muster-server-settings data: {server.s1: %q, server.%s: %q}`, first, other, second)
 	}
 	set := `v1 ConfigMap kube-system/muster-settings data: {backup-to: /nas}`
-	raft := &clusterv1.ListMembersResponse{Level: level.Operations, Members: []*clusterv1.Member{{Id: "s1"}, {Id: "s2"}}}
+	raft := &clusterv1.ListMembersResponse{Level: level.Floor, Members: []*clusterv1.Member{{Id: "s1"}, {Id: "s2"}}}
 	for name, c := range map[string]struct {
 		objects, denied, want []string
 		notices               int

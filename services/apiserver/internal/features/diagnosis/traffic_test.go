@@ -170,7 +170,7 @@ func TestTitlesNameHostnames(t *testing.T) {
 	expect(t, find(source), "FAILING RouteErrors … | Requests to shop.test fail |", "FAILING MissingService … | Service api is missing (api.test) |")
 
 	source = parse(t, site()[0], site()[1], "networking.k8s.io/v1 Ingress shop/site spec: {rules: ["+rule("shop.test", "web")+"]}",
-		event("Ingress", "site", "CertificateFailed", "no DNS record"))
+		failedOrder("no DNS record"))
 	expect(t, find(source), "DEGRADED CertificateFailed … | The route for shop.test has a certificate problem |")
 
 	source = parse(t, site()[0], site()[1], "gateway.networking.k8s.io/v1 GRPCRoute shop/site spec: {hostnames: [a.test, b.test, c.test]}")

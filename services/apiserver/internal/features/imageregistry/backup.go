@@ -23,7 +23,7 @@ import (
 // InUse returns the digests of the images that the objects of a view name. They stay while the record of a backup lists them.
 func (r *Registry) InUse(view state.View) (digests []string) {
 	images := imagesIn(view)
-	if !collects(view) || len(images) == 0 {
+	if len(images) == 0 {
 		return nil
 	}
 	objects := r.imageUsers.In(view, referencesTo(images))
@@ -54,7 +54,7 @@ func CatalogOf(view state.View) Catalog { return imagesIn(view) }
 // the tags that the objects name, and that do not exist: a restore never moves a tag.
 func (r *Registry) Lacking(ctx context.Context, saved Catalog, objects []map[string]any) (lacking Catalog, err error) {
 	view, err := r.names.read(ctx)
-	if err != nil || !collects(view) {
+	if err != nil {
 		return nil, err
 	}
 	wanted := referencesTo(saved)

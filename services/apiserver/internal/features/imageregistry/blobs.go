@@ -72,12 +72,8 @@ func isStored(part ocispec.Descriptor) bool {
 }
 
 // checkLayers rejects an image with a layer that no server has, because it could not be pulled. An index may
-// list missing images. While the servers sweep, this server fetches each layer, because it can protect only its own files.
-func (r *Registry) checkLayers(ctx context.Context, name string, image manifest, sweeps bool) error {
-	check := r.blobs.known
-	if sweeps {
-		check = r.blobs.fetched
-	}
+// list missing images. This server fetches each layer, because it can protect only its own files.
+func (r *Registry) checkLayers(ctx context.Context, name string, image manifest) error {
 	for _, part := range image.references().blobs() {
 		if !isStored(part) {
 			continue
@@ -85,7 +81,7 @@ func (r *Registry) checkLayers(ctx context.Context, name string, image manifest,
 		if err := part.Digest.Validate(); err != nil {
 			return newError(http.StatusBadRequest, "MANIFEST_INVALID", "digest %q: %v", part.Digest, err)
 		}
-		known, err := check(ctx, name, part.Digest)
+		known, err := r.blobs.fetched(ctx, name, part.Digest)
 		if err != nil {
 			return err
 		}
@@ -94,14 +90,6 @@ func (r *Registry) checkLayers(ctx context.Context, name string, image manifest,
 		}
 	}
 	return nil
-}
-
-// known reports whether a server has a blob. An unreachable server is assumed to have it.
-func (b *blobs) known(ctx context.Context, name string, d digest.Digest) (bool, error) {
-	if here, err := b.store.has(blobsDir, d); here || err != nil || !peersAllowed(ctx) {
-		return here, err
-	}
-	return b.peers.has(ctx, "/v2/"+name+"/blobs/"+d.String()), nil
 }
 
 // fetched reports whether this server has a blob, after it has asked the others.

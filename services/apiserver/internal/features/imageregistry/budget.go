@@ -37,7 +37,7 @@ func (budgetError) Is(target error) bool { return target == replica.ErrDiskFull 
 // checkBudget returns a budgetError unless the disk has space for additional bytes.
 func (r *Registry) checkBudget(bytes int64) error {
 	var stat unix.Statfs_t
-	if r.config.Floor == nil || !collects(r.config.Replica.Store().View()) {
+	if r.config.Floor == nil {
 		return nil
 	}
 	if err := unix.Statfs(r.store.dir, &stat); err != nil {

@@ -36,9 +36,7 @@ func (r *Registry) CatchUp(ctx context.Context) error {
 // repairRegularly fetches the images that this server has missed or had no space for, until ctx ends.
 func (r *Registry) repairRegularly(ctx context.Context) {
 	for wait.Sleep(ctx, maxCatchUpDelay) {
-		if collects(r.config.Replica.Store().View()) {
-			_ = r.FetchMissing(ctx) // The next round tries again.
-		}
+		_ = r.FetchMissing(ctx) // The next round tries again.
 	}
 }
 

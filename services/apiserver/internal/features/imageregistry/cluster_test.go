@@ -54,16 +54,12 @@ type cluster struct {
 
 func inCluster(t *testing.T, servers int, test func(*cluster)) {
 	t.Helper()
-	inClusterAt(t, level.Operations, servers, test)
-}
-
-func inClusterAt(t *testing.T, featureLevel uint32, servers int, test func(*cluster)) {
-	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{T: t, replica: &replicated{store: state.New()}}
 		c.running = make([]*imageregistry.Registry, servers)
 		c.stops = make([]func(), servers)
-		c.raise(featureLevel)
+		c.replica.index++
+		c.must(c.replica.store.Raise(c.replica.index, &storev1.Raise{Level: level.Floor, Version: "test"}))
 		for range servers {
 			c.dirs = append(c.dirs, t.TempDir())
 		}
@@ -80,13 +76,6 @@ func (c *cluster) must(err error) {
 	if err != nil {
 		c.Fatal(err)
 	}
-}
-
-func (c *cluster) raise(to uint32) {
-	c.replica.mu.Lock()
-	defer c.replica.mu.Unlock()
-	c.replica.index++
-	c.must(c.replica.store.Raise(c.replica.index, &storev1.Raise{Level: to, Version: "test"}))
 }
 
 func (c *cluster) start(i int) {

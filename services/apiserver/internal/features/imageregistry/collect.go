@@ -3,10 +3,8 @@ package imageregistry
 import (
 	"context"
 	"errors"
-	"net/http"
 	"time"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/wait"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry/references"
@@ -25,9 +23,6 @@ const (
 	// maxPlans is how often a collection is planned while pushes change the images that it would remove.
 	maxPlans = 5
 )
-
-var errLevel = newError(http.StatusPreconditionFailed, "UNSUPPORTED",
-	"removing unused images requires feature level %d: upgrade all servers, and run `muster upgrade confirm`", level.Operations)
 
 // options are those of a collection.
 type options struct {
@@ -94,9 +89,6 @@ func (r *Registry) awaitCollection(ctx context.Context, delay time.Duration) {
 // collect sweeps this server. The leader removes the unused images first, and so does a server whose disk is short.
 func (r *Registry) collect(ctx context.Context) error {
 	r.leases.expire()
-	if !collects(r.config.Replica.Store().View()) {
-		return nil
-	}
 	var o options
 	hasRejected := r.rejected.Swap(false)
 	if hasRejected || r.isShort() {
@@ -115,15 +107,6 @@ func (r *Registry) collect(ctx context.Context) error {
 		return failure
 	}
 	return errors.Join(failure, err)
-}
-
-// readCollecting returns the current state, or errLevel.
-func (r *Registry) readCollecting(ctx context.Context) (state.View, error) {
-	view, err := r.names.read(ctx)
-	if err == nil && !collects(view) {
-		err = errLevel
-	}
-	return view, err
 }
 
 // removeUnused removes the unused images from the replicated state. The plan lists what was removed, also after an error.
@@ -171,7 +154,7 @@ func (r *Registry) recordGrace(ctx context.Context, plan unused.Plan) error {
 }
 
 func (r *Registry) plan(ctx context.Context, mode unused.Mode) (state.View, unused.Plan, error) {
-	view, err := r.readCollecting(ctx)
+	view, err := r.names.read(ctx)
 	if err != nil {
 		return view, unused.Plan{}, err
 	}

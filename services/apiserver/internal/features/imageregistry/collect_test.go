@@ -20,7 +20,6 @@ import (
 	"github.com/opencontainers/go-digest"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/testing/randtest"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry"
@@ -342,26 +341,6 @@ func TestNothingIsSweptWhileAManifestIsOutOfReach(t *testing.T) {
 		c.start(1)
 		time.Sleep(routine)
 		c.hasOnly(image)
-	})
-}
-
-func TestNothingIsRemovedBelowTheFeatureLevel(t *testing.T) {
-	inClusterAt(t, level.Operations-1, 1, func(c *cluster) {
-		c.floor = math.MaxInt64
-		old, current := c.push(app, "v1", newImage()), c.push(app, "v1", newImage())
-		time.Sleep(day)
-		c.want(http.StatusPreconditionFailed, 0, http.MethodDelete, "_unused", nil)
-		if n := c.replica.store.View().Count("_imagepushes", ""); n > 0 {
-			c.Errorf("%d pushes were recorded", n)
-		}
-		c.mu.Lock()
-		c.floor = 0
-		c.mu.Unlock()
-		c.raise(level.Operations)
-		time.Sleep(6 * day) // It may have been pushed by digest.
-		c.hasOnly(old, current)
-		time.Sleep(day + routine)
-		c.hasOnly(current)
 	})
 }
 

@@ -33,30 +33,12 @@ const (
 	available
 )
 
-// listed yields the repository and the digest of each image. It can repeat an image.
+// listed yields the repository and the digest of each image.
 func listed(view state.View) iter.Seq2[string, digest.Digest] {
 	return func(yield func(string, digest.Digest) bool) {
 		for entry := range view.List(manifestsTable, "") {
 			name, d, _ := strings.CutLast(entry.Key.Name, "@")
 			if !yield(name, digest.Digest(d)) {
-				return
-			}
-		}
-		for name, d := range onlyTagged(view) {
-			if !yield(name, d) {
-				return
-			}
-		}
-	}
-}
-
-// onlyTagged yields the images of the first release, which has recorded only tags.
-func onlyTagged(view state.View) iter.Seq2[string, digest.Digest] {
-	return func(yield func(string, digest.Digest) bool) {
-		for entry := range view.List(tagsTable, "") {
-			name, _, _ := strings.CutLast(entry.Key.Name, ":")
-			d := digest.Digest(entry.Value())
-			if !isListed(view, name, d) && !yield(name, d) {
 				return
 			}
 		}
@@ -117,17 +99,13 @@ func (r *Registry) standings(ctx context.Context, view state.View, name string, 
 }
 
 // hasUnlisted reports whether a repository has files that no image of the state lists: the binaries of upgrades, and the
-// manifests that the first release has stored without a tag.
+// manifests of a repository in unlistedTable.
 func hasUnlisted(view state.View, name, kind string) bool {
 	if name == upgradesRepository {
 		return kind == blobsDir
 	}
-	for holder := range onlyTagged(view) {
-		if holder == name {
-			return true
-		}
-	}
-	return false
+	_, ok := view.Get(state.Key{Resource: unlistedTable, Name: name})
+	return ok
 }
 
 // checkHas returns errNotFound unless a repository has a stored file. Servers get every file, and administrators every blob.

@@ -10,6 +10,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/musterhq/muster/internal/security/access"
+	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry"
 )
 
@@ -43,6 +44,23 @@ func TestADigestGivesNoAccessToAPrivateImage(t *testing.T) {
 		defer c.server(0).Hold()()
 		c.untag(builds, private.Digest.String())
 		c.wantFiles(node, http.StatusNotFound, app, private)
+	})
+}
+
+func TestOnlyAMarkedRepositoryHasUnlistedManifests(t *testing.T) {
+	inCluster(t, 1, func(c *cluster) {
+		image := c.push(app, "", newImage([]byte("old")))
+		c.store("pods", "web", app+"@"+image.Digest.String())
+		write := func(action storev1.Action, table, name string) {
+			op := &storev1.Operation{Key: &storev1.Key{Resource: table, Name: name}, Action: action}
+			_, err := c.replica.Apply(c.Context(), &storev1.Transaction{Operations: []*storev1.Operation{op}})
+			c.must(err)
+		}
+		write(storev1.Action_ACTION_DELETE, "_imagemanifests", app+"@"+image.Digest.String())
+		write(storev1.Action_ACTION_PUT, "_imageunlisted", app)
+		time.Sleep(8 * day)
+		c.wantFiles(node, http.StatusOK, app, image)
+		c.wantFiles(node, http.StatusNotFound, "example.com/any", image)
 	})
 }
 

@@ -114,7 +114,7 @@ func (r *Registry) push(ctx context.Context, name, tag string, put manifest) err
 	}
 	files := put.files()
 	defer r.leases.pin(files...)()
-	if err := r.checkLayers(ctx, name, put, collects(view)); err != nil {
+	if err := r.checkLayers(ctx, name, put); err != nil {
 		return err
 	}
 	if err := r.manifests.write(put); err != nil {

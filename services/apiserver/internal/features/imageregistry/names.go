@@ -20,9 +20,11 @@ import (
 const (
 	// tagsTable maps NAME:TAG to the digest of a manifest.
 	tagsTable = "_imagetags"
-	// manifestsTable maps NAME@DIGEST of each pushed manifest to its subject's digest, if any. Older releases
-	// know only the tags.
+	// manifestsTable maps NAME@DIGEST of each pushed manifest to its subject's digest, if any.
 	manifestsTable = "_imagemanifests"
+	// unlistedTable has the NAME of each repository that also has the manifests that no repository lists. Only package
+	// migrate writes it.
+	unlistedTable = "_imageunlisted"
 )
 
 // stateTimeout limits a read or write of the replicated state.
@@ -99,9 +101,7 @@ func (n names) add(ctx context.Context, view state.View, name, tag string, put m
 	if tag != "" {
 		operations = append(operations, operation(tagsTable, name+":"+tag, storev1.Action_ACTION_PUT, d))
 	}
-	if collects(view) {
-		operations = append(operations, recordPush(view, name, tag, put)...)
-	}
+	operations = append(operations, recordPush(view, name, tag, put)...)
 	return n.apply(ctx, operations...)
 }
 
@@ -132,9 +132,7 @@ func (n names) removeManifest(ctx context.Context, name string, d digest.Digest)
 	if len(operations) == 0 {
 		return false, last, nil
 	}
-	if collects(view) {
-		operations = append(operations, operation(pushesTable, imageKey(name, d), storev1.Action_ACTION_DELETE, ""))
-	}
+	operations = append(operations, operation(pushesTable, imageKey(name, d), storev1.Action_ACTION_DELETE, ""))
 	return true, last, n.apply(ctx, operations...)
 }
 

@@ -106,22 +106,6 @@ func (p *peers) each(ask func(address string) error) error {
 	return errors.Join(append(failures, errNotFound)...)
 }
 
-// has reports whether any server has the content at path. An unreachable server is assumed to have it.
-func (p *peers) has(ctx context.Context, path string) bool {
-	for _, address := range p.list() {
-		ctx, cancel := context.WithTimeout(ctx, shortTimeout)
-		response, err := p.do(ctx, http.MethodHead, address, path)
-		cancel()
-		if err == nil {
-			_ = response.Body.Close()
-		}
-		if !errors.Is(err, errNotFound) {
-			return true
-		}
-	}
-	return false
-}
-
 // leased reports whether a server says that a repository has a lease on a blob.
 func (p *peers) leased(ctx context.Context, name string, d digest.Digest) bool {
 	return p.each(func(address string) error {

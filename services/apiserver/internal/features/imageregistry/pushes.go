@@ -13,13 +13,12 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/musterhq/muster/internal/model/buildimage"
-	"github.com/musterhq/muster/internal/model/level"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/features/imageregistry/unused"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
-// pushesTable maps NAME@DIGEST to an unused.Push, from level.Operations on. Everything that gives an image a new purpose
+// pushesTable maps NAME@DIGEST to an unused.Push. Everything that gives an image a new purpose
 // rewrites the entry, and a removal requires that the entry is unchanged.
 const pushesTable = "_imagepushes"
 
@@ -28,9 +27,6 @@ const reuseHeader = "Muster-Reuse"
 
 // errChanged means that a precondition has failed.
 var errChanged = errors.New("the images have changed meanwhile")
-
-// collects reports whether unused images are collected. An older server would not record its pushes.
-func collects(view state.View) bool { return view.Level() >= level.Operations }
 
 func imageKey(name string, d digest.Digest) string { return name + "@" + d.String() }
 
@@ -79,8 +75,6 @@ func (n names) renew(req *http.Request, to target, d digest.Digest) error {
 	push := unused.Push{Order: view.Revision()}
 	check := present(manifestsTable, key)
 	switch {
-	case !collects(view):
-		return nil
 	case req.Header.Get(reuseHeader) != "" && buildimage.IsTag(to.name, to.reference):
 		push.Tag = to.reference
 		check = present(tagsTable, to.name+":"+to.reference)
@@ -132,7 +126,7 @@ func imagesIn(view state.View) []unused.Image {
 		name, tag, _ := strings.CutLast(entry.Key.Name, ":")
 		d := digest.Digest(entry.Value())
 		image, ok := images[imageKey(name, d)]
-		if !ok { // The first release has recorded only tags.
+		if !ok { // The state is a backup's, or the tag was pushed during the deletion of its manifest.
 			image = describe(name, d, entry.ModRevision)
 		}
 		image.Tags = append(image.Tags, tag)

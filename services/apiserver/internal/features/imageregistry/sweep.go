@@ -111,7 +111,7 @@ func (r *Registry) sweep(ctx context.Context, o options, removed []unused.Image)
 
 // deadFiles returns the files that neither an image of the current state nor an object needs.
 func (r *Registry) deadFiles(ctx context.Context, files []file, removed []unused.Image) ([]file, error) {
-	view, err := r.readCollecting(ctx)
+	view, err := r.names.read(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +139,7 @@ func (r *Registry) deadFiles(ctx context.Context, files []file, removed []unused
 }
 
 // markNamed marks the files that an object names although the state has no such image: the binaries of an upgrade, and
-// the manifests that the first release has stored without a tag.
+// the manifests of a repository in unlistedTable.
 func (r *Registry) markNamed(live map[digest.Digest]bool, view state.View, files []file) {
 	wanted := references.Set{}
 	for _, f := range files {

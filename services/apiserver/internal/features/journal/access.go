@@ -23,7 +23,7 @@ import (
 
 var (
 	errDisabled = status.Error(codes.FailedPrecondition, "the change journal is disabled on this server: set --history-days and --history-size above 0")
-	errNoKey    = status.Error(codes.FailedPrecondition, "the change journal needs feature level 2: upgrade all servers, and run `muster upgrade confirm`")
+	errNoKey    = status.Error(codes.Unavailable, "the change journal has no encryption key yet")
 	errStopped  = status.Error(codes.Unavailable, "the server is stopping")
 )
 

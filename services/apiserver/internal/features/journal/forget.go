@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/musterhq/muster/internal/model/level"
 	historyv1 "github.com/musterhq/muster/proto/muster/history/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 
@@ -61,12 +60,11 @@ func (j *Journal) Forget(ctx context.Context, r *historyv1.ForgetRequest) (*hist
 }
 
 func (j *Journal) checkTombstone(c *caller, t record.Tombstone) error {
-	switch {
-	case t.Namespace != "" && len(validation.IsDNS1123Label(t.Namespace)) > 0, len(validation.IsDNS1123Subdomain(t.Resource)) > 0,
-		t.Name == "", len(t.Name) > maxName, strings.Contains(t.Name, "\x00"):
+	badNamespace := t.Namespace != "" && len(validation.IsDNS1123Label(t.Namespace)) > 0
+	badResource := len(validation.IsDNS1123Subdomain(t.Resource)) > 0
+	badName := t.Name == "" || len(t.Name) > maxName || strings.Contains(t.Name, "\x00")
+	if badNamespace || badResource || badName {
 		return status.Error(codes.InvalidArgument, "name an object by its namespace, its resource (such as deployments.apps) and its name")
-	case c.view.Level() < level.HistoryErasure:
-		return status.Errorf(codes.FailedPrecondition, "erasing history needs feature level %d: upgrade all servers, and run `muster upgrade confirm`", level.HistoryErasure)
 	}
 	if k, ok := j.config.Kinds.ByStoreResource(t.Resource); ok && t.Resource != record.Namespaces && k.Namespaced != (t.Namespace != "") {
 		return status.Errorf(codes.InvalidArgument, "set the namespace if, and only if, %s are namespaced", t.Resource)

@@ -29,22 +29,16 @@ func asUser(t *testing.T, name string) context.Context {
 func TestRecordsTheCommitOfARunner(t *testing.T) {
 	git := clientinfo.Git{Namespace: "default", Source: "site", Commit: strings.Repeat("a", 40), ImageUpdate: true}
 	for _, tc := range []struct {
-		user  string
-		level uint32
-		want  *historyv1.GitOrigin
+		user string
+		want *historyv1.GitOrigin
 	}{
-		{gitRunner, 5, &historyv1.GitOrigin{Source: "default/site", Commit: git.Commit, ImageUpdate: true}},
-		{gitRunner, 4, nil},
-		{"bob", 5, nil},
-		{"system:serviceaccount:default-2:muster-git-site", 5, nil},
+		{gitRunner, &historyv1.GitOrigin{Source: "default/site", Commit: git.Commit, ImageUpdate: true}},
+		{"bob", nil},
+		{"system:serviceaccount:default-2:muster-git-site", nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			replica := objectstest.NewReplicaLevel1()
-			if err := replica.Raise(tc.level); err != nil {
-				t.Fatal(err)
-			}
 			c := &cluster{t: t}
-			c.objects, c.replica = objectstest.NewOver(t, replica)
+			c.objects, c.replica = objectstest.NewOver(t, objectstest.NewReplica())
 			c.builtIn = c.objects.Kinds()
 			ctx := clientinfo.With(asUser(t, tc.user), clientinfo.Info{Git: git})
 			m := configMap("default", "a", "")
@@ -52,7 +46,7 @@ func TestRecordsTheCommitOfARunner(t *testing.T) {
 			c.delete(ctx, c.target(m))
 			for _, change := range c.add().expect(admin, t, &request{Name: "a"}, "CREATE ConfigMap a", "DELETE ConfigMap a").Changes {
 				if change.User != tc.user || !proto.Equal(change.Git, tc.want) {
-					t.Errorf("%s at level %d: %v", tc.user, tc.level, change)
+					t.Errorf("%s: %v", tc.user, change)
 				}
 			}
 		})

@@ -64,7 +64,7 @@ func (j *Journal) fetch(ctx context.Context, after uint64) (copied bool, resumes
 			}
 		case response.GetResumesAfter() > after:
 			resumes = min(resumes, response.GetResumesAfter())
-		case status.Code(err) != codes.Unimplemented: // which an older version or a disabled journal returns
+		case status.Code(err) != codes.Unimplemented: // which a disabled journal returns
 			certain = false
 		}
 	}

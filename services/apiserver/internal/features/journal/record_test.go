@@ -21,7 +21,6 @@ import (
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
-	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
 func TestRecordsWhoChangedWhat(t *testing.T) {
@@ -70,18 +69,6 @@ func TestGroupsAndPages(t *testing.T) {
 		r = &request{Resource: "configmaps", WithObjects: true}
 		r.PageToken = s.expect(admin, t, r, "CREATE ConfigMap big-0", "CREATE ConfigMap big-1", "CREATE ConfigMap big-2").NextPageToken
 		s.expect(admin, t, r, "CREATE ConfigMap first")
-	})
-}
-
-func TestBelowLevel3HasNoAuthors(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{t: t}
-		c.objects, c.replica = objectstest.NewOver(t, objectstest.NewReplicaLevel1())
-		c.builtIn = c.objects.Kinds()
-		c.create(admin, configMap("default", "a", ""))
-		if change := c.add().expect(admin, t, &request{Name: "a"}, "CREATE ConfigMap a").Changes[0]; change.User != "" {
-			t.Errorf("the transaction names %q, which older versions reject", change.User)
-		}
 	})
 }
 

@@ -170,8 +170,6 @@ func (r *run) reconnect(ctx context.Context, initial []*feed) {
 func warning(node string, err error) string {
 	reason := "it is unreachable or does not respond"
 	switch status.Code(err) {
-	case codes.Unimplemented:
-		reason = "its version of Muster cannot search logs; upgrade the node, or use kubectl logs"
 	case codes.ResourceExhausted, codes.InvalidArgument:
 		reason = status.Convert(err).Message()
 	case codes.Internal:

@@ -106,9 +106,6 @@ func TestMergeWithFailedNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := logsearch.New(&cluster{agents: map[string]agent{
 			"a": having(1, 4, 5), "b": having(2, 3, 6), "c": having(), "dead": nil, "silent": silent,
-			"old": func(context.Context, *logsv1.ScanRequest, func(*logsv1.ScanResponse) error) error {
-				return status.Error(codes.Unimplemented, "unknown service")
-			},
 		}})
 		for want, q := range map[string]*logsv1.Query{"a1 b2 b3 a4 a5 b6": {}, "a5 b6": {Tail: proto.Int32(2)}} {
 			start := time.Now()
@@ -116,7 +113,7 @@ func TestMergeWithFailedNodes(t *testing.T) {
 			if err != nil || strings.Join(lines, " ") != want || time.Since(start) != 5*time.Second {
 				t.Errorf("got %q, %v after %v; want %q", lines, err, time.Since(start), want)
 			}
-			if len(warnings) != 3 || !strings.Contains(warnings[0], "dead") || !strings.Contains(warnings[1], "upgrade") || !strings.Contains(warnings[2], "silent") {
+			if len(warnings) != 2 || !strings.Contains(warnings[0], "dead") || !strings.Contains(warnings[1], "silent") {
 				t.Errorf("warnings: %q", warnings)
 			}
 		}

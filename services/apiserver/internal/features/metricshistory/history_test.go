@@ -149,7 +149,7 @@ func TestFailedNodes(t *testing.T) {
 		for _, delay := range []time.Duration{2 * time.Second, 0} {
 			begin := time.Now()
 			s.expect(t, "admin", "node_load1 + node_load1", "14; the results omit node dead: it is unreachable; "+
-				"the results omit node old: its metrics history is disabled, or its version has none; the results omit node silent: it is unreachable")
+				"the results omit node old: its metrics history is disabled; the results omit node silent: it is unreachable")
 			if took := time.Since(begin); took != delay {
 				t.Errorf("the query took %s, want %s", took, delay)
 			}

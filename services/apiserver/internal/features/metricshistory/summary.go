@@ -11,8 +11,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/process/pace"
 	"github.com/musterhq/muster/internal/timeseries"
@@ -120,9 +118,6 @@ func (r *round) read(ctx context.Context, cluster *fanout.Cluster, node string) 
 // fetch returns a node's summary for the existing namespaces.
 func (r *round) fetch(ctx context.Context, conn grpc.ClientConnInterface, node string) (summary.Summary, error) {
 	values, err := summary.Fetch(ctx, conn, r.at)
-	if status.Code(err) == codes.Unimplemented { // An older agent serves only its series.
-		return summary.Read(ctx, r.scope.Filter(timeseries.Remote(conn)), node, r.at)
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -108,8 +108,8 @@ func (r *reporter) Reconcile(ctx context.Context, key controller.Request) (contr
 	return controller.Result{RequeueAfter: requeue}, nil
 }
 
-// newFinding returns the warning or note for a reason. Its cause names no Secret: older servers find none in these
-// messages, and all servers must derive the same problem ID.
+// newFinding returns the warning or note for a reason. Its cause names no Secret, which is how cause.IsFailedOrder
+// recognizes it.
 func newFinding(object request.Object, reason, message string) warnings.Finding {
 	f := warnings.Finding{Object: object, Reason: reason, Message: message}
 	switch reason {

@@ -4,18 +4,16 @@ import (
 	"testing"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
-	"github.com/musterhq/muster/internal/model/message/cause"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/testing/randtest"
 )
 
-func TestOlderServersParseTheSameCause(t *testing.T) {
+func TestOnlyFailuresHaveACause(t *testing.T) {
 	for _, reason := range []string{reasonRefused, reasonWaiting, reasonFailed, reasonCleanup} {
 		f := newFinding(querying("a")[0], reason, `Secret tls: "a.test" gets no certificate`)
-		e := &corev1.Event{InvolvedObject: corev1.ObjectReference{Kind: "Ingress"}, Reason: f.Reason, Message: f.Message}
-		if parsed := cause.OfEvent(e); f.Cause != parsed {
-			t.Errorf("%s: cause = %+v, but the message has %+v", reason, f.Cause, parsed)
+		fails := reason == reasonRefused || reason == reasonFailed
+		if (f.Cause.Code == finding.CertificateFailed) != fails {
+			t.Errorf("%s: cause = %+v", reason, f.Cause)
 		}
 		if f.Note != (reason == reasonWaiting) {
 			t.Errorf("%s: note = %t", reason, f.Note)

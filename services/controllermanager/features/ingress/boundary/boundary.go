@@ -107,7 +107,7 @@ func (c *Cluster) isEnforced(ctx context.Context) (bool, error) {
 		if err != nil {
 			return false, fmt.Errorf("find out whether routes need grants: %w", err)
 		}
-		c.level = max(current, level.First)
+		c.level = max(current, level.Floor)
 	}
 	return c.level >= level.NamespaceBoundary, nil
 }

@@ -5,24 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
-
-	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/internal/model/warning"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/annotations"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/translate"
 )
-
-// expectSameCauses checks that older servers parse from each warning the cause that it states.
-func expectSameCauses(t *testing.T, findings []translate.Finding) {
-	t.Helper()
-	for _, f := range findings {
-		e := &corev1.Event{InvolvedObject: corev1.ObjectReference{Kind: "Ingress"}, Reason: f.Reason, Message: f.Message}
-		if parsed := cause.OfEvent(e); f.Cause != parsed {
-			t.Errorf("%s: cause = %+v, but the message has %+v", f.Message, f.Cause, parsed)
-		}
-	}
-}
 
 // findingsWith translates an Ingress with one annotation and one path. The Secret named empty has no data.
 func findingsWith(t *testing.T, name, value, host, path string) []translate.Finding {
@@ -38,15 +24,6 @@ func findingsWith(t *testing.T, name, value, host, path string) []translate.Find
 	}
 	_, findings := c.Translate()
 	return findings
-}
-
-func TestOlderServersParseTheSameCauseFromAnnotationWarnings(t *testing.T) {
-	for _, a := range annotations.Table() {
-		for _, value := range []string{"true", "(", "https://$host/auth"} {
-			expectSameCauses(t, findingsWith(t, a.Name, value, "h0.test", "/path-0"))
-			expectSameCauses(t, findingsWith(t, a.Name, value, "", "/(?!a)"))
-		}
-	}
 }
 
 func TestWarningThatExceedsAnEventHasItsCause(t *testing.T) {

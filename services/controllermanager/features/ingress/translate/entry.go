@@ -109,8 +109,7 @@ func (h *host) setRegex(e *entry) {
 	if err == nil {
 		return
 	}
-	// The path may protect part of what a shorter path serves, so it keeps its place. Older readers
-	// recognize the warning by its ending.
+	// The path may protect part of what a shorter path serves, so it keeps its place.
 	begin := e.path
 	if i := strings.IndexAny(begin, metacharacters); i >= 0 {
 		begin = begin[:i]

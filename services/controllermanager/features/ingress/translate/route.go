@@ -114,7 +114,6 @@ func (h *host) closed(m *member) bool {
 		}
 	}
 	if h.name == "" && m.AuthURLUsesHost() {
-		// Older readers recognize this warning by its ending.
 		h.reject(m, "InvalidAnnotation", "auth-url contains $host and a rule has no host, so a client could choose its own authentication server: set a host in auth-url or in the rule. Until then that rule answers 503")
 		return true
 	}

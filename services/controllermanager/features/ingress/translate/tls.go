@@ -211,7 +211,6 @@ func (h *host) passthrough(entries []*entry) (stream *ingressconfig.Stream, pass
 	for _, e := range entries {
 		switch {
 		case root == nil && e.Passthrough:
-			// Older readers recognize this warning by its ending.
 			h.reject(e.member, "InvalidAnnotation", "ssl-passthrough needs a host that belongs to this namespace and has the path /: TLS for %s ends at the proxy", h)
 		case root != nil && e.member != root.member:
 			h.reject(e.member, "PathTaken", "%s of %s gets no HTTPS requests because the Ingress %s uses ssl-passthrough for the host", e, h, root.key())

@@ -120,7 +120,6 @@ func TestWhatOneIngressCostsIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		shards, findings := c.Translate()
-		expectSameCauses(t, findings)
 		reported := ""
 		for _, f := range findings {
 			reported = f.Reason
@@ -154,8 +153,7 @@ func TestExcessHostCannotBypassAccessRules(t *testing.T) {
 		add("a", "large", test.annotation, strings.Join(rules, ","))
 		add(test.namespace, "open", `"nginx.ingress.kubernetes.io/server-alias": "alias.example"`, fmt.Sprintf(`{"host": %q}`, test.host))
 		for _, host := range []string{test.host, "alias.example"} {
-			shard, findings := translate.Host(host, "", c)
-			expectSameCauses(t, findings)
+			shard, _ := translate.Host(host, "", c)
 			if route := shard.VirtualHosts[0].Routes[0]; (route.Status == http.StatusServiceUnavailable) != test.closed {
 				t.Errorf("%+v: the route of %q is %+v", test, host, route)
 			}
@@ -206,7 +204,6 @@ func withAnnotation(t *testing.T, annotation, path, service string) (*ingresscon
 		}
 	}
 	shard, findings := translate.Host("a.test", "", c)
-	expectSameCauses(t, findings)
 	var reasons []string
 	for _, f := range findings {
 		reasons = append(reasons, f.Reason)

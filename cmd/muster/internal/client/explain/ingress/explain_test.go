@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/explain/ingress"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/lbpool"
 	"github.com/musterhq/muster/internal/testing/randtest"
 	"github.com/musterhq/muster/sdk"
@@ -150,7 +151,12 @@ func TestReadyEndpointsThatAreUnreachable(t *testing.T) {
 				create(t, client, &networkingv1.NetworkPolicy{}, "metadata: {namespace: a, name: p}, spec: {"+c.policy+"}")
 			}
 			if c.event != "" {
-				create(t, client, &corev1.Event{}, "metadata: {namespace: a, name: e}, type: Warning, message: told, involvedObject: {kind: Ingress, name: i}, reason: "+c.event)
+				findings := "[]"
+				if c.event == "PathTaken" {
+					findings = `[{"code":"RouteRejected","severity":"Failing"}]`
+				}
+				create(t, client, &corev1.Event{}, fmt.Sprintf("metadata: {namespace: a, name: e, annotations: {%s: %q}}, "+
+					"type: Warning, message: told, involvedObject: {kind: Ingress, name: i}, reason: %s", finding.Annotation, findings, c.event))
 			}
 			create(t, client, &networkingv1.Ingress{}, fmt.Sprintf("metadata: {namespace: a, name: i, annotations: {%s}}, spec: {ingressClassName: muster, %s"+
 				"rules: [%s{host: a.example, http: {paths: [{backend: {service: {name: %s, port: {number: 80}}}}]}}]}, status: {loadBalancer: {ingress: [{ip: 10.0.0.1}]}}",

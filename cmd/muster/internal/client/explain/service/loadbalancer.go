@@ -102,7 +102,7 @@ func (f *Facts) loadBalancerDegraded(e *Explanation) string {
 // report what they find on their network only through events.
 func (f *Facts) warned(fault finding.Fault) (last *corev1.Event) {
 	for _, event := range f.Events {
-		args := cause.OfAnnouncement(event).Args
+		args := cause.OfEvent(event).Args
 		if args.Fault != fault || !slices.Contains(ingressIPs(f.Service), args.Host) {
 			continue
 		}

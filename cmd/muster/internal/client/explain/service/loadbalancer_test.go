@@ -60,14 +60,9 @@ func TestExplainLoadBalancer(t *testing.T) {
 // The last line is about the load balancer, too: it is what such a Service is for.
 func TestVerdictOnLoadBalancer(t *testing.T) {
 	const inside = "not reachable from outside the cluster: "
-	event := func(node, reason, message string) func(*service.Facts) {
+	event := func(node string, fault finding.Fault, address string) func(*service.Facts) {
 		return func(f *service.Facts) {
-			f.Events = []*corev1.Event{{Source: corev1.EventSource{Host: node}, Reason: reason, Message: message}}
-		}
-	}
-	typed := func(fault finding.Fault, address string) func(*service.Facts) {
-		return func(f *service.Facts) {
-			event("n1", "Reworded", "Reworded")(f)
+			f.Events = []*corev1.Event{{Source: corev1.EventSource{Host: node}, Reason: "Reworded", Message: "Reworded"}}
 			attached := finding.Error{Findings: []finding.Finding{warning.UnusableAddress(fault, address)}}
 			f.Events[0].Annotations = attached.EventAnnotations()
 		}
@@ -84,13 +79,10 @@ func TestVerdictOnLoadBalancer(t *testing.T) {
 		{func(f *service.Facts) {
 			f.Service.Status.Conditions = append(f.Service.Status.Conditions, metav1.Condition{Type: loadbalancer.Served, Message: "no IPv6 address is left"})
 		}, "works in part: load balancer has 203.0.113.1, but: no IPv6"},
-		{event("n1", "AddressOutsideNetwork", "Node n1 is in no network that has 203.0.113.1, so"), inside + "node n1 is in no network"},
-		{event("n1", "AddressOutsideNetwork", "Node n1 is in no network that has 203.0.113.10, so"), ""}, // an address of before
-		{event("n2", "AddressOutsideNetwork", "Node n2 is in no network that has 203.0.113.1, so"), ""},  // an owner of before
-		{event("n1", "AddressConflict", "The machine with the hardware address 2:0:0:0:0:1 has 203.0.113.1, too"), "works in part: unless this was fixed"},
-		{typed(finding.AddressOutsideNetwork, "203.0.113.1"), inside + "reworded"},
-		{typed(finding.AddressOutsideNetwork, "203.0.113.10"), ""},
-		{typed(finding.AddressConflict, "203.0.113.1"), "works in part: unless this was fixed"},
+		{event("n1", finding.AddressOutsideNetwork, "203.0.113.1"), inside + "reworded"},
+		{event("n1", finding.AddressOutsideNetwork, "203.0.113.10"), ""}, // an address of before
+		{event("n2", finding.AddressOutsideNetwork, "203.0.113.1"), ""},  // an owner of before
+		{event("n1", finding.AddressConflict, "203.0.113.1"), "works in part: unless this was fixed"},
 	} {
 		f := shop()
 		f.Service.Spec.Type, f.Service.Spec.LoadBalancerSourceRanges = corev1.ServiceTypeLoadBalancer, []string{" 10.0.0.0/8"}

@@ -9,9 +9,6 @@ import (
 	"io"
 	"strings"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/internal/process/instant"
 	"github.com/musterhq/muster/internal/text/bytesize"
@@ -23,7 +20,7 @@ import (
 // Next returns a restore's next report, or io.EOF.
 type Next = func() (*volumev1.RestoreNamespaceResponse, error)
 
-// Start uses a separate method for a dry run, because an older server would ignore a field and restore.
+// Start begins a restore or its dry run.
 func Start(ctx context.Context, client volumev1.RestoreServiceClient, request *volumev1.RestoreNamespaceRequest, dryRun bool) (Next, error) {
 	if !dryRun {
 		stream, err := client.RestoreNamespace(ctx, request)
@@ -85,10 +82,6 @@ func Print(out, steps io.Writer, request *volumev1.RestoreNamespaceRequest, dryR
 	for {
 		r, err := next()
 		switch {
-		case status.Code(err) == codes.Unimplemented && dryRun:
-			return errors.New("the server's version cannot preview a restore: upgrade all servers")
-		case status.Code(err) == codes.Unimplemented:
-			return errors.New("the server's version cannot restore into a running cluster: upgrade all servers")
 		case errors.Is(err, io.EOF) && len(failures) > 0 && dryRun:
 			return fmt.Errorf("nothing was changed; the restore would be incomplete: %d would fail", len(failures))
 		case errors.Is(err, io.EOF) && len(failures) > 0:

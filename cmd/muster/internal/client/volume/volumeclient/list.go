@@ -17,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
-	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -176,7 +175,7 @@ func (v *Volume) describe(pv *corev1.PersistentVolume) {
 	v.placement = placement
 	v.Problem = placement.Problem
 	lost := localvolume.DataLost(pv)
-	if lost != "" && !volumetext.Explains(placement, localvolume.CauseDataLost(pv.Name), lost) {
+	if lost != "" && !placement.Explains(localvolume.CauseDataLost(pv.Name)) {
 		v.addProblem(fmt.Sprintf("Node %s has lost the data: %s. %s", v.Node, lost, localvolume.LossAdvice(pv)))
 	}
 	switch _, filling := localvolume.SourceOf(pv); {

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/sdk"
 )
@@ -38,7 +39,7 @@ func TestPromoteAfterDataLoss(t *testing.T) {
 			wait := f.start(func() error { return f.Promote(f.t.Context(), pv, false, func() error { return nil }) })
 			if noticedLate {
 				f.lose("b")
-				f.place("a", "n1", placement{Epoch: 3, Standby: "n2", Group: "pvc-a", Problem: localvolume.MoveFailed + "lost"})
+				f.place("a", "n1", placement{Epoch: 3, Standby: "n2", Group: "pvc-a", Reason: localvolume.ProblemMoveFailed, Problem: "The move failed: lost"})
 			}
 			f.requests("a", "", localvolume.PromoteLost+"3")
 			f.place("a", "n2", placement{Epoch: 4})
@@ -51,9 +52,10 @@ func TestListShowsCurrentProblems(t *testing.T) {
 	run(t, func(f *fixture) {
 		claim, err := sdk.Get[*corev1.PersistentVolumeClaim](f.t.Context(), f.Client, "shop", "a")
 		f.must(claim, err)
+		cause := finding.Error{Findings: []finding.Finding{localvolume.CauseCopyNotUpdated("n2")}}
 		failed := func(name string, ago time.Duration) {
 			f.must(sdk.Create(f.t.Context(), f.Client, &corev1.Event{
-				Namespace: "shop", Name: name, Reason: "ReplicationFailed",
+				Namespace: "shop", Name: name, Reason: "ReplicationFailed", Annotations: cause.EventAnnotations(),
 				InvolvedObject: corev1.ObjectReference{Namespace: "shop", Name: "a", UID: claim.UID},
 				Message:        "The copy on node n2 was not updated: " + name, LastTimestamp: metav1.NewTime(time.Now().Add(-ago)),
 			}))

@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -83,7 +82,7 @@ func lossless(pv *corev1.PersistentVolume, from string) error {
 func moveProgress(pv *corev1.PersistentVolume) (string, error) {
 	p := localvolume.PlacementOf(pv)
 	switch {
-	case volumetext.Reason(p) == localvolume.ProblemMoveWaiting:
+	case p.Reason == localvolume.ProblemMoveWaiting:
 		return p.Problem, nil
 	case p.Move == nil:
 		return "waiting for the controller manager to start the move", nil

@@ -9,7 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/internal/compat/volumetext"
+	"github.com/musterhq/muster/internal/model/finding"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -31,10 +31,9 @@ func (v *Volume) describeDeletion(claim *corev1.PersistentVolumeClaim, pv *corev
 	case claim != nil && claim.DeletionTimestamp != nil:
 		owner := metav1.GetControllerOfNoCopy(claim)
 		endsWithPod := owner != nil && owner.Kind == "Pod"
-		text := volumebinding.Held{Claim: claim, Volume: pv}.String()
-		explained := volumetext.Explains(v.placement, localvolume.CauseDeletedClaim(claim.Name), text)
+		explained := v.placement.Explains(localvolume.CauseDeletedClaim(claim.Name))
 		if claim.Status.Phase == corev1.ClaimBound && !endsWithPod && !explained {
-			v.addProblem(text)
+			v.addProblem(volumebinding.Held{Claim: claim, Volume: pv}.String())
 		}
 	case pv == nil || pv.DeletionTimestamp == nil:
 		return
@@ -84,7 +83,8 @@ func (l *Listing) addReplicationFailures(ctx context.Context, c *sdk.Client, nam
 		}
 		latest, message := v.Standby.Time, ""
 		for _, e := range byClaim[[2]string{v.Namespace, v.PVC}] {
-			ofStandby := v.Standby.Node == "" || volumetext.FailedReceiver(e) == v.Standby.Node
+			findings, _ := finding.Attached(e)
+			ofStandby := v.Standby.Node == "" || finding.First(findings).Args.Host == v.Standby.Node
 			if at := lastSeen(e); at.After(latest) && ofStandby && e.InvolvedObject.UID == v.claimUID {
 				latest, message = at, e.Message
 			}

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -133,7 +132,7 @@ func (o Operator) promote(ctx context.Context, pv *corev1.PersistentVolume, read
 	promoted, err := o.run(ctx, pv, request{noun: "promotion", annotation: localvolume.AnnotationPromote, value: value,
 		progress: func(pv *corev1.PersistentVolume) (string, error) {
 			now := localvolume.PlacementOf(pv)
-			if volumetext.Reason(now) == localvolume.ProblemPromotionWaiting {
+			if now.Reason == localvolume.ProblemPromotionWaiting {
 				return now.Problem, nil
 			}
 			if now.Move != nil && now.Move.Stopping {

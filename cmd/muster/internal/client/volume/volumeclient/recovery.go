@@ -24,11 +24,8 @@ import (
 const progressInterval = 500 * time.Millisecond
 
 func recoveryError(operation string, err error) error {
-	switch status.Code(err) {
-	case codes.OK:
+	if err == nil {
 		return nil
-	case codes.Unimplemented:
-		return errors.New("the server's version has no restore points: upgrade all servers")
 	}
 	return grpccall.Wrap(operation, err)
 }

@@ -13,7 +13,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
-	"github.com/musterhq/muster/internal/compat/volumetext"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/wait"
@@ -150,7 +149,7 @@ func (o Operator) run(ctx context.Context, start *corev1.PersistentVolume, r req
 		return pv, nil
 	}
 	placement := localvolume.PlacementOf(pv)
-	if volumetext.Reason(placement).RequestFailed() {
+	if placement.Reason.RequestFailed() {
 		return nil, fmt.Errorf("%s: %s", title(pv), printable.Escape(placement.Problem))
 	}
 	return nil, fmt.Errorf("the %s of %s was canceled by another client", r.noun, title(pv))

@@ -68,7 +68,7 @@ func (o Operator) copiedTo(ctx context.Context, host string) ([]*corev1.Persiste
 	}), nil
 }
 
-// checkRemaining accepts the copies that remain only because the deletion is slow, or the servers are older.
+// checkRemaining accepts the copies that remain only because the deletion is slow.
 func (o Operator) checkRemaining(ctx context.Context, host string, pvs []*corev1.PersistentVolume) error {
 	var failures []error
 	for _, pv := range pvs {

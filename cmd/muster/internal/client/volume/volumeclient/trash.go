@@ -25,11 +25,8 @@ import (
 // trashTimeout exceeds the server's waits for the nodes.
 const trashTimeout = 70 * time.Second
 
-// The errors of ListTrash that callers distinguish.
-var (
-	ErrNoTrash     = errors.New("the servers have no trash: upgrade them")
-	ErrTrashDenied = errors.New("you may not list the trash: it requires permission to list PVCs")
-)
+// ErrTrashDenied is the error of ListTrash for a caller without permission.
+var ErrTrashDenied = errors.New("you may not list the trash: it requires permission to list PVCs")
 
 // ListTrash returns the entries of a namespace, or of all namespaces if it is empty.
 func ListTrash(ctx context.Context, client *sdk.Client, namespace string) (listed *trashv1.ListResponse, err error) {
@@ -42,8 +39,6 @@ func ListTrash(ctx context.Context, client *sdk.Client, namespace string) (liste
 	switch status.Code(err) {
 	case codes.OK:
 		return listed, nil
-	case codes.Unimplemented:
-		return nil, ErrNoTrash
 	case codes.PermissionDenied:
 		return nil, ErrTrashDenied
 	}

@@ -119,12 +119,12 @@ func (f *fixture) requests(name, move, promote string) {
 
 func TestMoveShowsProgress(t *testing.T) {
 	run(t, func(f *fixture) {
-		f.place("a", "", placement{Epoch: 3, Problem: localvolume.MoveFailed + "an earlier failure"})
+		f.place("a", "", placement{Epoch: 3, Reason: localvolume.ProblemMoveFailed, Problem: "The move failed: an earlier failure"})
 		pv := f.get("pvc/a")
 		wait := f.start(func() error { return f.Move(f.t.Context(), pv, "n3") })
 		f.requests("a", "n3", "")
 		f.place("a", "", placement{Epoch: 3, Move: &localvolume.Move{To: "n3"}})
-		f.place("a", "", placement{Epoch: 3, Move: &localvolume.Move{To: "n3"}, Problem: "The move is waiting: a budget"})
+		f.place("a", "", placement{Epoch: 3, Move: &localvolume.Move{To: "n3"}, Problem: "The move is waiting: a budget", Reason: localvolume.ProblemMoveWaiting})
 		f.place("a", "", placement{Epoch: 3, Move: &localvolume.Move{To: "n3"}, Problem: "Reworded", Reason: localvolume.ProblemMoveWaiting})
 		f.place("a", "", placement{Epoch: 3, Move: &localvolume.Move{To: "n3", Stopping: true}})
 		f.place("a", "n3", placement{Epoch: 4})
@@ -135,7 +135,7 @@ func TestMoveShowsProgress(t *testing.T) {
 func TestMoveEndsOtherwise(t *testing.T) {
 	for want, end := range map[string]func(*fixture, context.CancelFunc){
 		"failed: no capacity": func(f *fixture, _ context.CancelFunc) {
-			f.place("a", "n1", placement{Epoch: 3, Problem: localvolume.MoveFailed + "no capacity"})
+			f.place("a", "n1", placement{Epoch: 3, Reason: localvolume.ProblemMoveFailed, Problem: "The move failed: no capacity"})
 		},
 		"shop/a: Reworded": func(f *fixture, _ context.CancelFunc) {
 			f.place("a", "n1", placement{Epoch: 3, Problem: "Reworded", Reason: localvolume.ProblemMoveFailed})

@@ -125,8 +125,6 @@ func explain(ctx context.Context, err error) error {
 		return context.Cause(ctx)
 	case s.Code() == codes.AlreadyExists && len(s.Details()) == 0: // An object that exists has a Kubernetes Status as its detail.
 		return ErrHasData
-	case s.Code() == codes.Unimplemented:
-		return errors.New("the server's version cannot import or export volumes: upgrade all servers")
 	case s.Code() == codes.Unavailable && strings.HasPrefix(message, "error reading from server"), errors.Is(err, io.EOF):
 		return errors.New("the server closed the connection: check the servers with `muster member list`")
 	}

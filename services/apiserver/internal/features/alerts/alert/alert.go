@@ -43,8 +43,7 @@ type Description struct {
 	// Annotations and Value are those of a rule's result.
 	Annotations map[string]string `json:"annotations,omitempty"`
 	Value       string            `json:"value,omitempty"`
-	// Onset is when a problem began, which may be hours before it is found. Subject is the object to look at first. Both are
-	// stored from feature level 6 on.
+	// Onset is when a problem began, which may be hours before it is found. Subject is the object to look at first.
 	Onset   time.Time `json:"onset,omitzero"`
 	Subject Subject   `json:"subject,omitzero"`
 	// Output is what a failing program has printed. Like a log line, it is not stored, and only some receivers get it.
@@ -88,7 +87,7 @@ type Alert struct {
 type Notice struct {
 	At       time.Time `json:"at,omitzero"`
 	Severity string    `json:"severity,omitempty"`
-	// Revision is the incident's, and Updates counts the updates since the last reminder. Both need feature level 5.
+	// Revision is the incident's, and Updates counts the updates since the last reminder.
 	Revision int `json:"revision,omitempty"`
 	Updates  int `json:"updates,omitempty"`
 }

@@ -20,8 +20,7 @@ const (
 	maxCauses, maxEffects = 10, 100
 )
 
-// Incident is the part of a problem's alert that outlasts the problem. It is stored from feature level 5 on. Its slices
-// are replaced, never modified.
+// Incident is the part of a problem's alert that outlasts the problem. Its slices are replaced, never modified.
 type Incident struct {
 	// Problems has the IDs of the findings that last explained the incident.
 	Problems []string `json:"problems,omitempty"`
@@ -35,11 +34,9 @@ type Incident struct {
 	// Recurrences counts the incidents before this one that each followed the last within flapWindow.
 	Recurrences int `json:"recurrences,omitempty"`
 	// Effects has the IDs of the findings that the incident's problems have explained. Into is the ID of the incident that
-	// this incident has merged into. Both are stored from feature level 6 on.
+	// this incident has merged into.
 	Effects []string `json:"effects,omitempty"`
 	Into    string   `json:"into,omitempty"`
-	// Window is only in the stored form of feature level 5, where it stands for the longest Victim.Calm.
-	Window time.Duration `json:"window,omitempty"`
 }
 
 // Cause is a problem that has explained an incident.
@@ -73,7 +70,7 @@ func (a Alert) ProblemIDs() []string {
 
 func (i Incident) equal(other Incident) bool {
 	sameCause := func(a, b Cause) bool { return a.Problem == b.Problem && a.Name == b.Name }
-	return i.Revision == other.Revision && i.Recurrences == other.Recurrences && i.Window == other.Window &&
+	return i.Revision == other.Revision && i.Recurrences == other.Recurrences &&
 		i.Into == other.Into && slices.Equal(i.Effects, other.Effects) && slices.Equal(i.Problems, other.Problems) &&
 		slices.EqualFunc(i.Victims, other.Victims, Victim.equal) &&
 		slices.EqualFunc(i.Causes, other.Causes, sameCause) && i.Waiting == other.Waiting
@@ -102,7 +99,7 @@ type assignment struct {
 // observeIncidents is Observe for problems.
 func (s Set) observeIncidents(r Result) (dropped int) {
 	r = s.withoutAftermath(r)
-	x := s.assign(r.Found, r.At)
+	x := s.assign(r.Found)
 	others := map[Workload]Alert{}
 	for _, id := range x.order {
 		a, known := s[id]
@@ -131,17 +128,16 @@ func (s Set) observeIncidents(r Result) (dropped int) {
 	return dropped
 }
 
-func (s Set) assign(found []Finding, now time.Time) *assignment {
+func (s Set) assign(found []Finding) *assignment {
 	x := &assignment{set: s, byVictim: map[Workload][]string{}, findings: map[string][]Finding{}}
 	for _, a := range s {
 		if a.Source == Problems && a.Ended.IsZero() {
-			x.open = append(x.open, a.restored(now))
+			x.open = append(x.open, a)
 		}
 	}
 	slices.SortFunc(x.open, Compare)
 	byProblem := map[string]Alert{}
 	for _, a := range x.open {
-		s[a.ID] = a
 		for _, id := range a.ProblemIDs() {
 			if byProblem[id].ID == "" {
 				byProblem[id] = a

@@ -379,7 +379,6 @@ func TestAnUnstableVictimMustOutlastItsPauses(t *testing.T) {
 		"the next leader has no history": {func(w *world) { w.failed = time.Time{} }, 8 * time.Minute},
 		"it fails between two searches":  {func(w *world) { w.failed = w.now }, 10 * time.Minute},
 		"it was changed":                 {func(w *world) { w.changed = w.now }, time.Minute},
-		"it was stored at level 5":       {func(w *world) { w.set["Crash"] = w.set["Crash"].Level5() }, 10 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

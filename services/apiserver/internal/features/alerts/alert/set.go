@@ -99,12 +99,21 @@ func (s Set) confirm(a Alert, f Finding, r Result) Alert {
 		}
 		// A receiver that has not heard of the last resolution still has the alert open.
 		ended := s[endedKey(a.ID)]
-		a.Notices = ended.Level4().Notices // The revisions are those of the last incident.
+		a.Notices = withoutRevisions(ended.Notices)
 		a.receipts = ended.receipts
 		delete(s, endedKey(a.ID))
 	}
 	a.Tentative = f.Tentative
 	return a
+}
+
+// withoutRevisions returns the notices of an ended incident for the next one, whose revisions begin again.
+func withoutRevisions(notices map[string]Notice) map[string]Notice {
+	notices = maps.Clone(notices)
+	for receiver, n := range notices {
+		notices[receiver] = Notice{At: n.At, Severity: n.Severity}
+	}
+	return notices
 }
 
 // updated returns an alert's new description. A firing alert keeps its name and labels, by which webhooks and silences

@@ -53,7 +53,7 @@ type Victim struct {
 	Released    bool `json:"released,omitempty"`
 	Recurrences int  `json:"recurrences,omitempty"`
 	// Calm is how long a workload that fails again and again must work after Failed, its last failure. A server's history is
-	// only in memory, so both are stored, from feature level 6 on.
+	// only in memory, so both are stored.
 	Calm   time.Duration `json:"calm,omitempty"`
 	Failed time.Time     `json:"failed,omitzero"`
 

@@ -5,8 +5,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/musterhq/muster/internal/model/level"
 )
 
 // The types of receivers.
@@ -51,8 +49,6 @@ type Type struct {
 	Name, Title string
 	// Example is the form of the URL, and Hint follows it in the help.
 	Example, Hint string
-	// Level is the feature level from which every leader knows the type.
-	Level uint32
 	// IsProgram is true if the service shows no message for each request.
 	IsProgram bool
 
@@ -82,14 +78,14 @@ type Type struct {
 func Types() []Type {
 	return []Type{
 		{
-			Name: Email, Title: "Email", Level: level.Alerts,
+			Name: Email, Title: "Email",
 			Example: "smtp://USER:PASSWORD@HOST?from=ADDRESS&to=ADDRESS", Hint: " (or smtps://)",
 			isCertain: isMail,
 			complete:  (*Receiver).completeMail,
 			style:     plainStyle(256 << 10),
 		},
 		{
-			Name: Slack, Title: "Slack", Level: level.Alerts,
+			Name: Slack, Title: "Slack",
 			Example: "https://hooks.slack.com/services/...", Hint: ", or a webhook of Mattermost",
 			isCertain: anyOf(domain("slack.com"), pathOf(discordSlackPath)),
 			isLikely:  pathOf(slackPath, mattermostPath, rocketChatPath),
@@ -102,7 +98,7 @@ func Types() []Type {
 			},
 		},
 		{
-			Name: Discord, Title: "Discord", Level: level.Alerts,
+			Name: Discord, Title: "Discord",
 			Example:    "https://discord.com/api/webhooks/...",
 			isCertain:  anyOf(domain("discord.com"), domain("discordapp.com")),
 			isLikely:   pathOf(discordPath),
@@ -113,7 +109,7 @@ func Types() []Type {
 			fieldsFail: func(fields object, _ string) bool { return fields["id"] == nil && fields["message"] != nil },
 		},
 		{
-			Name: Teams, Title: "Microsoft Teams", Level: level.MoreReceivers,
+			Name: Teams, Title: "Microsoft Teams",
 			Example: "https://.../workflows/.../paths/invoke?...", Hint: ", with --type teams",
 			isCertain: func(u *url.URL) bool {
 				isOffice := inDomain(u, "office.com") || inDomain(u, "office365.com")
@@ -126,7 +122,7 @@ func Types() []Type {
 			bodies:          oneBody(Message.teamsMessage),
 		},
 		{
-			Name: GoogleChat, Title: "Google Chat", Level: level.MoreReceivers,
+			Name: GoogleChat, Title: "Google Chat",
 			Example:         "https://chat.googleapis.com/v1/spaces/...",
 			isCertain:       domain("chat.googleapis.com"),
 			isLikely:        pathOf(googleChatPath),
@@ -137,7 +133,7 @@ func Types() []Type {
 			bodies: func(r *Receiver, m Message) []any { return []any{object{"text": m.text(r.kind.style)}} },
 		},
 		{
-			Name: Ntfy, Title: "ntfy", Level: level.Alerts,
+			Name: Ntfy, Title: "ntfy",
 			Example:   "https://ntfy.sh/TOPIC",
 			isCertain: func(u *url.URL) bool { return strings.HasPrefix(strings.ToLower(u.Hostname()), "ntfy.") },
 			complete:  (*Receiver).requirePath,
@@ -145,7 +141,7 @@ func Types() []Type {
 			request:   (*Receiver).ntfyRequest,
 		},
 		{
-			Name: Telegram, Title: "Telegram", Level: level.Alerts,
+			Name: Telegram, Title: "Telegram",
 			Example:   "https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID",
 			isCertain: domain("telegram.org"),
 			isLikely:  pathOf(telegramPath),
@@ -155,7 +151,7 @@ func Types() []Type {
 			query:     noQuery,
 		},
 		{
-			Name: PagerDuty, Title: "PagerDuty", Level: level.MoreReceivers, IsProgram: true,
+			Name: PagerDuty, Title: "PagerDuty", IsProgram: true,
 			Example: "https://events.pagerduty.com/v2/enqueue?routing_key=KEY",
 			isCertain: func(u *url.URL) bool {
 				return inDomain(u, "pagerduty.com") && strings.HasSuffix(trimmedPath(u), pagerDutyEventsPath) && u.Query().Has(routingKeyParameter)
@@ -172,7 +168,7 @@ func Types() []Type {
 			fieldsFail:      func(_ object, status string) bool { return status != "" },
 		},
 		{
-			Name: Alertmanager, Title: "Alertmanager", Level: level.Alerts, IsProgram: true,
+			Name: Alertmanager, Title: "Alertmanager", IsProgram: true,
 			Example: "http://HOST:9093/api/v2/alerts",
 			isCertain: func(u *url.URL) bool {
 				return strings.HasSuffix(trimmedPath(u), alertmanagerPath) || (u.Port() == "9093" && trimmedPath(u) == "")
@@ -183,7 +179,7 @@ func Types() []Type {
 			textFails:       complains,
 		},
 		{
-			Name: Heartbeat, Title: "Heartbeat", Level: level.Alerts, IsProgram: true,
+			Name: Heartbeat, Title: "Heartbeat", IsProgram: true,
 			Example: "https://hc-ping.com/UUID", Hint: ", or a push URL of Uptime Kuma",
 			isCertain: func(u *url.URL) bool { return inDomain(u, "hc-ping.com") || strings.HasPrefix(u.Path, "/api/push/") },
 			isLikely:  pathOf(healthchecksPath, uptimeKumaPath),
@@ -191,7 +187,7 @@ func Types() []Type {
 			textFails: complains,
 		},
 		{
-			Name: Webhook, Title: "Webhook", Level: level.Alerts,
+			Name: Webhook, Title: "Webhook",
 			Example: "https://HOST/PATH", Hint: " otherwise; it gets Alertmanager's webhook format",
 			bodies:          (*Receiver).webhooks,
 			perIncident:     true,

@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	rbacv1 "k8s.io/api/rbac/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	accessv1 "github.com/musterhq/muster/proto/muster/access/v1"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
@@ -32,7 +31,7 @@ func (s *Service) GetAccount(ctx context.Context, _ *sessionv1.GetAccountRequest
 
 // needsPassword reports whether the caller is an administrator with a certificate and without a user token.
 func (s *Service) needsPassword(view state.View, caller access.User) bool {
-	return view.Level() >= level.Operations && caller.Role() == accessv1.Role_ROLE_ADMIN && !isReserved(caller.Name) &&
+	return caller.Role() == accessv1.Role_ROLE_ADMIN && !isReserved(caller.Name) &&
 		s.config.Tokens.CredentialOf(view, caller).IsCertificate && !s.config.Tokens.HasUserToken(view, caller.Name)
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/prometheus/storage"
 
 	"github.com/musterhq/muster/internal/transport/leanrpc"
-	"github.com/musterhq/muster/services/apiserver/internal/features/diagnosis"
 )
 
 func TestLastLines(t *testing.T) {
@@ -79,13 +78,6 @@ func TestFailedNodeIsCalledOnceAnInterval(t *testing.T) {
 	})
 }
 
-func TestServerErrorsWithoutAFaultAreTheBackends(t *testing.T) {
-	got := reconcile(diagnosis.Interval{Faults: map[string]int{serverErrors: 10, "timeout": 3}}).Faults
-	if fmt.Sprint(got) != "map[backend:7 timeout:3]" {
-		t.Error(got)
-	}
-}
-
 var end = time.Unix(3600, 0)
 
 // series has one value for each interval, up to the end.
@@ -108,15 +100,6 @@ func TestOldKillIsNotNewAfterAGap(t *testing.T) {
 	}
 	if kills := reduceAll(kill, series([]float64{0, 0, 0, 0}, pulseMetric)).Kills; len(kills) != 1 || kills[0].Undated {
 		t.Errorf("in a new container: %v", kills)
-	}
-}
-
-func TestRateLimitIsNoFailure(t *testing.T) {
-	for service, want := range map[string]int{"": 0, "web": 9} {
-		got := reduceAll(series([]float64{0, 9}, requestsMetric, "code", "5xx", "service", service))
-		if faults := got.Routes[0].Intervals[0].Faults; faults[diagnosis.FaultBackend] != want {
-			t.Errorf("Service %q: %v", service, faults)
-		}
 	}
 }
 

@@ -41,9 +41,6 @@ const (
 	pulseMetric = "node_load1"
 )
 
-// serverErrors is a value of the label code. A tally counts it like a fault, until reconcile replaces it.
-const serverErrors = "5xx"
-
 // trafficMetrics are the counters of a backend.
 var trafficMetrics = []string{requestsMetric, streamsMetric, errorsMetric, hungMetric, ignoredMetric, endpointMetric}
 
@@ -234,10 +231,6 @@ func count(i *diagnosis.Interval, l labels.Labels, n int) {
 		fallthrough
 	default:
 		i.Requests += n
-		// Without a Service, the proxy itself has responded, as it does with 503 at a rate limit.
-		if l.Get("code") == serverErrors && l.Get("service") != "" {
-			i.Faults = plus(i.Faults, serverErrors, n)
-		}
 	}
 }
 
@@ -276,7 +269,9 @@ func (t *tally) result() measurements {
 	for key, byEnd := range t.routes {
 		traffic := key.traffic(nil)
 		for _, end := range slices.SortedFunc(maps.Keys(byEnd), time.Time.Compare) {
-			traffic.Intervals = append(traffic.Intervals, reconcile(*byEnd[end]))
+			interval := *byEnd[end]
+			interval.Requests = max(interval.Requests, 0)
+			traffic.Intervals = append(traffic.Intervals, interval)
 		}
 		out.Routes = append(out.Routes, traffic)
 	}
@@ -284,21 +279,4 @@ func (t *tally) result() measurements {
 		out.Volumes = append(out.Volumes, *t.volumes[key])
 	}
 	return out
-}
-
-// reconcile attributes the 5xx responses without a fault to the backend. A proxy of v0.5.0 records no fault if a client
-// disconnects when it sees the status.
-func reconcile(i diagnosis.Interval) diagnosis.Interval {
-	unexplained := i.Faults[serverErrors]
-	delete(i.Faults, serverErrors)
-	for fault, n := range i.Faults {
-		if fault != diagnosis.FaultHung {
-			unexplained -= n
-		}
-	}
-	i.Requests = max(i.Requests, 0)
-	if unexplained > 0 {
-		i.Faults[diagnosis.FaultBackend] += unexplained
-	}
-	return i
 }

@@ -98,7 +98,7 @@ func inspect(ctx context.Context, agent agentv1.AgentServiceClient, ports []diag
 		request.Ports = append(request.Ports, &agentv1.PodPort{Namespace: p.Namespace, Pod: p.Pod, Port: uint32(p.Port)})
 	}
 	response, err := agent.InspectPorts(ctx, request)
-	if err != nil && status.Code(err) != codes.Unimplemented { // The agent may have an older version.
+	if err != nil {
 		return nil, err
 	}
 	states := map[diagnosis.PodPort]diagnosis.PortState{}

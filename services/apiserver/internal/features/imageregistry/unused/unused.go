@@ -20,7 +20,7 @@ type Image struct {
 	// Parts are the manifests that an index lists.
 	Parts []digest.Digest
 	Push  Push
-	// Revision is that of the stored Push. It is 0 for an image that was pushed below level.Operations.
+	// Revision is that of the stored Push. It is 0 if the push of the image was not recorded.
 	Revision uint64
 }
 

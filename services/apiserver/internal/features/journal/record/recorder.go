@@ -152,7 +152,7 @@ func (r *Recorder) action(e state.Event, k kind) historyv1.Action {
 }
 
 func classOf(r *historyv1.Record, routine bool) historyv1.Class {
-	// The user is unknown below feature level 3.
+	// A write that bypasses the API has no user.
 	automated := r.Component || r.User == "" || (r.Impersonator == "" && strings.HasPrefix(r.User, access.ServiceAccountPrefix))
 	switch {
 	case !automated:

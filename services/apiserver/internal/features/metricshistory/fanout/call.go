@@ -106,7 +106,7 @@ func reasonOf(err error) string {
 	case errors.Is(err, context.DeadlineExceeded), status.Code(err) == codes.DeadlineExceeded:
 		return fmt.Sprintf("it did not respond within %s", callTimeout)
 	case status.Code(err) == codes.Unimplemented:
-		return "its metrics history is disabled, or its version has none"
+		return "its metrics history is disabled"
 	}
 	return fmt.Sprintf("the call failed (%s)", status.Code(err))
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/internal/model/level"
-	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 )
 
 const day = 24 * time.Hour
@@ -106,22 +105,17 @@ func TestANumberOfBackupsKeepsItsHistory(t *testing.T) {
 
 func TestDestinationsKeepByAgeWithoutANumber(t *testing.T) {
 	for name, c := range map[string]struct {
-		level uint32
-		keep  int
-		want  string
+		keep int
+		want string
 	}{
-		"new":                {level.Moments, 0, "[true 7]"},
-		"new, with a number": {level.Moments, 5, "[false 5]"},
-		"before an upgrade":  {level.Moments - 1, 0, "[true 7]"},
+		"new":                {0, "[true 7]"},
+		"new, with a number": {5, "[false 5]"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, c.level)
+			w := newWorld(t, level.Floor)
 			w.keep = c.keep
 			s, _ := w.start("s1", t.TempDir(), 20*time.Minute, true)
 			w.pass(31 * time.Minute)
-			if c.level < level.Moments {
-				must(0, w.store.Raise(w.store.View().Index()+1, &storev1.Raise{Level: level.Moments, Version: "test"}))
-			}
 			for range 6 {
 				w.now(s)
 			}

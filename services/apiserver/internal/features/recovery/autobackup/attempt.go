@@ -46,7 +46,7 @@ func (s *Service) attempt(ctx context.Context, p record[destination], task task,
 	p.value.requested = request > p.value.Served
 	p.value.Served = max(p.value.Served, request)
 	p.value.Failures++
-	p.value.ByAge = s.config.Replica.Store().View().Level() >= level.Moments
+	p.value.ByAge = true
 	if _, err := s.apply(ctx, p.put(), s.acquire(record[lease]{key: leaseKey})); err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (s *Service) work(ctx context.Context, r *record[destination], task task) {
 		if volumes {
 			err := s.awaitVolumes(ctx, r)
 			p.VolumeError = oneLine(err)
-			p.Unverified = errors.Is(err, errUnverified) && s.config.Replica.Store().View().Level() >= level.BackupCauses
+			p.Unverified = errors.Is(err, errUnverified)
 		}
 	}
 	if !s.backUpState(ctx, p, task) {

@@ -16,7 +16,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/retention"
 	"github.com/musterhq/muster/internal/process/tick"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -167,9 +166,6 @@ func (s *Service) step(ctx context.Context) error {
 	default:
 	}
 	view := s.config.Replica.Store().View()
-	if view.Level() < level.Backups {
-		return nil
-	}
 	keys := s.polled.keys.refresh(view, keysKey)
 	if keys.revision == 0 {
 		_, err := s.keys(ctx)
@@ -180,7 +176,7 @@ func (s *Service) step(ctx context.Context) error {
 	}
 	known := s.polled.server.refresh(view, serverKey(s.config.Name))
 	p := s.polled.destination.refresh(view, destinationKey(s.target().own.Place))
-	if known.value != s.announcement(view) || p.revision == 0 {
+	if known.value != s.target().own || p.revision == 0 {
 		return s.announce(ctx, view, known, p)
 	}
 	if !s.timeline.known { // The timeline would mistake the attempts in a replayed log for new ones.
@@ -220,20 +216,13 @@ func (s *Service) releaseIfUnused(ctx context.Context, held record[lease], uptim
 	return err
 }
 
-// announcement returns this server's settings, without the fields that the cluster's feature level does not allow.
-func (s *Service) announcement(view state.View) server {
-	own := s.target().own
-	own.DefaultKeep = own.DefaultKeep && view.Level() >= level.Moments
-	return own
-}
-
 // announce records this server's destination, and deletes destinations that no server uses.
 func (s *Service) announce(ctx context.Context, view state.View, known record[server], p record[destination]) error {
-	known.value = s.announcement(view)
+	known.value = s.target().own
 	if p.revision == 0 {
 		p.value.Since = time.Now()
 		p.value.Files = s.existing(ctx)
-		p.value.ByAge = view.Level() >= level.Moments
+		p.value.ByAge = true
 	}
 	operations := []*storev1.Operation{known.put(), p.put()}
 	used := map[string]bool{s.target().own.Place: true}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/internal/model/level"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/internal/store/keyring"
@@ -40,7 +41,7 @@ func expectProblem(t *testing.T, s *Service, want string) {
 
 func TestScheduleSurvivesRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, dir := newWorld(t, 2), t.TempDir()
+		w, dir := newWorld(t, level.Floor), t.TempDir()
 		folder := filepath.Join(dir, "backups")
 		others := []string{"muster-19990101T000000Z-c1-s2.age", "muster-19990101T000000Z-c2-s1.age", "notes"}
 		for _, name := range append(others, "muster-19990101T000000Z-c1-s1.age.tmp") {
@@ -61,7 +62,7 @@ func TestScheduleSurvivesRestarts(t *testing.T) {
 
 func TestServersShareABucket(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 2)
+		w := newWorld(t, level.Floor)
 		w.fail("hang")
 		_, stop := w.start("s1", t.TempDir(), 20*time.Minute, true)
 		w.pass(11 * time.Minute)
@@ -82,7 +83,7 @@ func TestServersShareABucket(t *testing.T) {
 
 func TestNothingIsPrunedAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 2)
+		w := newWorld(t, level.Floor)
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.pass(time.Hour)
 		for _, step := range []struct{ fault, problem, files string }{
@@ -107,7 +108,7 @@ func TestNothingIsPrunedAfterAFailure(t *testing.T) {
 
 func TestEachFolderGetsARequestedBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, one, two := newWorld(t, 2), t.TempDir(), t.TempDir()
+		w, one, two := newWorld(t, level.Floor), t.TempDir(), t.TempDir()
 		s, _ := w.start("s1", one, 0, false)
 		w.start("s2", two, 0, false)
 		w.pass(time.Minute)
@@ -118,7 +119,7 @@ func TestEachFolderGetsARequestedBackup(t *testing.T) {
 
 func TestKeyIsRotatedOnceConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, dir, ctx := newWorld(t, 2), t.TempDir(), t.Context()
+		w, dir, ctx := newWorld(t, level.Floor), t.TempDir(), t.Context()
 		s, _ := w.start("s1", dir, 0, true)
 		w.pass(time.Minute)
 		keyOfNext := func() string {
@@ -141,7 +142,7 @@ func TestKeyIsRotatedOnceConfirmed(t *testing.T) {
 // With the server's key on another medium, nothing on its disk opens the backups there.
 func TestStolenDiskHasNoRecoveryKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, dir, medium := newWorld(t, 2), t.TempDir(), filepath.Join(t.TempDir(), "key")
+		w, dir, medium := newWorld(t, level.Floor), t.TempDir(), filepath.Join(t.TempDir(), "key")
 		copied := filepath.Join(dir, backup.KeyFile)
 		run := func() (readable bool) {
 			s, stop := w.start("s1", dir, 0, false)
@@ -171,7 +172,7 @@ func TestStolenDiskHasNoRecoveryKey(t *testing.T) {
 // After a start, and for good without a majority, a server has the state of its last snapshot.
 func TestOlderStateTakesNoKeyFromTheCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, dir := newWorld(t, 2), t.TempDir()
+		w, dir := newWorld(t, level.Floor), t.TempDir()
 		s, stop := w.start("s1", dir, 0, false)
 		w.pass(10 * time.Second)
 		stop()
@@ -187,7 +188,7 @@ func TestOlderStateTakesNoKeyFromTheCopy(t *testing.T) {
 
 func TestKeyIsCopiedAgainBeforeABackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, dir := newWorld(t, 2), t.TempDir()
+		w, dir := newWorld(t, level.Floor), t.TempDir()
 		w.wrapping.Key = filepath.Join(t.TempDir(), "key")
 		s, _ := w.start("s1", dir, 0, false)
 		w.pass(10 * time.Second)
@@ -202,7 +203,7 @@ func TestKeyIsCopiedAgainBeforeABackup(t *testing.T) {
 
 func TestTestRestoreWaitsForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 2)
+		w := newWorld(t, level.Floor)
 		w.fail("memory")
 		s, _ := w.start("s1", t.TempDir(), time.Hour, true)
 		w.pass(11 * time.Minute)
@@ -216,24 +217,13 @@ func TestTestRestoreWaitsForMemory(t *testing.T) {
 
 func TestNameFollowsOneOfAClockThatIsAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 2)
+		w := newWorld(t, level.Floor)
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.pass(10 * time.Second)
 		for _, ahead := range []time.Duration{0, 30 * time.Second} {
 			last := file{Taken: time.Now().Add(ahead)}
 			expect(t, "after the last one", must(s.put(t.Context(), last)).Taken.Sub(last.Taken), "1s")
 		}
-	})
-}
-
-func TestNothingIsStoredAtLevel1(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, dir := newWorld(t, 1), t.TempDir()
-		s, _ := w.start("s1", dir, time.Minute, false)
-		w.pass(5 * time.Minute)
-		_, noKey := s.GetKey(t.Context(), nil)
-		_, noBackup := s.RequestBackup(t.Context(), nil)
-		expect(t, "level 1", []any{status.Code(noKey), status.Code(noBackup), w.store.View().Revision(), held(dir)}, "[FailedPrecondition FailedPrecondition 0 []]")
 	})
 }
 

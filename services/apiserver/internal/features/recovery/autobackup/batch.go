@@ -10,7 +10,6 @@ import (
 
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/backuphook"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/appdata"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
@@ -76,13 +75,10 @@ type owner struct {
 	release     string
 }
 
-// ownersIn returns a function that finds the owners of a group's volumes. It finds none below level.Moments.
+// ownersIn returns a function that finds the owners of a group's volumes.
 func ownersIn(view state.View) func(group []volume) []owner {
 	users := sync.OnceValue(func() map[string][]string { return usersIn(view, boundVolumes(view)) })
 	return func(group []volume) (owners []owner) {
-		if view.Level() < level.Moments {
-			return nil
-		}
 		for _, v := range group {
 			if v.hostPath != "" {
 				owners = append(owners, ownersOfPods(view, users()[v.handle])...)

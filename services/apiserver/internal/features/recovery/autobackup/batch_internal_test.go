@@ -56,21 +56,19 @@ func (w *volumeWorld) outcome(names ...string) string {
 
 func TestApplicationIsCapturedTogether(t *testing.T) {
 	for name, tc := range map[string]struct {
-		level           uint32
 		nodeOfC, broken string
 		together        bool
 		wantNodes       int
 		wantOutcome     string
 	}{
-		"one instant":    {level.Moments, "m", "", true, 2, "a b c other"},
-		"failed barrier": {level.Moments, "m", "", false, 2, "a~ b~ c~ other"},
-		"lost node":      {level.Moments, "gone", "", true, 2, "a~ b~ c! other"},
-		"broken volume":  {level.Moments, "m", "pvc-c", true, 2, "a~ b~ c! other"},
-		"older level":    {level.Moments - 1, "m", "", true, 1, "a b c other"},
+		"one instant":    {"m", "", true, 2, "a b c other"},
+		"failed barrier": {"m", "", false, 2, "a~ b~ c~ other"},
+		"lost node":      {"gone", "", true, 2, "a~ b~ c! other"},
+		"broken volume":  {"m", "pvc-c", true, 2, "a~ b~ c! other"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVolumeWorld(t, tc.level, func(t *testing.T, w *volumeWorld) {
-				w.addNode("m", nodefeatures.VolumeData)
+			inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
+				w.addNode("m", nodefeatures.Declared()...)
 				for name, node := range map[string]string{"a": "n", "b": "m", "c": tc.nodeOfC} {
 					w.addAnnotated(name, node, inventorymeta.Annotation, "shop/app")
 				}
@@ -92,7 +90,7 @@ func TestApplicationIsCapturedTogether(t *testing.T) {
 }
 
 func TestHelmReleaseIsCapturedTogether(t *testing.T) {
-	inVolumeWorld(t, level.Moments, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		const key = "meta.helm.sh/release-name"
 		w.addAnnotated("a", "n", key, "wiki")
 		w.addAnnotated("b", "n", key, "blog")
@@ -110,7 +108,7 @@ func TestHelmReleaseIsCapturedTogether(t *testing.T) {
 }
 
 func TestFailedHookFailsItsGroup(t *testing.T) {
-	inVolumeWorld(t, level.Moments, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		for _, name := range []string{"a", "b"} {
 			w.addAnnotated(name, "n", inventorymeta.Annotation, "shop/app")
 			w.addPod(name, name)

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 )
@@ -22,7 +23,7 @@ func TestObsoleteTransfersStop(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+			inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 				var running atomic.Int32
 				w.data.Backup = func(ctx context.Context, _ *corev1.Node, _ []remote.Volume, _ func(string, restic.Progress)) []remote.Result {
 					running.Add(1)

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/wait"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -49,10 +48,6 @@ func (s *Service) Configure(ctx context.Context, r *backupv1.ConfigureRequest) (
 	view, err := s.active(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if view.Level() < level.Operations {
-		return nil, status.Errorf(codes.FailedPrecondition, "storing a destination needs feature level %d, but the cluster is at level %d: "+
-			"upgrade all servers, and run `muster upgrade confirm`", level.Operations, view.Level())
 	}
 	to, opened, err := parseDestination(r.GetDestination())
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/localvolume"
-	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/poddata"
 	"github.com/musterhq/muster/internal/model/podstate"
@@ -172,9 +171,6 @@ func classify(pv *corev1.PersistentVolume, nodes map[string]*corev1.Node, epheme
 	}
 	if _, waiting := localvolume.SourceOf(pv); waiting {
 		return skip(backupv1.VolumeState_VOLUME_STATE_PENDING, "the volume is waiting for its data")
-	}
-	if v.node != nil && len(nodefeatures.Missing([]string{nodefeatures.VolumeData}, v.node)) > 0 {
-		return skip(unprotected, "the agent of node %s is too old to back up volumes: upgrade it", v.node.Name)
 	}
 	return v
 }

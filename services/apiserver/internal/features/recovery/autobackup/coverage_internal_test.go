@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	volumehelper "k8s.io/component-helpers/storage/volume"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -16,7 +17,7 @@ import (
 )
 
 func TestCoverageHasClaimsWithoutAVolume(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		s, _ := w.start("a", t.TempDir(), 0, true)
 		w.addVolume("lost", "n")
 		w.now(s)
@@ -52,7 +53,7 @@ func TestCoverageHasClaimsWithoutAVolume(t *testing.T) {
 
 func TestRestoredClusterListsItsEarlierBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 3)
+		w := newWorld(t, level.Floor)
 		s, stop := w.start("a", t.TempDir(), time.Hour, true)
 		w.now(s)
 		stop()
@@ -73,7 +74,7 @@ func TestRestoredClusterListsItsEarlierBackups(t *testing.T) {
 }
 
 func TestVolumeThatHasLostItsDataIsNotProtected(t *testing.T) {
-	inVolumeWorld(t, 4, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		s, _ := w.start("a", t.TempDir(), 0, true)
 		w.addVolume("a", "n")
 		w.now(s)

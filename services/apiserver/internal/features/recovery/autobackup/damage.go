@@ -49,7 +49,7 @@ func (s *Service) RestoreFailed(ctx context.Context, data backup.Volume, cause e
 	for _, v := range backup.AllVolumes(view) {
 		switch {
 		case v.Password != data.Password: // Only one repository has a password.
-		case readVolume(view, v.Key()).value.Damage != nil:
+		case read[volumeRecord](view, v.Key()).value.Damage != nil:
 		case opened && v.Snapshot == data.Snapshot:
 			s.recordDamage(ctx, v, cause)
 		case v.Place == s.target().own.Place, opened && v.Location == s.target().own.Location:
@@ -96,12 +96,11 @@ func (s *Service) checkSnapshot(ctx context.Context, v backup.Volume, cause erro
 // recordDamage marks a volume as failed, unless it has got a newer snapshot.
 func (s *Service) recordDamage(ctx context.Context, v backup.Volume, cause error) {
 	view := s.config.Replica.Store().View()
-	stored := readVolume(view, v.Key())
+	stored := read[volumeRecord](view, v.Key())
 	if stored.revision == 0 || stored.value.Snapshot != v.Snapshot || stored.value.Damage != nil {
 		return
 	}
 	stored.value.setDamage(cause)
-	stored.value = stored.value.storable(view)
 	if _, err := s.apply(ctx, stored.put()); err != nil {
 		s.logger.Debug("recording the damage of a backup failed", "volume", v.Handle, "error", err)
 	}

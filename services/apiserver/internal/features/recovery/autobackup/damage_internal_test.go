@@ -6,11 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/services/apiserver/backup"
 	"github.com/musterhq/muster/services/apiserver/backup/volumerepo"
@@ -43,7 +43,7 @@ func (w *volumeWorld) restore(v backup.Volume) error {
 func TestDamageThatARestoreFinds(t *testing.T) {
 	for _, pattern := range []string{"data/*/*", "index/*", "snapshots/*", "config", "keys/*"} {
 		t.Run(strings.Trim(pattern, "/*"), func(t *testing.T) {
-			inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+			inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 				w.addVolume("a", "n")
 				w.addVolume("b", "n")
 				w.write(50_000)
@@ -70,7 +70,7 @@ func TestDamageThatARestoreFinds(t *testing.T) {
 }
 
 func TestVerificationReachesEveryVolume(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.verifyMiB = 1 // Each data pack exhausts the budget.
 		w.addVolume("a", "n")
 		w.addVolume("b", "n")
@@ -95,7 +95,7 @@ func TestVerificationReachesEveryVolume(t *testing.T) {
 }
 
 func TestVerificationKeepsItsBudget(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		names := []string{"a", "b", "c"}
 		for _, name := range names {
 			w.addVolume(name, "n")
@@ -115,7 +115,7 @@ func TestVerificationKeepsItsBudget(t *testing.T) {
 }
 
 func TestDamageOutlastsOtherFailures(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.verifyMiB = 1
 		w.addVolume("a", "n")
 		w.write(50_000)
@@ -133,7 +133,7 @@ func TestDamageOutlastsOtherFailures(t *testing.T) {
 }
 
 func TestDamagedSnapshotKeepsTheDataOfADeletedVolume(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.write(50_000)
 		s, _ := w.start("s1", t.TempDir(), 0, true)
@@ -151,29 +151,22 @@ func TestDamagedSnapshotKeepsTheDataOfADeletedVolume(t *testing.T) {
 	})
 }
 
-func TestDamageIsAFieldFromLevel5(t *testing.T) {
-	for _, level := range []uint32{4, 5} {
-		t.Run(strconv.Itoa(int(level)), func(t *testing.T) {
-			inVolumeWorld(t, level, func(t *testing.T, w *volumeWorld) {
-				w.addVolume("a", "n")
-				w.write(50_000)
-				s, _ := w.start("s1", t.TempDir(), 0, true)
-				w.now(s)
-				last := w.record("a")
-				w.alter("a", "data/*/*")
-				s.RestoreFailed(t.Context(), last, w.restore(last))
-				if stored := read[volumeRecord](w.store.View(), last.Key()).value; (stored.Damage != nil) != (level == 5) {
-					t.Errorf("the stored damage is %+v", stored.Damage)
-				}
-				if d := readVolume(w.store.View(), last.Key()).value.Damage; d == nil || !strings.HasPrefix(d.File, "data/") {
-					t.Errorf("the damage is %+v", d)
-				}
-				w.now(s)
-				w.expect(s, "a=PROTECTED")
-				if d := readVolume(w.store.View(), last.Key()).value.Damage; d != nil {
-					t.Errorf("the damage %+v outlasts a backup", d)
-				}
-			})
-		})
-	}
+func TestDamageIsRecordedUntilTheNextBackup(t *testing.T) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
+		w.addVolume("a", "n")
+		w.write(50_000)
+		s, _ := w.start("s1", t.TempDir(), 0, true)
+		w.now(s)
+		last := w.record("a")
+		w.alter("a", "data/*/*")
+		s.RestoreFailed(t.Context(), last, w.restore(last))
+		if d := read[volumeRecord](w.store.View(), last.Key()).value.Damage; d == nil || !strings.HasPrefix(d.File, "data/") {
+			t.Errorf("the damage is %+v", d)
+		}
+		w.now(s)
+		w.expect(s, "a=PROTECTED")
+		if d := read[volumeRecord](w.store.View(), last.Key()).value.Damage; d != nil {
+			t.Errorf("the damage %+v outlasts a backup", d)
+		}
+	})
 }

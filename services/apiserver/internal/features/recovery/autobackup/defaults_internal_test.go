@@ -31,7 +31,7 @@ func mounted(pv *corev1.PersistentVolume) { pv.Annotations[localvolume.Annotatio
 func withDefaults(t *testing.T, test func(t *testing.T, w *volumeWorld, s *Service)) {
 	inVolumeWorld(t, level.DefaultProtection, func(t *testing.T, w *volumeWorld) {
 		w.keep = 0
-		w.addNode("n", nodefeatures.Level5, nodefeatures.VolumeData)
+		w.addNode("n", nodefeatures.Declared()...)
 		w.addVolume("a", "n", mounted)
 		s, _ := w.start("s1", t.TempDir(), DefaultEvery, true)
 		w.pass(11 * time.Minute)

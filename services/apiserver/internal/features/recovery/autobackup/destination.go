@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/musterhq/muster/internal/compat/backuperror"
+	"github.com/musterhq/muster/internal/model/message/backuptext"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -42,7 +42,7 @@ type destination struct {
 	// VolumeError is why volumes are missing from the last backup. It is not a failure of the attempt, because
 	// retries would displace older backups.
 	VolumeError string `json:"volumeError,omitempty"`
-	// Unverified is set if VolumeError only says that stored data could not be verified. It requires level.BackupCauses.
+	// Unverified is set if VolumeError only says that stored data could not be verified.
 	Unverified bool `json:"unverified,omitempty"`
 	// Files are the stored backups, newest first.
 	Files []file `json:"files,omitempty"`
@@ -50,9 +50,9 @@ type destination struct {
 	Mount string `json:"mount,omitempty"`
 	// Tested is the time of the last backup that passed a test restore.
 	Tested time.Time `json:"proven,omitzero"`
-	// ByAge is set from level.Moments. It applies unless a server sets a number.
+	// ByAge is set by each attempt. It applies unless a server sets a number.
 	ByAge bool `json:"byAge,omitempty"`
-	// Twin is the time of the newest backup by another cluster with the same ID. It requires level.Operations.
+	// Twin is the time of the newest backup by another cluster with the same ID.
 	Twin time.Time `json:"twin,omitzero"`
 
 	// requested is set during an attempt that serves a request.
@@ -157,7 +157,7 @@ func (p destination) hasNewFailure() bool {
 func (p destination) problem(every time.Duration, running bool, now time.Time) string {
 	switch {
 	case p.Open && !running:
-		return fmt.Sprintf("the last backup was interrupted: server %s stopped or lost contact with the other servers", p.By)
+		return backuptext.Interrupted(p.By)
 	case p.Error != "":
 		return fmt.Sprintf("the last backup failed on server %s: %s", p.By, p.Error)
 	case p.last().Missing:
@@ -167,7 +167,7 @@ func (p destination) problem(every time.Duration, running bool, now time.Time) s
 	case every != 0 && !running && now.Sub(p.due(every)) > overdueAfter:
 		return fmt.Sprintf("a backup is overdue since %s: `muster member list` shows whether the servers are running and accept writes",
 			p.due(every).UTC().Format(time.RFC3339))
-	case p.Unverified || backuperror.Unverified(p.VolumeError):
+	case p.Unverified:
 		return "the last backup is complete, but the server failed to " + p.VolumeError
 	case p.VolumeError != "":
 		return "the last backup lacks current volume data: " + p.VolumeError

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 	"github.com/musterhq/muster/services/apiserver/internal/cluster"
@@ -17,7 +16,7 @@ import (
 // maxUsed is how many destinations the cluster remembers.
 const maxUsed = 8
 
-// usedKey holds a list of used destinations, the latest first. It requires level.Operations.
+// usedKey holds a list of used destinations, the latest first.
 var usedKey = state.Key{Resource: cluster.BackupDestinationsTable, Name: "used"}
 
 // used is a destination that the cluster has or had. Unlike a destination's status, it outlasts the servers and a restore.
@@ -92,7 +91,7 @@ func (s *Service) remember(ctx context.Context, latest used) error {
 func (s *Service) rememberCurrent(ctx context.Context) {
 	t := s.target()
 	view := s.config.Replica.Store().View()
-	if t.own.usesOwnDisk() || view.Level() < level.Operations {
+	if t.own.usesOwnDisk() {
 		return
 	}
 	s3, err := t.Storage.S3.Inline()
@@ -151,7 +150,7 @@ func (s *Service) checkFirstMount(ctx context.Context, dir *storage.Directory) e
 // fallback describes a server that backs up to its own disk although the cluster has or had a destination, and nobody has
 // chosen that. It is a problem unless other servers still use a destination.
 func (s *Service) fallback(view state.View, own server) (text string, isProblem bool) {
-	if !own.usesOwnDisk() || own.Chosen != "" || view.Level() < level.Operations {
+	if !own.usesOwnDisk() || own.Chosen != "" {
 		return "", false
 	}
 	const advice = "run `muster backup setup DESTINATION`, or accept that with `muster settings set " + settings.BackupTo + "=`"

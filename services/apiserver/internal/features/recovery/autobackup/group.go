@@ -70,7 +70,7 @@ func (r *volumeRun) backUpBatch(ctx, work context.Context, b batch) error {
 			v.Taken = began
 			v.Inconsistent = b.partial || !together || v.Unpaused
 		}
-		put := record[volumeRecord]{key: v.Key(), value: v.storable(view)}.put()
+		put := record[volumeRecord]{key: v.Key(), value: v}.put()
 		put.Precondition = storev1.Precondition_PRECONDITION_UNSPECIFIED
 		operations = append(operations, put)
 	}

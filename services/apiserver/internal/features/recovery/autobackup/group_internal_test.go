@@ -5,11 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/restic/remote"
 )
 
 func TestFailedCaptureNamesItsPVC(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.addVolume("b", "n")
 		w.addPod("p", "a", "b")

@@ -54,9 +54,9 @@ func decidedHostPaths(view state.View, policies hostpaths.Policies) []volume {
 		if load(view, "nodes", p.Node, node) {
 			v.node = node
 		}
-		if v.node != nil && !slices.Contains(v.node.Status.DeclaredFeatures, nodefeatures.Level5) {
+		if v.node != nil && nodefeatures.Level(v.node) < level.Floor {
 			v.skipped = backupv1.VolumeState_VOLUME_STATE_UNPROTECTED
-			v.reason = "the agent of node " + p.Node + " is too old to back up host paths: upgrade it"
+			v.reason = "node " + p.Node + " does not run a current Muster agent"
 		}
 		volumes = append(volumes, v)
 	}
@@ -242,9 +242,6 @@ func (s *Service) applyPolicy(ctx context.Context, policy hostpaths.Policy, oper
 }
 
 func checkPolicy(view state.View, policy hostpaths.Policy) error {
-	if view.Level() < level.HostPathBackups {
-		return fmt.Errorf("backups of host paths require feature level %d: `muster upgrade confirm --help` says how and when it is raised", level.HostPathBackups)
-	}
 	policies := hostpaths.PoliciesIn(view)
 	present, _ := policies.For(policy.Node, policy.Path)
 	_, exists := view.Get(state.Key{Resource: "nodes", Name: policy.Node})

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/poddata"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -51,8 +52,8 @@ func (w *volumeWorld) expectHostPaths(s *Service, want string) {
 }
 
 func TestHostPathsAreBackedUpOnRequest(t *testing.T) {
-	inVolumeWorld(t, 5, func(t *testing.T, w *volumeWorld) {
-		w.addNode("n", nodefeatures.Level5, nodefeatures.VolumeData)
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
+		w.addNode("n", nodefeatures.Declared()...)
 		w.addVolume("a", "n")
 		w.addHostPod("/srv/app/db", "/mnt/media", "/var/run/docker.sock")
 		s, _ := w.start("s1", t.TempDir(), 0, true)
@@ -78,7 +79,8 @@ func TestHostPathsAreBackedUpOnRequest(t *testing.T) {
 }
 
 func TestHostPathPoliciesAreChecked(t *testing.T) {
-	inVolumeWorld(t, 5, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
+		w.addNode("n") // Its agent declares no features.
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		must(0, w.setPolicy(s, "n", "/srv", include))
 		must(0, w.setPolicy(s, "n", "/mnt/media", exclude))
@@ -94,24 +96,15 @@ func TestHostPathPoliciesAreChecked(t *testing.T) {
 			}
 		}
 		w.now(s)
-		if problem := places(s)[0].GetProblem(); !strings.Contains(problem, "too old") || len(w.groups) > 0 {
+		if problem := places(s)[0].GetProblem(); !strings.Contains(problem, "current Muster agent") || len(w.groups) > 0 {
 			t.Errorf("an old agent got %v: %s", w.groups, problem)
 		}
 	})
 }
 
-func TestHostPathPoliciesNeedTheirLevel(t *testing.T) {
-	inVolumeWorld(t, 4, func(t *testing.T, w *volumeWorld) {
-		s, _ := w.start("s1", t.TempDir(), 0, true)
-		if err := w.setPolicy(s, "n", "/srv", include); err == nil || !strings.Contains(err.Error(), "level 5") {
-			t.Errorf("got %v", err)
-		}
-	})
-}
-
 func TestDirectoryOfAPersistentVolumeIsAHostPath(t *testing.T) {
-	inVolumeWorld(t, 5, func(t *testing.T, w *volumeWorld) {
-		w.addNode("n", nodefeatures.Level5, nodefeatures.VolumeData)
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
+		w.addNode("n", nodefeatures.Declared()...)
 		w.addVolume("a", "n", func(pv *corev1.PersistentVolume) {
 			pv.Spec.PersistentVolumeSource = corev1.PersistentVolumeSource{Local: &corev1.LocalVolumeSource{Path: "/srv/db"}}
 		})
@@ -129,8 +122,8 @@ func TestDirectoryOfAPersistentVolumeIsAHostPath(t *testing.T) {
 }
 
 func TestBackupsDoNotContainTheirDestination(t *testing.T) {
-	inVolumeWorld(t, 5, func(t *testing.T, w *volumeWorld) {
-		w.addNode("s1", nodefeatures.Level5, nodefeatures.VolumeData)
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
+		w.addNode("s1", nodefeatures.Declared()...)
 		dir := t.TempDir()
 		w.mount = dir
 		s, _ := w.start("s1", t.TempDir(), 0, false)
@@ -144,8 +137,8 @@ func TestBackupsDoNotContainTheirDestination(t *testing.T) {
 }
 
 func TestOnlyIncludedHostPathsAreGuarded(t *testing.T) {
-	inVolumeWorld(t, 5, func(t *testing.T, w *volumeWorld) {
-		w.addNode("n", nodefeatures.Level5, nodefeatures.VolumeData)
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
+		w.addNode("n", nodefeatures.Declared()...)
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		must(0, os.WriteFile(w.disk+"/rows", []byte("data"), 0o600))
 		must(0, w.setPolicy(s, "n", "/srv/a", include))

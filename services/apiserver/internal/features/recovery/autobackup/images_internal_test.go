@@ -29,7 +29,7 @@ func TestBackupsHaveOrKeepTheirImages(t *testing.T) {
 		"constant pushes": {withVolumes: true, pushes: 100, snapshots: 1 + maxImageRepeats},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVolumeWorld(t, level.Operations, func(t *testing.T, w *volumeWorld) {
+			inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 				registry := &busyRegistry{pushes: test.pushes}
 				w.data.Registry = registry
 				must(0, os.MkdirAll(filepath.Join(w.data.ImagesDir, "manifests", "sha256", "x"), 0o700))

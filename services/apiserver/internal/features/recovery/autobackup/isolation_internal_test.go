@@ -7,13 +7,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 )
 
 func TestHostnameLabelDoesNotRedirectABackup(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.put("nodes", &corev1.Node{
 			Name: "relabelled", Labels: map[string]string{corev1.LabelHostname: "n"},
@@ -32,7 +33,7 @@ func TestHostnameLabelDoesNotRedirectABackup(t *testing.T) {
 }
 
 func TestUnboundPVCDoesNotJoinTheGroupOfAVolume(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.addVolume("b", "n")
 		w.put("persistentvolumeclaims", &corev1.PersistentVolumeClaim{

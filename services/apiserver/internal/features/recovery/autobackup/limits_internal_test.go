@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
@@ -31,9 +32,9 @@ func (w *volumeWorld) delayBackups(delay func(handle string) time.Duration) {
 }
 
 func TestTwoNodesAtATime(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		for _, name := range []string{"a", "b", "c"} {
-			w.addNode(name, nodefeatures.VolumeData)
+			w.addNode(name, nodefeatures.Declared()...)
 			w.addVolume(name, name)
 		}
 		var started atomic.Int32
@@ -55,7 +56,7 @@ func TestVolumeGetsHalfOfTheTimeWhileOthersWait(t *testing.T) {
 		6*time.Hour + time.Second: {"pvc-a", "pvc-b", "pvc-a"}, // The second attempt has less than 6 hours.
 	} {
 		t.Run(delay.String(), func(t *testing.T) {
-			inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+			inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 				w.addVolume("a", "n")
 				w.addVolume("b", "n")
 				var attempts []string

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/musterhq/muster/internal/model/level"
 )
 
 // Open waits like a request whose packets are dropped, if the world's fault is "drop".
@@ -25,7 +27,7 @@ func (f faulty) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 
 func TestABlockedBucketFailsWithinAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 2)
+		w := newWorld(t, level.Floor)
 		w.fail("drop")
 		s, _ := w.start("s1", t.TempDir(), time.Hour, true)
 		w.now(s)

@@ -38,13 +38,13 @@ type server struct {
 	Location string        `json:"location"`
 	Every    time.Duration `json:"every"`
 	Keep     int           `json:"keep"`
-	// DefaultKeep is set if the administrator has not chosen Keep. It is stored from level.Moments.
+	// DefaultKeep is set if the administrator has not chosen Keep.
 	DefaultKeep bool `json:"defaultKeep,omitempty"`
 	// Volumes is set if the server backs up volumes, and NoVolumes if it has opted out.
 	Volumes   bool `json:"volumes,omitempty"`
 	NoVolumes bool `json:"noVolumes,omitempty"`
 	// Chosen identifies the cluster's destination that the server has last seen, and is empty if its flags apply.
-	// Unapplied is why the server cannot use that destination. Both require level.Operations.
+	// Unapplied is why the server cannot use that destination.
 	Chosen    string `json:"chosen,omitempty"`
 	Unapplied string `json:"unapplied,omitempty"`
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/musterhq/muster/internal/model/level"
 )
 
 func releasedWith(policy corev1.PersistentVolumeReclaimPolicy) func(*corev1.PersistentVolume) {
@@ -15,7 +17,7 @@ func releasedWith(policy corev1.PersistentVolumeReclaimPolicy) func(*corev1.Pers
 }
 
 func TestVolumeThatIsBeingDeletedDoesNotFailTheBackup(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.broken["pvc-a"] = errors.New("no directory")
 		s, _ := w.start("s1", t.TempDir(), 0, true)
@@ -30,7 +32,7 @@ func TestVolumeThatIsBeingDeletedDoesNotFailTheBackup(t *testing.T) {
 }
 
 func TestRetainedVolumeFailsUnderItsOwnName(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n", releasedWith(corev1.PersistentVolumeReclaimRetain))
 		w.broken["pvc-a"] = errors.New("no directory")
 		s, _ := w.start("s1", t.TempDir(), 0, true)

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/musterhq/muster/internal/model/level"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/backup"
@@ -27,12 +26,9 @@ import (
 const partSize = 256 << 10
 
 // inactive returns why backups are unavailable, or "".
-func (s *Service) inactive(view state.View) string {
-	switch {
-	case s.target().storage == nil:
+func (s *Service) inactive() string {
+	if s.target().storage == nil {
 		return "backups are disabled on this server"
-	case view.Level() < level.Backups:
-		return "encrypted backups require feature level 2: `muster upgrade confirm --help` says how and when it is raised"
 	}
 	return ""
 }
@@ -43,7 +39,7 @@ func (s *Service) active(ctx context.Context) (state.View, error) {
 	if err != nil {
 		return view, status.Error(codes.Unavailable, err.Error())
 	}
-	if why := s.inactive(view); why != "" {
+	if why := s.inactive(); why != "" {
 		return view, status.Error(codes.FailedPrecondition, why)
 	}
 	return view, nil
@@ -57,7 +53,7 @@ func (s *Service) GetStatus(ctx context.Context, r *backupv1.GetStatusRequest) (
 		s.checkPresence(checking)
 	}
 	view := s.config.Replica.Store().View()
-	out := &backupv1.GetStatusResponse{Inactive: s.inactive(view)}
+	out := &backupv1.GetStatusResponse{Inactive: s.inactive()}
 	if keys := read[backup.RecoveryKeys](view, keysKey); keys.revision != 0 {
 		out.KeyId = keys.value.Current().ID()
 		out.KeyFetched = stamp(keys.value.Fetched)

@@ -40,7 +40,7 @@ func backupsIn(dir string) int { return len(must(filepath.Glob(filepath.Join(dir
 
 func TestScheduleAndRetentionFollowTheSettings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, dir := newWorld(t, level.Operations), t.TempDir()
+		w, dir := newWorld(t, level.Floor), t.TempDir()
 		set := w.withSettings()
 		s, _ := w.start("s1", t.TempDir(), 0, false)
 		set(settings.Values{"backup-to": dir, "backup-every": "1m", "backup-keep": "4"})
@@ -57,7 +57,7 @@ func TestScheduleAndRetentionFollowTheSettings(t *testing.T) {
 }
 
 func TestNewDestinationInterruptsAnAttempt(t *testing.T) {
-	inVolumeWorld(t, level.Operations, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		first, second := t.TempDir(), t.TempDir()
 		set := w.withSettings()
 		hangs := false
@@ -93,7 +93,7 @@ func TestNewDestinationInterruptsAnAttempt(t *testing.T) {
 
 func TestStatusOmitsTheDestinationOfAServerThatIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, dir := newWorld(t, level.Operations), t.TempDir()
+		w, dir := newWorld(t, level.Floor), t.TempDir()
 		set := w.withSettings()
 		s, _ := w.start("s1", t.TempDir(), 0, false)
 		_, stop := w.start("s2", t.TempDir(), 0, false)
@@ -108,7 +108,7 @@ func TestStatusOmitsTheDestinationOfAServerThatIsDown(t *testing.T) {
 
 func TestFallbackToTheOwnDiskIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, level.Operations)
+		w := newWorld(t, level.Floor)
 		set := w.withSettings()
 		w.mount = t.TempDir()
 		first, stop := w.start("s1", t.TempDir(), 0, false)
@@ -129,7 +129,7 @@ func TestFallbackToTheOwnDiskIsReported(t *testing.T) {
 
 func TestInheritedDirectoryNeedsItsMount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, dir := newWorld(t, level.Operations), t.TempDir()
+		w, dir := newWorld(t, level.Floor), t.TempDir()
 		set := w.withSettings()
 		s, _ := w.start("s1", t.TempDir(), 0, false)
 		if err := s.remember(t.Context(), used{Location: dir, Separate: true}); err != nil {
@@ -144,7 +144,7 @@ func TestInheritedDirectoryNeedsItsMount(t *testing.T) {
 
 func TestTwinSuspendsPruning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, level.Operations)
+		w := newWorld(t, level.Floor)
 		w.keep = 1
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.now(s)

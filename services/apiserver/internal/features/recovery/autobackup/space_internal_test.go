@@ -6,13 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
@@ -43,7 +43,7 @@ func (w *volumeWorld) intercept(do func(context.Context, remote.Volume) error) {
 }
 
 func TestOversizedVolumeLeavesTheDestinationToOthers(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.addVolume("b", "n")
 		w.write(200_000)
@@ -64,7 +64,7 @@ func TestOversizedVolumeLeavesTheDestinationToOthers(t *testing.T) {
 }
 
 func TestSlowVolumeLeavesTimeToOthers(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.addVolume("b", "n")
 		w.intercept(func(ctx context.Context, _ remote.Volume) error {
@@ -85,7 +85,7 @@ func TestSlowVolumeLeavesTimeToOthers(t *testing.T) {
 func TestDestinationLeavesGrantedSpace(t *testing.T) {
 	for capacity, want := range map[string]string{"1Gi": "a=PROTECTED", "9Gi": "a=FAILED", "1Ti": "a=PROTECTED"} {
 		t.Run(capacity, func(t *testing.T) {
-			inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+			inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 				path := filepath.Join(t.TempDir(), "pvc-a")
 				must(0, os.Mkdir(path, 0o700))
 				w.addVolume("a", "n", func(pv *corev1.PersistentVolume) {
@@ -104,7 +104,7 @@ func TestDestinationLeavesGrantedSpace(t *testing.T) {
 }
 
 func TestEmptiedVolumeIsBackedUpAndKeepsItsLastData(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.write(100)
 		s, _ := w.start("s1", t.TempDir(), 0, true)
@@ -128,7 +128,7 @@ func TestEmptiedVolumeIsBackedUpAndKeepsItsLastData(t *testing.T) {
 }
 
 func TestPVCWithoutItsVolumeKeepsItsLastBackup(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.now(s)
@@ -139,18 +139,6 @@ func TestPVCWithoutItsVolumeKeepsItsLastBackup(t *testing.T) {
 		}
 		if err := w.restore(w.record("a")); err != nil {
 			t.Error(err)
-		}
-	})
-}
-
-func TestSkippedLocalVolumeIsAProblem(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
-		w.addNode("old")
-		w.addVolume("a", "old")
-		s, _ := w.start("s1", t.TempDir(), 0, true)
-		w.now(s)
-		if got := places(s)[0].GetProblem(); !strings.Contains(got, "shop/a: the agent of node old is too old") {
-			t.Errorf("the problem is %q", got)
 		}
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/musterhq/muster/internal/model/level"
 )
 
 // Two servers share a destination. The clock of one is wrong, from the fifth hour on.
@@ -37,7 +39,7 @@ func TestWrongClockNeitherAddsNorDelaysBackups(t *testing.T) {
 
 func TestLeaseFromTheFutureIsTakenOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 2)
+		w := newWorld(t, level.Floor)
 		s, _ := w.start("s1", t.TempDir(), 20*time.Minute, false)
 		put := record[lease]{key: leaseKey, value: lease{Server: "dead"}}.put()
 		put.ExpiresUnix = time.Now().AddDate(1, 0, 0).Unix()

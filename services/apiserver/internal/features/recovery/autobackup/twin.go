@@ -4,8 +4,6 @@ import (
 	"errors"
 	"slices"
 	"time"
-
-	"github.com/musterhq/muster/internal/model/level"
 )
 
 // minTwinPause is how long pruning stays suspended after a twin's last backup, unless two intervals are longer.
@@ -25,7 +23,7 @@ func (s *Service) detectsTwins() bool {
 			return false
 		}
 	}
-	return view.Level() >= level.Operations
+	return true
 }
 
 // noteTwin looks for listed files that have appeared since the previous backup, and that no attempt accounts for.

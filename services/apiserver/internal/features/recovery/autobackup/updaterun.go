@@ -116,7 +116,7 @@ func (s *Service) putUpdate(ctx context.Context, batches []batch, job *updateJob
 	job.together = true
 	for _, b := range batches {
 		for _, v := range b.volumes {
-			saved := readVolume(view, backup.Volume{Place: update.Place, Handle: v.handle}.Key()).value
+			saved := read[volumeRecord](view, backup.Volume{Place: update.Place, Handle: v.handle}.Key()).value
 			if saved.Snapshot != "" && slices.Contains(job.Volumes, v.name) {
 				update.Handles = append(update.Handles, v.handle)
 				job.together = job.together && !saved.Inconsistent

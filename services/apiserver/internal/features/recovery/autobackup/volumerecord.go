@@ -3,19 +3,15 @@ package autobackup
 import (
 	"errors"
 
-	"github.com/musterhq/muster/internal/compat/backuperror"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/services/apiserver/backup"
-	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
 // volumeRecord is the stored backup.Volume, with the fields that only backups need.
 type volumeRecord struct {
 	backup.Volume
 
-	// Damage is set while the last snapshot may be damaged. Below level.BackupCauses it is not stored, and
-	// readVolume parses it from the beginning of Error.
+	// Damage is set while the last snapshot may be damaged.
 	Damage *damage `json:"damage,omitempty"`
 }
 
@@ -36,25 +32,6 @@ func damageOf(cause error) *damage {
 		found.File = missing.File
 	}
 	return found
-}
-
-func readVolume(view state.View, key state.Key) record[volumeRecord] {
-	stored := read[volumeRecord](view, key)
-	if stored.value.Damage != nil {
-		return stored
-	}
-	if parsed, ok := backuperror.RecordedDamage(stored.value.Error); ok {
-		stored.value.Damage = &damage{Message: parsed.Message, File: parsed.File}
-	}
-	return stored
-}
-
-// storable returns the record without the fields that the cluster's feature level does not allow.
-func (v volumeRecord) storable(view state.View) volumeRecord {
-	if view.Level() < level.BackupCauses {
-		v.Damage = nil
-	}
-	return v
 }
 
 func (v *volumeRecord) setDamage(cause error) {

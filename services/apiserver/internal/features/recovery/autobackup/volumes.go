@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/restic"
 	"github.com/musterhq/muster/internal/restic/remote"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
@@ -69,7 +68,7 @@ type volumeRun struct {
 func (s *Service) volumesTimeout() time.Duration { return max(s.target().own.Every, minVolumesTimeout) }
 
 func (s *Service) backsUpVolumes() bool {
-	return s.target().own.Volumes && s.config.Replica.Store().View().Level() >= level.VolumeBackups
+	return s.target().own.Volumes
 }
 
 // openRepositories opens the destination. The caller closes the Tree.
@@ -229,7 +228,7 @@ func (r *volumeRun) timeSlice(work context.Context, b batch) (context.Context, c
 
 // recordOf returns a volume's record for this server's destination, or a new record.
 func (r *volumeRun) recordOf(view state.View, v volume) volumeRecord {
-	out := readVolume(view, backup.Volume{Place: r.target().own.Place, Handle: v.handle}.Key()).value
+	out := read[volumeRecord](view, backup.Volume{Place: r.target().own.Place, Handle: v.handle}.Key()).value
 	out.Place = r.target().own.Place
 	out.Location = r.target().own.Location
 	out.Handle = v.handle

@@ -18,6 +18,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -58,7 +59,7 @@ func inVolumeWorld(t *testing.T, level uint32, test func(t *testing.T, w *volume
 			Evaluate: w.evaluate,
 			Pinned:   func(state.View) map[string]bool { return w.pinned },
 		}
-		w.addNode("n", nodefeatures.VolumeData)
+		w.addNode("n", nodefeatures.Declared()...)
 		test(t, w)
 	})
 }
@@ -89,7 +90,8 @@ func (w *volumeWorld) put(resource string, object interface {
 
 func (w *volumeWorld) addNode(name string, features ...string) {
 	w.put("nodes", &corev1.Node{
-		Name: name, Labels: map[string]string{corev1.LabelHostname: name}, Status: corev1.NodeStatus{DeclaredFeatures: features},
+		Name: name, Labels: map[string]string{corev1.LabelHostname: name},
+		Status: corev1.NodeStatus{DeclaredFeatures: features, NodeInfo: corev1.NodeSystemInfo{KubeletVersion: "v1.37.0+muster"}},
 	})
 }
 
@@ -148,12 +150,10 @@ func (w *volumeWorld) expect(s *Service, want string) {
 }
 
 func TestVolumeCoverage(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
-		w.addNode("old")
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		for _, name := range []string{"a", "b", "c", "d"} {
 			w.addVolume(name, "n")
 		}
-		w.addVolume("e", "old")
 		w.addVolume("f", "gone")
 		w.addVolume("g", "n", func(pv *corev1.PersistentVolume) { pv.Annotations[localvolume.AnnotationBackup] = "false" })
 		w.addVolume("h", "n", func(pv *corev1.PersistentVolume) { pv.Spec.CSI.Driver = "other" })
@@ -164,7 +164,7 @@ func TestVolumeCoverage(t *testing.T) {
 		must(0, os.MkdirAll(filepath.Join(w.data.ImagesDir, "manifests", "sha256", "x"), 0o700))
 		s, _ := w.start("s1", t.TempDir(), 0, true)
 		w.now(s)
-		w.expect(s, "a=PROTECTED b=PROTECTED c=PROTECTED d=PROTECTED e=UNPROTECTED f=FAILED g=EXCLUDED h=UNPROTECTED i=PENDING j=UNPROTECTED")
+		w.expect(s, "a=PROTECTED b=PROTECTED c=PROTECTED d=PROTECTED f=FAILED g=EXCLUDED h=UNPROTECTED i=PENDING j=UNPROTECTED")
 		slices.Sort(w.groups)
 		if fmt.Sprint(w.groups) != "[acd b]" {
 			t.Errorf("the groups are %v", w.groups)
@@ -178,24 +178,20 @@ func TestVolumeCoverage(t *testing.T) {
 	})
 }
 
-func TestVolumesNeedExplicitDestinationAndLevel(t *testing.T) {
-	for level, explicit := range map[uint32]bool{2: true, 3: false} {
-		t.Run(fmt.Sprint(level), func(t *testing.T) {
-			inVolumeWorld(t, level, func(t *testing.T, w *volumeWorld) {
-				w.addVolume("a", "n")
-				s, _ := w.start("s1", t.TempDir(), 0, explicit)
-				w.now(s)
-				w.expect(s, "a=UNPROTECTED")
-				if p := places(s)[0]; len(p.GetFiles()) != 1 || p.GetProblem() != "" || len(w.groups) > 0 {
-					t.Errorf("the destination is %v after backups of %v", p, w.groups)
-				}
-			})
-		})
-	}
+func TestVolumesNeedExplicitDestination(t *testing.T) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
+		w.addVolume("a", "n")
+		s, _ := w.start("s1", t.TempDir(), 0, false)
+		w.now(s)
+		w.expect(s, "a=UNPROTECTED")
+		if p := places(s)[0]; len(p.GetFiles()) != 1 || p.GetProblem() != "" || len(w.groups) > 0 {
+			t.Errorf("the destination is %v after backups of %v", p, w.groups)
+		}
+	})
 }
 
 func TestFailedGroupKeepsItsLastSnapshots(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		for _, name := range []string{"a", "b", "c"} {
 			w.addVolume(name, "n")
 		}
@@ -228,7 +224,7 @@ func TestFailedGroupKeepsItsLastSnapshots(t *testing.T) {
 }
 
 func TestStalledDestinationEndsTheVolumes(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.addVolume("b", "n")
 		w.broken["pvc-a"] = storage.ErrStalled
@@ -242,7 +238,7 @@ func TestStalledDestinationEndsTheVolumes(t *testing.T) {
 }
 
 func TestDeletedVolumeExpiresWithItsBackups(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		for _, name := range []string{"deleted", "pinned", "copied"} {
 			w.addVolume(name, "n")
 		}
@@ -273,7 +269,7 @@ func TestDeletedVolumeExpiresWithItsBackups(t *testing.T) {
 }
 
 func TestRecoveryKeyOpensVolumes(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		for _, name := range []string{"live", "deleted", "damaged"} {
 			w.addVolume(name, "n")
 		}
@@ -301,7 +297,7 @@ func TestRecoveryKeyOpensVolumes(t *testing.T) {
 }
 
 func TestServersShareRepositoriesOnOneMount(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.mount = w.bucket.Dir
 		s1, _ := w.start("s1", t.TempDir(), 0, false)
@@ -319,7 +315,7 @@ func TestServersShareRepositoriesOnOneMount(t *testing.T) {
 }
 
 func TestSlowVolumesDoNotDelayTheState(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		s, _ := w.start("s1", t.TempDir(), 20*time.Minute, true)
 		w.now(s)
@@ -348,7 +344,7 @@ func TestSlowVolumesDoNotDelayTheState(t *testing.T) {
 }
 
 func TestUnusedVolumeDoesNotFailItsGroup(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.addVolume("b", "n")
 		w.addVolume("lost", "n", func(pv *corev1.PersistentVolume) { pv.Annotations[localvolume.AnnotationPath] = "/lost" })
@@ -364,7 +360,7 @@ func TestUnusedVolumeDoesNotFailItsGroup(t *testing.T) {
 }
 
 func TestEphemeralVolumesAreExcluded(t *testing.T) {
-	inVolumeWorld(t, 3, func(t *testing.T, w *volumeWorld) {
+	inVolumeWorld(t, level.Floor, func(t *testing.T, w *volumeWorld) {
 		w.addVolume("a", "n")
 		w.addVolume("b", "n", func(pv *corev1.PersistentVolume) { pv.Annotations[localvolume.AnnotationBackup] = "true" })
 		w.addVolume("c", "n")

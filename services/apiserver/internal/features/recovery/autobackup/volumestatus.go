@@ -27,11 +27,8 @@ func (s *Service) volumePlaces(view state.View) (places map[string]bool, inactiv
 			inactive = "the servers have backup-volumes set to false"
 		}
 	}
-	switch {
-	case len(places) == 0:
+	if len(places) == 0 {
 		return nil, inactive
-	case view.Level() < level.VolumeBackups:
-		return nil, "volume backups require feature level 3: `muster upgrade confirm --help` says how and when it is raised"
 	}
 	return places, ""
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
-	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
@@ -103,11 +102,8 @@ func divide(view state.View, volumes []volume, moment *trashv1.Moment) (parts []
 	for _, v := range volumes {
 		host := volumebinding.LocalHost(v.pv)
 		node := stored.NodeOf(view, host)
-		switch {
-		case node == nil || !nodestate.Ready(node):
+		if node == nil || !nodestate.Ready(node) {
 			return nil, skip(recoveryv1.Skip_SKIP_FAILED, host, "it is not ready")
-		case nodefeatures.Level(node) < level.Moments:
-			return nil, skip(recoveryv1.Skip_SKIP_FAILED, host, "its agent is too old")
 		}
 		i := slices.IndexFunc(parts, func(p *part) bool { return p.node.Name == node.Name })
 		if i < 0 {

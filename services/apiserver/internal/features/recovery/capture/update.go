@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/internal/model/application"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/fair"
 	"github.com/musterhq/muster/internal/security/access"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
@@ -46,7 +45,7 @@ func (u update) subject(ctx context.Context) (s subject, err error) {
 		return s, status.Error(codes.Unavailable, err.Error())
 	}
 	s.volumes, s.omitted = volumesOf(s.view, u.id)
-	if s.view.Level() < level.Moments || len(s.volumes) == 0 {
+	if len(s.volumes) == 0 {
 		return s, nil
 	}
 	for _, v := range s.volumes { // A pod could read the volume, and could be what a hook runs in.

@@ -12,8 +12,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
-	"github.com/musterhq/muster/internal/model/nodefeatures"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 )
 
@@ -80,9 +78,6 @@ func (c Coordinator) open(ctx context.Context, nodes []*corev1.Node) (*barrier, 
 }
 
 func (b *barrier) add(ctx context.Context, agents Agents, node *corev1.Node) error {
-	if nodefeatures.Level(node) < level.Moments {
-		return errors.New("its agent is too old")
-	}
 	conn, err := agents.ConnectNode(node)
 	if err != nil {
 		return err

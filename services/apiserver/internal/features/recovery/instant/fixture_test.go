@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/transport/stream"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
@@ -27,8 +26,8 @@ const uploadTime = time.Hour
 // agent performs the steps of a barrier without any volumes.
 type agent struct {
 	volumev1.UnimplementedSnapshotServiceServer
-	// old is an agent without barriers, and absent one that the capture's request does not reach.
-	old, absent bool
+	// absent is an agent that the capture's request does not reach.
+	absent bool
 	// delays has the durations of the first steps of each kind, and rejections counts the failures of the last step.
 	delays     map[volumev1.BarrierStep][]time.Duration
 	rejections int
@@ -132,9 +131,6 @@ func (c *cluster) capture(ctx context.Context, pods ...*corev1.Pod) (together bo
 		node.Status.NodeInfo.KubeletVersion = "v1.0.0+muster"
 		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.1"}}
 		node.Status.DaemonEndpoints.KubeletEndpoint.Port = 10250
-		if !a.old {
-			node.Status.DeclaredFeatures = nodefeatures.Declared()
-		}
 		request.Nodes = append(request.Nodes, node)
 	}
 	together, err = instant.Coordinator{Agents: c, Logger: slog.New(slog.DiscardHandler)}.Capture(ctx, request)

@@ -38,7 +38,6 @@ func TestBarrier(t *testing.T) {
 		"late twice":    {slow(freeze, time.Minute, time.Minute), false, 2},
 		"changed once":  {&agent{rejections: 1}, true, 2},
 		"changed twice": {&agent{rejections: 2}, false, 2},
-		"old agent":     {&agent{old: true}, false, 0},
 		"no capture":    {&agent{absent: true}, false, 1},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -16,7 +16,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
@@ -44,10 +43,9 @@ type cluster struct {
 	secrets *kept.Secrets
 }
 
-func run(t *testing.T, featureLevel uint32, test func(*cluster)) {
+func run(t *testing.T, test func(*cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{t: t, replica: leader{objectstest.NewReplicaLevel1()}}
-		c.check(c.replica.Raise(featureLevel))
+		c := &cluster{t: t, replica: leader{objectstest.NewReplica()}}
 		c.secrets = &kept.Secrets{
 			Replica: c.replica, Authorizer: auth.NewAuthorizer(c.replica.Store()), Logger: slog.New(slog.DiscardHandler),
 			Audit: func(context.Context, audit.Call) func(error) { return func(error) {} },
@@ -122,7 +120,7 @@ func (c *cluster) expect(secret *corev1.Secret, want bool) {
 }
 
 func TestASecretLastsOnlyWithData(t *testing.T) {
-	run(t, level.Moments, func(c *cluster) {
+	run(t, func(c *cluster) {
 		pvc := c.addVolume("shop", "data", "")
 		early := c.removeSecret("shop", "early", 1)
 		c.expect(early, true)
@@ -165,7 +163,7 @@ func TestWhichDeletionsKeepASecret(t *testing.T) {
 		"controlled pod":      {&corev1.Pod{ObjectMeta: controlled, Spec: mounts}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			run(t, level.Moments, func(c *cluster) {
+			run(t, func(c *cluster) {
 				c.addVolume("shop", "data-db-0", "30")
 				secret := c.removeSecret("shop", "db", 1)
 				c.remove("workloads", tc.deleted)
@@ -177,21 +175,17 @@ func TestWhichDeletionsKeepASecret(t *testing.T) {
 }
 
 func TestNothingIsKept(t *testing.T) {
-	run(t, level.Moments, func(c *cluster) {
+	run(t, func(c *cluster) {
 		c.addVolume("other", "data", "")
 		c.expect(c.removeSecret("shop", "without-volumes", 1), false)
 		c.remove("persistentvolumeclaims", c.addVolume("shop", "data", "0"))
 		c.expect(c.removeSecret("shop", "without-trash", 1), false)
 	})
-	run(t, level.Moments-1, func(c *cluster) {
-		c.addVolume("shop", "data", "")
-		c.expect(c.removeSecret("shop", "at-level-5", 1), false)
-	})
 }
 
 func TestLimits(t *testing.T) {
 	const size = 1000 << 10
-	run(t, level.Moments, func(c *cluster) {
+	run(t, func(c *cluster) {
 		c.remove("persistentvolumeclaims", c.addVolume("shop", "data", ""))
 		password := c.removeSecret("shop", "password", 1)
 		c.wait(time.Hour)
@@ -219,7 +213,7 @@ func TestLimits(t *testing.T) {
 }
 
 func TestErasure(t *testing.T) {
-	run(t, level.Moments, func(c *cluster) {
+	run(t, func(c *cluster) {
 		first := c.addVolume("shop", "first", "")
 		c.remove("persistentvolumeclaims", first)
 		ofFirst := c.removeSecret("shop", "a", 1)
@@ -247,7 +241,7 @@ func TestErasure(t *testing.T) {
 }
 
 func TestOnlyTheSameNamespaceOwnsASecret(t *testing.T) {
-	run(t, level.Moments, func(c *cluster) {
+	run(t, func(c *cluster) {
 		ann := access.WithUser(c.t.Context(), access.User{Name: "ann"})
 		namespace := &corev1.Namespace{ObjectMeta: meta("", "shop")}
 		c.put("namespaces", namespace)

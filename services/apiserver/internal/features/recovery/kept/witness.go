@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
@@ -78,7 +77,7 @@ func noteClaims(d *transaction.Draft, obj registry.Object, now time.Time) {
 }
 
 func add(d *transaction.Draft, key state.Key, value []byte, expires time.Time) {
-	if _, exists := d.View.Get(key); exists || d.Changes(key) || d.View.Level() < level.Moments {
+	if _, exists := d.View.Get(key); exists || d.Changes(key) {
 		return
 	}
 	size := len(value)

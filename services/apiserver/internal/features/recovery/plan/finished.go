@@ -22,7 +22,7 @@ func finished(o *Object) bool {
 }
 
 // keepFinished keeps a restored Deployment or DaemonSet from repeating its finished work. Its record does that, unless
-// it was saved below feature level 5. It returns false if the object must be skipped.
+// the backup lacks the record. It returns false if the object must be skipped.
 func (p *planner) keepFinished(o, was *Object) bool {
 	fields, _ := field(o, "spec", "template").(map[string]any)
 	template := typed[corev1.PodTemplateSpec](&Object{Object: fields})

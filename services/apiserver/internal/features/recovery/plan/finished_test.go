@@ -26,7 +26,7 @@ func TestRestoreKeepsCompletedDeploymentFinished(t *testing.T) {
 		"running": {Restore: seed("Running"), want: lines(create)},
 		"recorded": {Restore: seed("Succeeded", completion.Run{Template: completion.Hash(&template), Replicas: 1}),
 			want: lines(create, "note deployment/seed: It had completed, and does not run again.")},
-		"backup of v0.4.0": {Restore: seed("Succeeded"),
+		"backup without a record": {Restore: seed("Succeeded"),
 			want: lines(create, "note deployment/seed: Restored with 0 replicas, because it had completed and would run again.…")},
 	})
 }

@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/backuphook"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -33,9 +32,6 @@ func (j *job) planReplacement(ctx context.Context) error {
 	c := j.present
 	if err := j.authorizeReplacement(ctx); err != nil {
 		return err
-	}
-	if j.view.Level() < level.InPlaceRestores {
-		return rejection("an in-place restore requires feature level %d: upgrade all servers, and run `muster upgrade confirm`", level.InPlaceRestores)
 	}
 	if p := activePart(j.view, c); p != nil {
 		if replacementOf(j.view, c.Namespace, p.Claim.Name).Exchanged { // The copy may have the former data by now.
@@ -129,7 +125,7 @@ func (j *job) describeFormer(ctx context.Context) {
 		j.effect("PVC %q has no data now, so PVC %q is then removed.", j.present.Name, j.response.GetTarget())
 		return
 	}
-	if j.view.Level() < level.Moments || !canKeep(j.view, pv) {
+	if !canKeep(j.view, pv) {
 		j.response.ReplacedVolume = pv.Name
 	}
 	if p := localvolume.PlacementOf(pv); p.Standby != "" && !p.Optional {
@@ -177,14 +173,12 @@ func (s *Service) storeReplacement(ctx context.Context, jobs []*job, r *replacem
 	r.Namespace = jobs[0].present.Namespace
 	r.Deadline = time.Now().Add(copyTimeout)
 	r.revision = 0
-	if view.Level() >= level.Moments {
-		r.ID = cmp.Or(r.ID, newMomentID())
-		r.Cluster = s.ClusterID
-	}
+	r.ID = cmp.Or(r.ID, newMomentID())
+	r.Cluster = s.ClusterID
 	var parts []part
 	earlier := map[string]*replacement{}
 	for _, j := range jobs {
-		p, err := j.part(view, r.ID != "")
+		p, err := j.part(view)
 		if err != nil {
 			return err
 		}
@@ -226,14 +220,14 @@ func (s *Service) supersede(ctx context.Context, view state.View, r *replacement
 	return s.apply(ctx, append(operations, deletions...)...)
 }
 
-func (j *job) part(view state.View, hasID bool) (part, error) {
+func (j *job) part(view state.View) (part, error) {
 	c := j.present
 	created := claimOf(view, c.Namespace, j.response.GetTarget())
 	if created == nil {
 		return part{}, errors.New("the new PVC was deleted")
 	}
 	p := part{Claim: ref{c.Name, c.UID}, Copy: ref{created.Name, created.UID}, KeepFormer: j.keepFormer, Disposable: j.disposable}
-	if pv := stored.BoundVolume(view, c); pv != nil && hasID {
+	if pv := stored.BoundVolume(view, c); pv != nil {
 		p.Volume = pv.Name
 		p.Epoch = localvolume.PlacementOf(pv).Epoch
 	}

@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/wait"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	trashv1 "github.com/musterhq/muster/proto/muster/trash/v1"
@@ -24,7 +23,7 @@ func (s *Service) ReplaceFromTrash(ctx context.Context, r *trashv1.RestoreReques
 	j := &job{Service: s, method: trashv1.TrashService_Restore_FullMethodName, anyEntry: true, response: &recoveryv1.RestoreResponse{}}
 	j.request = &recoveryv1.RestoreRequest{Namespace: r.GetNamespace(), Claim: r.GetClaim(), Point: "trash/" + r.GetNode() + "/" + r.GetId(), InPlace: true}
 	ctx = objects.WithManager(ctx, transfer.Manager)
-	if j.planned, err = j.plan(ctx); err != nil || j.view.Level() < level.Moments {
+	if j.planned, err = j.plan(ctx); err != nil {
 		return "", false, nil //nolint:nilerr // The caller deletes the PVC instead, or says why it cannot.
 	}
 	if len(users(j.view, j.present)) > 0 || !canKeep(j.view, stored.BoundVolume(j.view, j.present)) {

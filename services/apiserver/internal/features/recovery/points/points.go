@@ -36,9 +36,8 @@ const (
 	replacementOccasion = recoveryv1.Occasion_OCCASION_REPLACEMENT
 	otherOccasion       = recoveryv1.Occasion_OCCASION_OTHER
 
-	denied       = recoveryv1.Cause_CAUSE_DENIED
-	notInstalled = recoveryv1.Cause_CAUSE_NOT_INSTALLED
-	unreadable   = recoveryv1.Cause_CAUSE_FAILED
+	denied     = recoveryv1.Cause_CAUSE_DENIED
+	unreadable = recoveryv1.Cause_CAUSE_FAILED
 
 	// backupsTimeout keeps a destination that does not respond from hiding the other sources.
 	backupsTimeout = 15 * time.Second
@@ -233,9 +232,6 @@ func (l *listing) addTrash(ctx context.Context) {
 	if silent := listed.GetSilentNodes(); len(silent) > 0 {
 		l.lacksTrash = true
 		l.gap(fromTrash, unreadable, "The trash of these nodes is missing, because they do not respond: "+strings.Join(silent, ", ")+".")
-	}
-	if old := listed.GetOldNodes(); len(old) > 0 {
-		l.gap(fromTrash, notInstalled, "These nodes have no trash until you upgrade them: "+strings.Join(old, ", ")+".")
 	}
 	if l.Objects.Authorize(ctx, "list", l.target(volumes, "", "")) != nil {
 		l.gap(fromTrash, denied, "The data of deleted namespaces, and orphaned data, is hidden: you need permission to list persistentvolumes.")

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// table holds the replacements in JSON, under the names of their first PVCs. It requires level.InPlaceRestores.
+	// table holds the replacements in JSON, under the names of their first PVCs.
 	table = "_replacements"
 	// copyTimeout keeps a forgotten restore from replacing data much later.
 	copyTimeout = 24 * time.Hour
@@ -39,8 +39,6 @@ type part struct {
 	// MovedTo is the node to which the copy was asked to move.
 	MovedTo string `json:"movedTo,omitempty"`
 
-	// The other fields require level.Moments.
-
 	// Volume and Epoch are the PersistentVolume of Claim and its epoch at the time of the request.
 	Volume string `json:"volume,omitempty"`
 	Epoch  int64  `json:"epoch,omitempty"`
@@ -48,8 +46,6 @@ type part struct {
 	Disposable bool `json:"disposable,omitempty"`
 	// Directory is the node's identity of the restored data. With it, the node exchanges the directories.
 	Directory string `json:"directory,omitempty"`
-	// Rebinds means that the node cannot do that, so that the PVCs exchange their PersistentVolumes.
-	Rebinds bool `json:"rebinds,omitempty"`
 	// Swapped means that the node has exchanged the directories.
 	Swapped bool `json:"swapped,omitempty"`
 }
@@ -67,9 +63,8 @@ type replacement struct {
 	// Failure is why the replacement has ended early.
 	Failure string `json:"failure,omitempty"`
 
-	// The other fields require level.Moments.
-
-	// ID is also that of the moment with the replaced data.
+	// ID is also that of the moment with the replaced data. It is empty, like all following fields, if the restore began
+	// before an upgrade from v0.5.0. Such a restore must still finish, because its PVCs may be half exchanged.
 	ID      string `json:"id,omitempty"`
 	Cluster string `json:"cluster,omitempty"`
 	More    []part `json:"more,omitempty"`

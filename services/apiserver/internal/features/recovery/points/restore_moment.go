@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/internal/model/level"
 	recoveryv1 "github.com/musterhq/muster/proto/muster/recovery/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/endpoints/rpc"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/transfer"
@@ -72,10 +71,6 @@ func (m *momentJob) find(ctx context.Context) error {
 	view, err := m.read(ctx, "list", target.GetNamespace(), "")
 	if err != nil {
 		return err
-	}
-	if view.Level() < level.Moments {
-		return rejection("this restore requires feature level %d: upgrade all servers, and run `muster upgrade confirm`. "+
-			"Until then, `muster volume restore` restores single PVCs", level.Moments)
 	}
 	subjects, gaps, err := m.subjects(ctx, view, target)
 	if err != nil {

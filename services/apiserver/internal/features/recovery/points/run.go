@@ -106,9 +106,7 @@ func (s *Service) callNode(ctx context.Context, next *step) error {
 	case err == nil:
 		p.Directory = directory
 		p.Swapped = request != ""
-	case code == codes.Unimplemented && request == "":
-		p.Rebinds = true
-	case code == codes.Unimplemented, code == codes.DataLoss:
+	case code == codes.DataLoss:
 		next.fail(status.Convert(err).Message())
 	case code == codes.Aborted: // A pod releases its volumes shortly after it has terminated.
 		return nil

@@ -10,6 +10,7 @@ import (
 	helpers "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/klog/v2"
 
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
@@ -80,7 +81,7 @@ func (n *namespace) inspect(ctx context.Context, node *corev1.Node, path string)
 		if n.saved.KeepExisting {
 			return ""
 		}
-		return fmt.Sprintf("the agent of node %s is too old to check the host path %s", node.Name, path)
+		return fmt.Sprintf("node %s does not run a current Muster agent, so it cannot check the host path %s", node.Name, path)
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
@@ -98,5 +99,5 @@ func (n *namespace) inspect(ctx context.Context, node *corev1.Node, path string)
 }
 
 func handlesHostPaths(node *corev1.Node) bool {
-	return slices.Contains(node.Status.DeclaredFeatures, nodefeatures.Level5)
+	return nodefeatures.Level(node) >= level.Floor
 }

@@ -60,7 +60,7 @@ func (s *Service) restoreHostPath(ctx context.Context, r *volumev1.RestoreHostPa
 	case node == nil:
 		return status.Errorf(codes.FailedPrecondition, "node %.253s does not exist: restore to another node", name)
 	case !handlesHostPaths(node):
-		return status.Errorf(codes.FailedPrecondition, "the agent of node %s is too old to restore host paths: upgrade it", name)
+		return status.Errorf(codes.FailedPrecondition, "node %s does not run a current Muster agent: upgrade it, or restore to another node", name)
 	}
 	if err := send(&report{Subject: saved.file, State: selected, Taken: timestamppb.New(saved.data.Taken)}); err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/plan"
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
@@ -26,7 +25,7 @@ func (n *namespace) copiesNamespace() bool {
 func (n *namespace) protectOriginal(ctx context.Context, p *plan.Plan) error {
 	view := n.replica.Store().View()
 	isCopy := n.into != n.saved.Namespace || n.savedIsCopy()
-	if !isCopy || view.Level() < level.HostPathBackups {
+	if !isCopy {
 		return nil
 	}
 	key := plan.Key{Kind: "Namespace", Name: n.into}

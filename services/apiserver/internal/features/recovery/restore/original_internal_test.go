@@ -16,7 +16,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/features/recovery/stored"
 	"github.com/musterhq/muster/services/apiserver/internal/hostpaths"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
-	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -168,18 +167,5 @@ func TestCopyRestoredIntoItsRecreatedNamespace(t *testing.T) {
 		later.addNamespace("copy")
 		later.restoreInto(w.view(), "copy", "copy")
 		later.expectRejected("copy", "/srv/db", "/srv/logs")
-	})
-}
-
-func TestNoPathIsRecordedBelowLevel5(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		replica := objectstest.NewReplicaLevel1()
-		must(t, replica.Raise(4))
-		service, _ := objectstest.NewOver(t, replica)
-		w := &world{t: t}
-		w.Service = New(Config{Name: "s", Replica: replica, Objects: service, Nodes: w, Audit: w.audit})
-		w.addCronJob("default", "db", "/srv/db")
-		w.restoreInto(w.view(), "default", "copy")
-		w.expectRejected("copy")
 	})
 }

@@ -121,7 +121,9 @@ func (w *world) create(obj registry.Object) {
 
 func (w *world) addNode(name string) {
 	w.create(&corev1.Node{Name: name, Status: corev1.NodeStatus{
-		DeclaredFeatures: []string{nodefeatures.Level5, nodefeatures.VolumeData}, Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
+		NodeInfo:         corev1.NodeSystemInfo{KubeletVersion: "v1.37.0+muster"},
+		DeclaredFeatures: nodefeatures.Declared(),
+		Conditions:       []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 	}})
 }
 

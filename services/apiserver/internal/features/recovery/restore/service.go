@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/security/access"
 	volumev1 "github.com/musterhq/muster/proto/muster/volume/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/audit"
@@ -59,12 +58,8 @@ func (s *Service) call(ctx context.Context, method string, r *volumev1.RestoreNa
 		"from":      r.GetBackup(),
 	})
 	defer func() { done(err) }()
-	switch {
-	case r.GetNamespace() == "", r.GetTargetClaim() != "" && r.GetClaim() == "":
+	if r.GetNamespace() == "" || (r.GetTargetClaim() != "" && r.GetClaim() == "") {
 		return status.Error(codes.InvalidArgument, "namespace is required, and target_claim requires claim")
-	case s.replica.Store().View().Level() < level.Restores:
-		return status.Errorf(codes.FailedPrecondition,
-			"restoring into a running cluster requires feature level %d: upgrade all servers, and run `muster upgrade confirm`", level.Restores)
 	}
 	n, err := s.read(ctx, r)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/process/instant"
@@ -90,7 +89,7 @@ func (c Cluster) requestVolumes(ctx context.Context, w writer, server string, da
 		}
 		cancelPendingChanges(pv)
 		var operations []*storev1.Operation
-		if r.hasBackup() || searchable(view, pv) {
+		if r.hasBackup() || searchable(pv) {
 			localvolume.SetSource(pv, localvolume.Source{Backup: true})
 			operations = r.put()
 		}
@@ -147,12 +146,9 @@ func originalRequest(server string, earlier request, pv *corev1.PersistentVolume
 
 // searchable reports whether the nodes can be searched for a volume that has no backup. A volume that waits for a
 // snapshot or a clone keeps waiting for that.
-func searchable(view state.View, pv *corev1.PersistentVolume) bool {
+func searchable(pv *corev1.PersistentVolume) bool {
 	source, waiting := localvolume.SourceOf(pv)
-	node := stored.NodeOf(view, volumebinding.LocalHost(pv))
-	awaitsOtherSource := waiting && !source.Backup
-	agentTooOld := node != nil && !handlesData(node)
-	return view.Level() >= level.Restores && !awaitsOtherSource && !agentTooOld
+	return !waiting || source.Backup
 }
 
 // unusedTerm returns a failover term above those that nodes may have used since a backup with the term was. The clock

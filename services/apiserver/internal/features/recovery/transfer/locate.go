@@ -67,14 +67,11 @@ func (s *Service) locate(ctx context.Context, claim *claim) (at location, err er
 
 // explain converts the error of a call to the node.
 func (at location) explain(err error) error {
-	switch s := status.Convert(err); s.Code() {
-	case codes.Unimplemented:
-		return rejection("the agent on node %s cannot import or export volumes: upgrade the node", at.node.Name)
-	case codes.Unavailable:
+	s := status.Convert(err)
+	if s.Code() == codes.Unavailable {
 		return status.Errorf(s.Code(), "node %s does not respond: %s", at.node.Name, s.Message())
-	default:
-		return s.Err()
 	}
+	return s.Err()
 }
 
 func rejection(format string, args ...any) error {

@@ -138,9 +138,6 @@ func (t *Trash) onNode(ctx context.Context, name string, do func(trashv1.NodeTra
 		return err
 	}
 	err = t.call(node, do)
-	if status.Code(err) == codes.Unimplemented {
-		return rejection("the agent on node %s has no trash: upgrade the node", name)
-	}
 	return location{node: node}.explain(err)
 }
 

@@ -131,19 +131,15 @@ func (t *Trash) query(ctx context.Context, nodes []*corev1.Node, request *trashv
 			entries, err := t.entriesOf(ctx, node, request)
 			mu.Lock()
 			defer mu.Unlock()
-			switch status.Code(err) {
-			case codes.OK:
+			if err == nil {
 				response.Entries = append(response.Entries, entries...)
-			case codes.Unimplemented:
-				response.OldNodes = append(response.OldNodes, node.Name)
-			default:
+			} else {
 				response.SilentNodes = append(response.SilentNodes, node.Name)
 			}
 			return nil
 		})
 	}
 	_ = queries.Wait() // No query returns an error.
-	slices.Sort(response.GetOldNodes())
 	slices.Sort(response.GetSilentNodes())
 	slices.SortFunc(response.GetEntries(), func(a, b *trashv1.Entry) int {
 		return cmp.Or(b.GetTime().AsTime().Compare(a.GetTime().AsTime()), cmp.Compare(a.GetId(), b.GetId()))

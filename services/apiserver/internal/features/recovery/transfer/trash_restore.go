@@ -13,9 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
-	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/volumebinding"
 	"github.com/musterhq/muster/internal/security/access"
@@ -138,12 +136,7 @@ func (t *Trash) prepare(ctx context.Context, r *restorer) error {
 		// An expansion checks the StorageClass and the node's capacity.
 		return rejection("a deleted or overwritten volume keeps its size: omit --size, and expand the PVC afterwards")
 	}
-	node, err := read(ctx, t.service, &corev1.Node{}, "", r.entry.GetNode())
-	if err != nil {
-		return err
-	}
-	canCopy := min(t.service.Objects.FeatureLevel(), nodefeatures.Level(node)) >= level.Moments
-	r.copies = canCopy && (r.copies || isCaptured(r.entry))
+	r.copies = r.copies || isCaptured(r.entry)
 	return nil
 }
 
@@ -202,7 +195,7 @@ func (r *restorer) chooseVolume(ctx context.Context, existing *claim) (created b
 // create creates the PVC and its PersistentVolume. existing is the PVC that has the name, or nil.
 func (r *restorer) create(ctx context.Context, existing *claim) error {
 	c := r.newClaim(existing)
-	// Nothing is deleted for a volume that the cluster would reject, as it does below feature level 5.
+	// Nothing is deleted for a volume that the cluster would reject.
 	if err := r.createVolume(ctx, c, true); err != nil {
 		return err
 	}

@@ -127,7 +127,7 @@ func (c *cluster) latest(r *undov1.PlanRequest) (uint64, error) {
 	case change.ID == 0:
 		return 0, status.Error(codes.NotFound, "the history has no such change: find the change with `muster history`, and specify its ID")
 	case change.User == "" && !change.ExchangesVolumes() && slices.ContainsFunc(change.Objects, isUpdate):
-		return 0, status.Error(codes.FailedPrecondition, "the latest change was recorded without its user, below feature level 3, "+
+		return 0, status.Error(codes.FailedPrecondition, "the latest change was recorded without its user, "+
 			"and may be a controller's: find the change with `muster history`, and specify its ID")
 	case change.IsUndo():
 		return 0, status.Errorf(codes.FailedPrecondition, "the latest change, %d, is itself an undo: to undo an earlier change, "+

@@ -124,7 +124,7 @@ func Shadowed(status gatewayv1.RouteParentStatus) string {
 }
 
 // shadowedMessage describes the first host that the route gets on none of its listeners on a port. The API
-// requires such a route to be accepted anyway. Older clients recognize the message by its prefix "but ".
+// requires such a route to be accepted anyway.
 func (s *ruleset) shadowedMessage() string {
 	for _, c := range s.claims {
 		won := func(o claim) bool { return o.Port == c.Port && o.name == c.name && o.lostTo(s.route) == "" }

@@ -7,10 +7,8 @@ import (
 	"testing"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/musterhq/muster/internal/model/message/cause"
 	"github.com/musterhq/muster/services/controllermanager/features/ingress/gateway/translate"
 )
 
@@ -20,17 +18,6 @@ func warnings(t *translate.Translation) (out []string) {
 	}
 	slices.Sort(out)
 	return out
-}
-
-// expectSameCauses checks that older servers parse from each warning the cause that it states.
-func expectSameCauses(t *testing.T, translation *translate.Translation) {
-	t.Helper()
-	for _, w := range translation.Warnings() {
-		e := &corev1.Event{InvolvedObject: corev1.ObjectReference{Kind: "Gateway"}, Reason: w.Reason, Message: w.Message}
-		if parsed := cause.OfEvent(e); w.Cause != parsed {
-			t.Errorf("%s: cause = %+v, but the message has %+v", w.Message, w.Cause, parsed)
-		}
-	}
 }
 
 func TestWarnings(t *testing.T) {
@@ -59,7 +46,6 @@ func TestWarnings(t *testing.T) {
 		w.add("GatewayClass /other", "spec: {controllerName: example.com/other}")
 		w.add("Gateway a/theirs", "spec: {gatewayClassName: other}")
 		w.add(c[0], c[1])
-		expectSameCauses(t, w.translate())
 		got := warnings(w.translate())
 		if len(got) != min(len(c[2]), 1) || (c[2] != "" && (!strings.HasPrefix(got[0], c[0]) || !strings.Contains(got[0], c[2]))) {
 			t.Errorf("%s %s: %q; want %q", c[0], c[1], got, c[2])
@@ -83,7 +69,6 @@ func TestPolicyAppliesToMoreGatewaysThanItsStatusLists(t *testing.T) {
 	}
 	translation := w.translate()
 	translation.Updates(nil, time.Time{})
-	expectSameCauses(t, translation)
 	const why = ": BackendTLSPolicy a/p also applies to Gateway a/door, but its status can list only 16 Gateways"
 	if got := warnings(translation); !slices.Equal(got, []string{"BackendTLSPolicy a/p" + why, "Gateway a/door" + why}) {
 		t.Errorf("%q", got)
