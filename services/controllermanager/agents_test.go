@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/version"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
 	"github.com/musterhq/muster/sdk"
@@ -98,6 +99,7 @@ func (w *world) node(n int) *agent {
 	node := &corev1.Node{Name: a.name}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: ip}}
 	node.Status.NodeInfo.KubeletVersion = version.Kubernetes(version.Version)
+	node.Status.DeclaredFeatures = nodefeatures.Declared()
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionFalse, Reason: "Starting"}}
 	create(w, node)
 	return a

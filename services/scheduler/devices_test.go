@@ -17,7 +17,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/sdk/sdktest"
 )
 
@@ -318,21 +317,5 @@ func TestPreemptionOnlyWhereDevicesAreFree(t *testing.T) {
 		f.waits("p", "b")
 		f.end("on-b")
 		f.wantNode("p", "b")
-	})
-}
-
-func TestClaimsNeedAnAgentThatSupportsThem(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		old := node("a", "1")
-		old.Status.NodeInfo.KubeletVersion = "v1.37.0+muster"
-		create(f, old)
-		create(f, gpuClass())
-		create(f, gpus("a", "x"))
-		create(f, gpuClaim("c"))
-		f.start("s")
-		create(f, using(pod("p", "1"), "c"))
-		f.wantPending("p", "node(s) didn't match Pod's required features")
-		updateStatus(f, "", "a", func(n *corev1.Node) { n.Status.DeclaredFeatures = nodefeatures.Declared() })
-		f.wantNode("p", "a")
 	})
 }

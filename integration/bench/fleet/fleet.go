@@ -21,6 +21,7 @@ import (
 
 	"github.com/musterhq/muster/integration/bench/load"
 	"github.com/musterhq/muster/internal/membership/join"
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	"github.com/musterhq/muster/internal/security/access"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -163,8 +164,9 @@ func (f *Fleet) node(i int) *corev1.Node {
 			Addresses: []corev1.NodeAddress{
 				{Type: corev1.NodeInternalIP, Address: f.endpoint(i).Addr().String()}, {Type: corev1.NodeHostName, Address: name(i)},
 			},
-			DaemonEndpoints: corev1.NodeDaemonEndpoints{KubeletEndpoint: corev1.DaemonEndpoint{Port: int32(f.endpoint(i).Port())}},
-			NodeInfo:        corev1.NodeSystemInfo{KubeletVersion: version.Kubernetes(version.Version)},
+			DaemonEndpoints:  corev1.NodeDaemonEndpoints{KubeletEndpoint: corev1.DaemonEndpoint{Port: int32(f.endpoint(i).Port())}},
+			NodeInfo:         corev1.NodeSystemInfo{KubeletVersion: version.Kubernetes(version.Version)},
+			DeclaredFeatures: nodefeatures.Declared(),
 		},
 	}
 }

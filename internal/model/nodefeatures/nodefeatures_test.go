@@ -2,6 +2,7 @@ package nodefeatures_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -26,10 +27,9 @@ func TestMissing(t *testing.T) {
 		node *corev1.Node
 		want []string
 	}{
-		"a sidecar on an older agent": {sidecar, node(agent, nil), nil},
-		"an older agent":              {everything, node(agent, nil), []string{"ContainerRestartRules", "DynamicResourceAllocation", "EnvFiles", "RestartAllContainersOnContainerExits"}},
-		"this agent":                  {everything, node(agent, nodefeatures.Declared()), nil},
-		"a virtual kubelet":           {everything, node("v1.37.0", nil), []string{"RestartAllContainersOnContainerExits"}},
+		"a sidecar on a kubelet": {sidecar, node("v1.37.0", nil), nil},
+		"this agent":             {everything, node(agent, nodefeatures.Declared()), nil},
+		"a virtual kubelet":      {everything, node("v1.37.0", nil), []string{"RestartAllContainersOnContainerExits"}},
 	} {
 		if got := nodefeatures.Missing(nodefeatures.Required(&corev1.Pod{Spec: tc.spec}), tc.node); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: lacks %v, want %v", name, got, tc.want)
@@ -37,12 +37,40 @@ func TestMissing(t *testing.T) {
 	}
 	compose := &corev1.Pod{}
 	compose.Annotations = map[string]string{dockercompat.ContainerOptions: "{}"}
-	for kubelet, declared := range map[string][]string{agent: {nodefeatures.VolumeData}, "v1.37.0": nil} {
-		if got := nodefeatures.Missing(nodefeatures.Required(compose), node(kubelet, declared)); len(got) != 1 {
-			t.Errorf("%s would ignore the Docker annotations, and lacks %v", kubelet, got)
-		}
+	if got := nodefeatures.Missing(nodefeatures.Required(compose), node("v1.37.0", nil)); len(got) != 1 {
+		t.Errorf("a kubelet would ignore the Docker annotations, and lacks %v", got)
 	}
 	if !slices.IsSorted(nodefeatures.Declared()) {
 		t.Error("the API server rejects declared features that are not sorted")
+	}
+}
+
+func TestLevel(t *testing.T) {
+	const ofV060 = "ContainerRestartRules DynamicResourceAllocation EnvFiles InPlacePodLevelResourcesVerticalScaling " +
+		"InPlacePodVerticalScalingInitContainers MusterDockerCompat MusterLevel4 MusterLevel5 MusterLevel6 MusterVolumeData " +
+		"RestartAllContainersOnContainerExits UserNamespacesSharedPID"
+	for feature := range strings.FieldsSeq(ofV060) {
+		if !slices.Contains(nodefeatures.Declared(), feature) {
+			t.Errorf("the agent does not declare %s, which servers of v0.6.0 read", feature)
+		}
+	}
+	for _, c := range []struct {
+		version  string
+		declared []string
+		want     uint32
+	}{
+		{"v1.37.0", nil, 0},
+		{"v1.37.0+simulated", nodefeatures.Declared(), 0},
+		{version.Kubernetes("v0.1.0"), nil, 5},
+		{version.Kubernetes("v0.5.0"), []string{"MusterLevel4", "MusterLevel5"}, 5},
+		{version.Kubernetes("v0.6.0"), strings.Fields(ofV060), 6},
+		{version.Kubernetes(version.Version), nodefeatures.Declared(), 7},
+	} {
+		node := &corev1.Node{}
+		node.Status.NodeInfo.KubeletVersion = c.version
+		node.Status.DeclaredFeatures = c.declared
+		if got := nodefeatures.Level(node); got != c.want || nodefeatures.Outdated(node) != (c.want == 5) {
+			t.Errorf("%s has level %d, want %d", c.version, got, c.want)
+		}
 	}
 }

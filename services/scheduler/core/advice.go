@@ -159,7 +159,10 @@ func (p *Pod) nodeObstacles(n *Node) []obstacle {
 	if len(nodeReady(p, n)) > 0 {
 		out = append(out, obstacle{kind: "not ready", change: "restore %s (NotReady)"})
 	}
-	if missing := strings.Join(nodefeatures.Missing(p.features, n.Object), ", "); missing != "" {
+	switch missing := strings.Join(nodefeatures.Missing(p.features, n.Object), ", "); {
+	case n.outdated:
+		out = append(out, obstacle{kind: "outdated", change: "upgrade Muster on %s"})
+	case missing != "":
 		out = append(out, obstacle{kind: missing, change: "upgrade %s to a version that supports " + missing})
 	}
 	for i := range n.Object.Spec.Taints {

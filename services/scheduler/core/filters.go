@@ -20,6 +20,7 @@ const (
 	reasonNodeName      = "node(s) didn't match the requested node name"
 	reasonAffinity      = "node(s) didn't match Pod's node affinity/selector"
 	reasonPorts         = "node(s) didn't have free ports for the requested pod ports"
+	reasonOutdated      = "node(s) ran a version of Muster before v0.6.0 and need an upgrade"
 	reasonFeatures      = "node(s) didn't match Pod's required features"
 	reasonPods          = "Too many pods"
 	// reasonInsufficient precedes the name of a resource.
@@ -49,7 +50,7 @@ func filters() []filter {
 
 // providedByDRA reports whether devices must be allocated for an extended resource on the node.
 func providedByDRA(p *Pod, n *Node, name corev1.ResourceName) bool {
-	return n.allocatable.Extended[name] == 0 && n.preparesClaims && p.Devices.Provides(name)
+	return n.allocatable.Extended[name] == 0 && p.Devices.Provides(name)
 }
 
 func reject(reason string) []string { return []string{reason} }
@@ -83,6 +84,9 @@ func nodeName(p *Pod, n *Node) []string {
 }
 
 func nodeFeatures(p *Pod, n *Node) []string {
+	if n.outdated {
+		return reject(reasonOutdated)
+	}
 	if len(p.features) > 0 && len(nodefeatures.Missing(p.features, n.Object)) > 0 {
 		return reject(reasonFeatures)
 	}

@@ -146,7 +146,7 @@ type Node struct {
 	Object *corev1.Node
 
 	ready, unschedulable, tainted bool
-	preparesClaims                bool // whether its agent supports ResourceClaims
+	outdated                      bool // see nodefeatures.Outdated
 	hasHostname, hasZone          bool
 	withAffinity                  map[types.UID]*Pod // pods with inter-pod affinity or anti-affinity
 	nominated                     map[types.UID]*Pod // pods nominated for this node
@@ -201,8 +201,7 @@ func (n *Node) Set(node *corev1.Node) (matters bool) {
 	n.unschedulable, n.tainted = node.Spec.Unschedulable, len(node.Spec.Taints) > 0
 	n.hostname, n.hasHostname = node.Labels[corev1.LabelHostname]
 	n.zone, n.hasZone = node.Labels[corev1.LabelTopologyZone]
-	withClaim := corev1.Pod{Spec: corev1.PodSpec{ResourceClaims: make([]corev1.PodResourceClaim, 1)}}
-	n.preparesClaims = len(nodefeatures.Missing(nodefeatures.Required(&withClaim), node)) == 0
+	n.outdated = nodefeatures.Outdated(node)
 	return old == nil || !SameFeatures(old, node) || n.ready != ready || !n.allocatable.equal(had) || old.Spec.Unschedulable != node.Spec.Unschedulable ||
 		!maps.Equal(old.Labels, node.Labels) || !maps.Equal(images, n.images) || !equality.Semantic.DeepEqual(old.Spec.Taints, node.Spec.Taints)
 }

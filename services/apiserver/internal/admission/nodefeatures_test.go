@@ -11,8 +11,8 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/admission"
 )
 
-func TestPodsStayOffAgentsThatWouldIgnoreTheirFields(t *testing.T) {
-	const spec = "{containers: [{name: a, image: a, restartPolicy: Never}]}"
+func TestPodsStayOffOutdatedAgents(t *testing.T) {
+	const spec = "{containers: [{name: a, image: a}]}"
 	node := func(name, features string) string {
 		return "node\nmetadata: {name: " + name + "}\nstatus: {declaredFeatures: [" + features + "], nodeInfo: {kubeletVersion: " + version.Kubernetes(version.Version) + "}}"
 	}
@@ -21,17 +21,17 @@ func TestPodsStayOffAgentsThatWouldIgnoreTheirFields(t *testing.T) {
 	chain := admission.New(kinds, admission.Options{})
 	for name, denied := range map[string]bool{"old": true, "new": false} {
 		expectDenial := func(what string, err error, text string) {
-			if (err != nil) != denied || (denied && !strings.Contains(err.Error(), text+` which are not available on node "old"`)) {
+			if (err != nil) != denied || (denied && !strings.Contains(err.Error(), text)) {
 				t.Errorf("%s on node %s: %v", what, name, err)
 			}
 		}
 		r := admission.Request{Operation: admission.Create, Kind: k, Namespace: "ns", Name: "p", View: v, Parent: pod(t, spec)}
 		r.Object = &corev1.Binding{Target: corev1.ObjectReference{Name: name}}
-		expectDenial("binding", chain.For(k, "binding").Admit(&r), "pod requires features ContainerRestartRules")
+		expectDenial("binding", chain.For(k, "binding").Admit(&r), "upgrade Muster on that node")
 
 		obj := pod(t, spec)
 		obj.Spec.NodeName = name
-		if got := admit(t, v, obj, nil).err; strings.Contains(got, "pod requires features") != denied {
+		if got := admit(t, v, obj, nil).err; strings.Contains(got, "gets no new pods") != denied {
 			t.Errorf("create on node %s: %q", name, got)
 		}
 
