@@ -11,7 +11,7 @@ import (
 
 // A node that knows no current address of any server has no seed, and cannot join the pool. Hellos are single
 // encrypted packets that bring the two together. A server sends them to the last addresses of missing nodes. A node
-// that sees no server broadcasts them, in case it has moved too, and servers respond. Older versions ignore them.
+// that sees no server broadcasts them, in case it has moved too, and servers respond.
 
 const (
 	// helloInterval is how often a member sends hellos while others are missing.

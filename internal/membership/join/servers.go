@@ -43,9 +43,8 @@ type Lister interface {
 // change. If the list cannot be written, as on a full disk, it is used anyway and written later.
 //
 // It returns an error when the cluster's network configuration differs from the member's, because the member
-// must restart to use it. That happens when the cluster becomes dual-stack, or after an older version dropped
-// custom CIDRs from the membership file. Members on server machines, identified by the address own, restart
-// one at a time.
+// must restart to use it. That happens when the cluster becomes dual-stack. Members on server machines,
+// identified by the address own, restart one at a time.
 func KeepServers(ctx context.Context, logger *slog.Logger, dataDir, own string, m Membership, lister Lister, changed func(Membership)) error {
 	backoff := wait.Backoff{Initial: minRefreshInterval, Max: refreshInterval}
 	for written := true; ; {

@@ -48,26 +48,6 @@ func (s Status) Data() (map[string]string, error) {
 	return nil, fmt.Errorf("the status of %d targets does not fit in a ConfigMap: split the source", len(s.Targets))
 }
 
-// WithoutParts returns the status as a cluster below feature level 6 stores it, and whether that differs.
-func (s Status) WithoutParts() (_ Status, differs bool) {
-	strip := func(f *Failure) *Failure {
-		if f == nil || f.Parts == (Parts{}) {
-			return f
-		}
-		differs = true
-		stripped := *f
-		stripped.Parts = Parts{}
-		return &stripped
-	}
-	s.Failure = strip(s.Failure)
-	s.Targets = maps.Clone(s.Targets)
-	for path, t := range s.Targets {
-		t.Failure = strip(t.Failure)
-		s.Targets[path] = t
-	}
-	return s, differs
-}
-
 // shortened gives each target with texts an equal share of the budget. Held objects are listed in the order of their
 // targets, so that each confirmation reveals the next ones.
 func (s Status) shortened(budget int) Status {

@@ -103,9 +103,6 @@ func addReceiver(
 		return nil, err
 	}
 	printAdded(c, added, request.GetSkipTest())
-	if request.GetIncludeLog() && !added.GetReceiver().GetIncludeLog() {
-		_, _ = fmt.Fprintln(c.ErrOrStderr(), "Warning: the server has an older version, and has ignored --include-log.")
-	}
 	warnOfMissingNamespaces(ctx, c.ErrOrStderr(), service, request.GetNamespaces())
 	return added, nil
 }

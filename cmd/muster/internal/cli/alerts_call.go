@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/internal/text/printable"
 	alertsv1 "github.com/musterhq/muster/proto/muster/alerts/v1"
 	"github.com/musterhq/muster/sdk"
@@ -30,14 +29,14 @@ func (f *alertsFlags) add(c *cobra.Command) {
 func (f *alertsFlags) call(
 	c *cobra.Command, operation string, timeout time.Duration, do func(context.Context, alertsv1.AlertServiceClient) error,
 ) error {
-	access, client, err := f.connect(c.Context(), operation)
+	client, err := f.connect(c.Context(), operation)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(c.Context(), timeout)
 	defer cancel()
-	err = access.CallUpgraded(client, func(client *sdk.Client) error { return do(ctx, alertsv1.NewAlertServiceClient(client.Conn())) })
+	err = do(ctx, alertsv1.NewAlertServiceClient(client.Conn()))
 	if err != nil {
 		return errors.New(printable.Escape(grpccall.Wrap(operation, err).Error()))
 	}
@@ -46,24 +45,24 @@ func (f *alertsFlags) call(
 
 // connect prefers a server with a quorum. A client leaves any other server in the middle of a call, although that
 // server can list the alerts and test the receivers. If no server has a quorum, the returned client therefore stays.
-func (f *alertsFlags) connect(ctx context.Context, operation string) (kubeconfig.Access, *sdk.Client, error) {
+func (f *alertsFlags) connect(ctx context.Context, operation string) (*sdk.Client, error) {
 	access, client, err := f.access.Connect()
 	if err != nil {
-		return access, nil, err
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
 	found, err := seekQuorum(ctx, alertsv1.NewAlertServiceClient(client.Conn()))
 	if found {
-		return access, client, nil
+		return client, nil
 	}
 	_ = client.Close() // No call is pending.
 	if err != nil {
-		return access, nil, errors.New(printable.Escape(grpccall.Wrap(operation, err).Error()))
+		return nil, errors.New(printable.Escape(grpccall.Wrap(operation, err).Error()))
 	}
 	f.access.KeepServer = true
 	client, err = f.access.DialTo(access)
-	return access, client, err
+	return client, err
 }
 
 // seekQuorum lets a client fail over until a server completes a call, even with a denial. It returns an error if no

@@ -14,6 +14,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/apply/kustomize"
 	"github.com/musterhq/muster/cmd/muster/internal/application/inventory"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/floor"
 	"github.com/musterhq/muster/cmd/muster/internal/client/manifest"
 	"github.com/musterhq/muster/sdk"
 )
@@ -172,11 +173,14 @@ func (f *applyFlags) run(c *cobra.Command) error {
 		Client: client, Namespace: cmp.Or(f.namespace, access.Namespace), Manager: f.manager, Atomic: f.atomic,
 		DryRun: f.dryRun == "server", Wait: f.wait, Logs: apply.TailLogs(access), Options: f.options(), Out: c.OutOrStdout(), Err: c.ErrOrStderr(),
 	}
+	ctx, cancel := f.withTimeout(c.Context())
+	defer cancel()
+	if err := floor.Check(ctx, client); err != nil {
+		return err
+	}
 	if f.inventory != "" {
 		return f.applyAndPrune(c.Context(), cfg, manifests)
 	}
-	ctx, cancel := f.withTimeout(c.Context())
-	defer cancel()
 	return apply.Run(ctx, cfg, manifests)
 }
 

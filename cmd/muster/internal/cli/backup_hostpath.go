@@ -59,7 +59,7 @@ its data expires with the backups that have it.`,
 }
 
 func listHostPaths(ctx context.Context, client backupv1.BackupServiceClient) (*backupv1.ListHostPathsResponse, error) {
-	return backupclient.CallHostPaths(ctx, "list host paths", client.ListHostPaths, &backupv1.ListHostPathsRequest{})
+	return backupclient.Call(ctx, "list host paths", client.ListHostPaths, &backupv1.ListHostPathsRequest{})
 }
 
 func newHostPathList() *cobra.Command {
@@ -113,7 +113,7 @@ func newHostPathPolicy(policy backupv1.HostPathPolicy, done string, c *cobra.Com
 			}
 			for i := 0; i < len(nodes) && err == nil; i++ {
 				request := &backupv1.SetHostPathPolicyRequest{Node: nodes[i], Path: dir, Policy: policy}
-				if _, err = backupclient.CallHostPaths(c.Context(), c.Name()+" host path", client.SetHostPathPolicy, request); err == nil {
+				if _, err = backupclient.Call(c.Context(), c.Name()+" host path", client.SetHostPathPolicy, request); err == nil {
 					_, err = fmt.Fprintf(c.OutOrStdout(), "%s:%s %s\n", nodes[i], dir, done)
 				}
 			}

@@ -5,8 +5,6 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
@@ -62,9 +60,6 @@ func restoreHostPath(c *cobra.Command, flags *accessFlags, request *volumev1.Res
 	}
 	return backuprestore.Print(c.OutOrStdout(), cmdline.Progress(c), nil, false, func() (*volumev1.RestoreNamespaceResponse, error) {
 		r, err := stream.Recv()
-		if status.Code(err) == codes.Unimplemented {
-			err = backupclient.ErrNoHostPaths
-		}
 		return r.GetStep(), err
 	})
 }

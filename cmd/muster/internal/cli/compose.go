@@ -21,6 +21,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workstation"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/floor"
 )
 
 func newCompose() *cobra.Command {
@@ -130,6 +131,9 @@ func (f *composeFlags) connect(c *cobra.Command, name string, do func(context.Co
 		Local:     &workstation.Machine{Conflicts: conflictPolicy(c)},
 	}
 	if err := client.Locate(c.Context()); err != nil {
+		return err
+	}
+	if err := floor.Check(c.Context(), api); err != nil {
 		return err
 	}
 	return do(c.Context(), client)

@@ -78,7 +78,6 @@ func (f *composeCpFlags) run(c *cobra.Command, args []string) error {
 		target.Path = source
 	}
 	return f.deployed(c, func(ctx context.Context, client *compose.Client, _ *compose.File) error {
-		f.copier.NeedsTar = client.BelowLevel6(ctx)
 		return client.Copy(ctx, target, func(containers []podexec.Container) error {
 			if from != "" {
 				f.copier.Run = containers[0].Run

@@ -73,9 +73,6 @@ create pods in the namespace, and Pod Security must admit the pod with that user
 				if err != nil {
 					return err
 				}
-				if client.BelowLevel6(ctx) {
-					return containers[0].Run(ctx, options.Wrap(command), terminal.streams(c))
-				}
 				return containers[0].Run(ctx, options.Request(command), terminal.streams(c))
 			})
 		},

@@ -14,7 +14,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	sessionv1 "github.com/musterhq/muster/proto/muster/session/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -45,7 +44,7 @@ If standard output is not a terminal, it receives only the link, and no browser 
 				return err
 			}
 			defer client.Close()
-			login, err := createLoginCode(c.Context(), access, client)
+			login, err := createLoginCode(c.Context(), client)
 			if err != nil {
 				return grpccall.Wrap("create login link", err)
 			}
@@ -67,14 +66,12 @@ If standard output is not a terminal, it receives only the link, and no browser 
 	return c
 }
 
-func createLoginCode(ctx context.Context, access kubeconfig.Access, client *sdk.Client) (login *sessionv1.CreateLoginCodeResponse, err error) {
+func createLoginCode(ctx context.Context, client *sdk.Client) (login *sessionv1.CreateLoginCodeResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
-	err = access.CallUpgraded(client, func(client *sdk.Client) error {
-		return grpccall.Retry(ctx, func() error { // An unused code expires.
-			login, err = sessionv1.NewSessionServiceClient(client.Conn()).CreateLoginCode(ctx, &sessionv1.CreateLoginCodeRequest{})
-			return err
-		})
+	err = grpccall.Retry(ctx, func() error { // An unused code expires.
+		login, err = sessionv1.NewSessionServiceClient(client.Conn()).CreateLoginCode(ctx, &sessionv1.CreateLoginCodeRequest{})
+		return err
 	})
 	if err == nil && len(login.GetUrls()) == 0 {
 		err = errors.New("the server reported no address for the dashboard")

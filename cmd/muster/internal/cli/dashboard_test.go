@@ -41,8 +41,3 @@ func TestDashboardIsDisabled(t *testing.T) {
 	startServer(t)
 	ends(t, 1, "the dashboard is disabled on this server.*dashboard-port", "dashboard")
 }
-
-func TestDashboardNeedsFeatureLevel3(t *testing.T) {
-	startServer(t, withDashboard(t), func(c *apiserver.Config) { c.Level = 2 })
-	ends(t, 1, "need feature level 3", "dashboard")
-}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
@@ -61,7 +58,7 @@ func newEncryptionStatus() *cobra.Command {
   encrypted    all data is encrypted with the listed key
   encrypting   new data is encrypted; older unencrypted data is being removed
   rotating     all data is encrypted; data under an older key is being removed
-  off          nothing is encrypted, because the cluster is at feature level 1
+  off          nothing is encrypted yet, because the server is still joining
   unreachable  the server does not respond
 
 WRAPPED BY is the server's --encryption-key-file.`,
@@ -76,17 +73,10 @@ func listDisks(ctx context.Context, service encryptionv1.EncryptionServiceClient
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
 	response, err := service.ListDisks(ctx, &encryptionv1.ListDisksRequest{}, grpc.WaitForReady(true))
-	return response, encryptionError("get encryption status", err)
-}
-
-func encryptionError(operation string, err error) error {
-	switch status.Code(err) {
-	case codes.OK:
-		return nil
-	case codes.Unimplemented:
-		return errors.New("the server's version does not support encryption at rest: upgrade all servers first (`muster member list` shows their versions)")
+	if err != nil {
+		return nil, grpccall.Wrap("get encryption status", err)
 	}
-	return grpccall.Wrap(operation, err)
+	return response, nil
 }
 
 func diskState(d *encryptionv1.Disk) string {
@@ -118,7 +108,7 @@ func printDisks(out io.Writer, response *encryptionv1.ListDisksResponse) error {
 		}
 	}
 	if len(off) > 0 {
-		notes = append(notes, fmt.Sprintf("Data is not encrypted on %s. Encryption requires feature level 2: see `muster upgrade confirm --help`.", strings.Join(off, ", ")))
+		notes = append(notes, fmt.Sprintf("Data is not encrypted on %s yet.", strings.Join(off, ", ")))
 	}
 	if len(bare) > 0 {
 		notes = append(notes, fmt.Sprintf("The key is stored with the data (servers: %s), so anyone who has the whole disk can read the data. To wrap the key, see `muster encryption --help`.", strings.Join(bare, ", ")))

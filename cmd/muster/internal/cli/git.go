@@ -11,6 +11,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource"
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/floor"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -83,7 +84,12 @@ func (f *gitFlags) connect(c *cobra.Command, do func(context.Context, *gitsource
 	if c.Flags().NArg() > 0 {
 		unfinished = fmt.Sprintf("the runner continues any work that was requested: see `muster git status %s`", c.Flags().Arg(0))
 	}
-	return within(c.Context(), f.timeout, unfinished, func(ctx context.Context) error { return do(ctx, client) })
+	return within(c.Context(), f.timeout, unfinished, func(ctx context.Context) error {
+		if err := floor.Check(ctx, api); err != nil {
+			return err
+		}
+		return do(ctx, client)
+	})
 }
 
 // gitArguments accepts a source's name and up to more other arguments. Its errors quote no argument, because a URL can

@@ -17,7 +17,6 @@ import (
 	"github.com/musterhq/muster/internal/model/gitstatus"
 	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/services/apiserver"
 )
 
 func TestGitAddRejectsMistakesWithoutQuotingCredentials(t *testing.T) {
@@ -154,14 +153,6 @@ func TestGitAddPinsOnlyTheConfirmedKeyThatTheRunnerSees(t *testing.T) {
 	}
 }
 
-func TestGitAddNeedsLevel5(t *testing.T) {
-	startServer(t, func(c *apiserver.Config) { c.Level = 4 })
-	prints(t, 1, gitAddShop, "feature level 5.*upgrade confirm")
-	if _, err := sdk.Get[*corev1.Namespace](t.Context(), client(t), "", "shop"); err == nil {
-		t.Error("the failed command created the namespace")
-	}
-}
-
 func TestGitAddAdoptsNothing(t *testing.T) {
 	f := newGitFixture(t)
 	for _, kind := range []string{"Secret", "ConfigMap", "ServiceAccount"} {
@@ -203,8 +194,8 @@ func TestGitDryRunNeedsNoClusterAndDefinesARestrictedRunner(t *testing.T) {
 	pod.Namespace = gitstatus.AdminNamespace
 	pod.Name = "runner"
 	succeeds(sdk.Create(t.Context(), f.api, pod, sdk.DryRun()))
-	if len(pod.Spec.Volumes) > 0 || !slices.Contains(nodefeatures.Required(pod), nodefeatures.Level5) {
-		t.Error("the runner could block a drain, or run on an older node")
+	if len(pod.Spec.Volumes) > 0 || !slices.Contains(nodefeatures.Required(pod), nodefeatures.DockerCompat) {
+		t.Error("the runner could block a drain, or run on a kubelet's node")
 	}
 }
 

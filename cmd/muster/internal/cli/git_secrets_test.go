@@ -9,7 +9,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/sops"
-	"github.com/musterhq/muster/services/apiserver"
 )
 
 func TestGitAddLosesNoAgeKeyWithoutAConfirmation(t *testing.T) {
@@ -64,11 +63,4 @@ func TestGitAddChangesOneTargetsEnvFile(t *testing.T) {
 	noError(t, os.WriteFile("x=y", []byte("S=2"), 0o600))
 	prints(t, 0, add+"x=y --env-file a= --env-file s/a= --env-file typo=", "has none")
 	expect("S=2 map[]")
-}
-
-func TestGitAgeKeysAndTargetEnvFilesNeedLevel6(t *testing.T) {
-	startServer(t, func(c *apiserver.Config) { c.Level = 5 })
-	prints(t, 1, gitAddShop+" --new-age-key", "feature level 6.*upgrade confirm")
-	prints(t, 1, gitAddShop+" --env-file .="+gitFile(t, "A=1"), "feature level 6")
-	prints(t, 0, gitAddShop+" --env-file "+gitFile(t, "A=1"))
 }

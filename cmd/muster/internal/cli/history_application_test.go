@@ -15,12 +15,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
-	"github.com/musterhq/muster/internal/model/application"
 	"github.com/musterhq/muster/internal/model/gitstatus"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/sdk"
-	"github.com/musterhq/muster/services/apiserver"
 )
 
 func passwordYAML(value string) string {
@@ -89,17 +86,6 @@ func TestRevisionsKeepOnlyWhatAnEditorCouldWrite(t *testing.T) {
 	content.Objects = append(content.Objects, []byte(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"injected"}}`))
 	succeeds(store.Claim(t.Context(), revision.Request{}, content))
 	prints(t, 1, "undo app/shop --yes --to-revision 3", "namespace/injected, .* no revision may have")
-}
-
-func TestNoRecordBelowFeatureLevel6(t *testing.T) {
-	startServer(t, func(c *apiserver.Config) { c.Level = level.Applications - 1 })
-	applyRevision(t, passwordYAML("one"))
-	x := newTracked(t, "shop")
-	index := getTracked[*corev1.ConfigMap](x, x.Inventory.ConfigMap().Name)
-	if exists[*corev1.ConfigMap](x, x.Inventory.Application().RecordName()) || application.IsCurrent(index) {
-		t.Error("level 5 has stored a record")
-	}
-	prints(t, 1, "history app/shop", "feature level 6")
 }
 
 const completedJob = `{"status":{"startTime":"2026-01-01T00:00:00Z","completionTime":"2026-01-01T00:00:01Z","succeeded":1,` +

@@ -110,13 +110,6 @@ const shopContents = `---
 {apiVersion: v1, kind: PersistentVolume, metadata: {name: v}, spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, hostPath: {path: /v}, claimRef: {namespace: shop, name: data, uid: old}}}
 `
 
-func TestUndoWithoutUsersNeedsID(t *testing.T) {
-	startServer(t, func(c *apiserver.Config) { c.History, c.Level = apiserver.HistoryConfig{Days: 1, SizeMiB: 16}, 2 })
-	prints(t, 0, "apply --atomic -f "+manifests(t, shop, "1", "red"))
-	prints(t, 0, "apply --atomic -f "+manifests(t, shop, "2", "red"))
-	prints(t, 1, "undo deploy/web -n shop --yes", "recorded without its user")
-}
-
 func TestUndoNamespaceDeletion(t *testing.T) {
 	client, ctx := startWithHistory(t), t.Context()
 	core := client.CoreV1()

@@ -58,7 +58,7 @@ func printMembers(out io.Writer, response *clusterv1.ListMembersResponse) error 
 			voters++
 		}
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.GetId(), memberclient.Role(m), orDash(memberclient.State(m)), contactOf(m), lagOf(m),
-			orDash(m.GetVersion()), levelOf(m), hashOf(m), m.GetRaftAddress(), orDash(m.GetApiAddress()), orDash(m.GetRestAddress()))
+			orDash(m.GetVersion()), fmt.Sprint(m.GetLevel()), hashOf(m), m.GetRaftAddress(), orDash(m.GetApiAddress()), orDash(m.GetRestAddress()))
 	}
 	if !led {
 		_, _ = fmt.Fprint(w, "\nThe cluster has no leader: reads and writes fail until a quorum (more than half) of the voters are running and connected.\n"+
@@ -151,12 +151,4 @@ func newMemberTransfer() *cobra.Command {
 	}
 	flags.Add(c)
 	return c
-}
-
-// levelOf formats the feature level that a server supports.
-func levelOf(m *clusterv1.Member) string {
-	if m.GetLevel() == 0 { // the responding server runs the first release
-		return "-"
-	}
-	return fmt.Sprint(m.GetLevel())
 }

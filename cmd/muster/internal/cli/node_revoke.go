@@ -79,7 +79,7 @@ func revokeNode(c *cobra.Command, flags *accessFlags, request *credentialv1.Revo
 	}
 	ctx, cancel = context.WithTimeout(c.Context(), grpccall.Timeout) // The prompt may have outlasted the first timeout.
 	defer cancel()
-	if err := nodeclient.Revoke(ctx, access, client, request, out); err != nil {
+	if err := nodeclient.Revoke(ctx, client, request, out); err != nil {
 		return err
 	}
 	if err := nodeclient.Delete(ctx, client, name, out); err != nil {

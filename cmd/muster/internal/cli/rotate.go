@@ -77,7 +77,7 @@ func rotationStatus(ctx context.Context, cluster rotationv1.RotationServiceClien
 	defer cancel()
 	s, err := cluster.Status(ctx, &rotationv1.StatusRequest{})
 	if err != nil {
-		return nil, grpccall.Wrap("get rotation status", rotate.Explain(err))
+		return nil, grpccall.Wrap("get rotation status", err)
 	}
 	return s, nil
 }
@@ -120,8 +120,6 @@ func beginRotation(ctx context.Context, cluster rotationv1.RotationServiceClient
 	defer cancel()
 	hasOptions := request.GetAlgorithm() != "" || request.DelaySeconds != nil
 	switch {
-	case hasOptions && s.GetSigningAlgorithm() == "":
-		return errors.New("the server runs a version of muster without --algorithm and --delay: upgrade all machines first")
 	case hasOptions || s.GetKey() != key.ID:
 		_, err = cluster.Begin(ctx, request)
 	case len(request.GetSkip()) > 0:
@@ -216,7 +214,7 @@ after you have finished a CA rotation, it must rejoin with a new token.`,
 				ctx, cancel := context.WithTimeout(c.Context(), grpccall.Timeout)
 				defer cancel()
 				if _, err := cluster.Skip(ctx, &rotationv1.SkipRequest{Members: args}); err != nil {
-					return grpccall.Wrap("skip "+args[0], rotate.Explain(err))
+					return grpccall.Wrap("skip "+args[0], err)
 				}
 				_, err := fmt.Fprintf(c.OutOrStdout(), "The rotation continues without %s.\n", args[0])
 				return err
@@ -245,7 +243,7 @@ file. For an administrator's certificate, any command that uses the cluster does
 				defer cancel()
 				renewal, err := follow.Exchange(ctx, cluster)
 				if err != nil {
-					return grpccall.Wrap("update kubeconfig", rotate.Explain(err))
+					return grpccall.Wrap("update kubeconfig", err)
 				}
 				files, err := renewal.Apply(flags.Kubeconfig, flags.Context)
 				if err != nil {

@@ -46,7 +46,7 @@ This command does not change the key in --encryption-key-file. For that, see
 			defer cancel()
 			response, err := service.RotateKeys(ctx, &encryptionv1.RotateKeysRequest{}, grpc.WaitForReady(true))
 			if err != nil {
-				return encryptionError("rotate encryption keys", err)
+				return grpccall.Wrap("rotate encryption keys", err)
 			}
 			_, _ = fmt.Fprintln(cmdline.Progress(c), "key rotation requested on all servers")
 			if timeout <= 0 {

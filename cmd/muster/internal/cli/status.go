@@ -72,7 +72,7 @@ func (f *statusFlags) run(c *cobra.Command) error {
 	if f.all {
 		f.namespace = ""
 	}
-	access, client, err := f.access.Connect()
+	_, client, err := f.access.Connect()
 	if err != nil {
 		return err
 	}
@@ -83,24 +83,22 @@ func (f *statusFlags) run(c *cobra.Command) error {
 	var total uint32
 	var stale bool
 	err = f.follow(c.Context(), c.ErrOrStderr(), func(ctx context.Context, received func()) error {
-		return access.CallUpgraded(client, func(client *sdk.Client) error {
-			views := viewv1.NewViewServiceClient(client.Conn())
-			stream, response, err := f.open(ctx, views)
-			for ; err == nil; response, err = stream.Recv() {
-				received()
-				stale = slices.ContainsFunc(response.GetProblems(), isQuorumLost)
-				if !f.watch && response.GetTotal() == 0 {
-					if err := f.checkNamespace(ctx, views); err != nil {
-						return err
-					}
-				}
-				total, err = response.GetTotal(), f.output.Print(c.OutOrStdout(), response, func(out io.Writer) error { return f.print(out, response, time.Now()) })
-				if !f.watch || err != nil {
-					break
+		views := viewv1.NewViewServiceClient(client.Conn())
+		stream, response, err := f.open(ctx, views)
+		for ; err == nil; response, err = stream.Recv() {
+			received()
+			stale = slices.ContainsFunc(response.GetProblems(), isQuorumLost)
+			if !f.watch && response.GetTotal() == 0 {
+				if err := f.checkNamespace(ctx, views); err != nil {
+					return err
 				}
 			}
-			return err
-		})
+			total, err = response.GetTotal(), f.output.Print(c.OutOrStdout(), response, func(out io.Writer) error { return f.print(out, response, time.Now()) })
+			if !f.watch || err != nil {
+				break
+			}
+		}
+		return err
 	})
 	if err == nil && !f.watch && !stale {
 		f.noteHostPaths(c, client)
@@ -135,7 +133,7 @@ func (f *statusFlags) open(ctx context.Context, views viewv1.ViewServiceClient) 
 
 func isQuorumLost(p *viewv1.Problem) bool { return p.GetCause() == string(finding.QuorumLost) }
 
-// noteHostPaths names the host paths, which have less protection than volumes. Other callers than administrators, and older servers, have none.
+// noteHostPaths names the host paths, which have less protection than volumes. Only administrators see them.
 func (f *statusFlags) noteHostPaths(c *cobra.Command, client *sdk.Client) {
 	paths, _ := backupclient.HostPaths(c.Context(), client, &backupv1.ListHostPathsRequest{Namespace: f.namespace})
 	out := c.OutOrStdout()

@@ -44,7 +44,7 @@ func describeNotices(notices []*viewv1.Problem) string {
 	return text.String()
 }
 
-// commandsOf returns the commands of a problem's actions. An older server sends only one command.
+// commandsOf returns the commands of a problem and of its actions.
 func commandsOf(p *viewv1.Problem) []string {
 	commands := []string{p.GetCommand()}
 	for _, action := range p.GetActions() {

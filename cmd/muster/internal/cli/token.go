@@ -118,7 +118,7 @@ func certificateRoles(names []string) ([]clusterv1.CertificateRole, error) {
 	return out, nil
 }
 
-// withNodeRole adds the role node where it is implied. It is the default, which a server of an earlier release would widen.
+// withNodeRole adds the role node where it is implied. It is the default.
 // A machine that joins as a server usually runs a node too, and could issue that certificate itself.
 func withNodeRole(roles []clusterv1.CertificateRole) []clusterv1.CertificateRole {
 	isImplied := len(roles) == 0 || slices.Contains(roles, joinRoles["server"])

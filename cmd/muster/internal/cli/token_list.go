@@ -139,16 +139,14 @@ func readToken(c *cobra.Command, args []string) error {
 
 // credentials connects and runs do against CredentialService.
 func (f *accessFlags) credentials(ctx context.Context, operation string, do func(context.Context, credentialv1.CredentialServiceClient) error) error {
-	access, client, err := f.Connect()
+	_, client, err := f.Connect()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
-	err = access.CallUpgraded(client, func(client *sdk.Client) error {
-		return do(ctx, credentialv1.NewCredentialServiceClient(client.Conn()))
-	})
+	err = do(ctx, credentialv1.NewCredentialServiceClient(client.Conn()))
 	if err != nil {
 		return grpccall.Wrap(operation, err)
 	}

@@ -2,13 +2,10 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/cmd/muster/internal/cli/cmdline"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
@@ -39,9 +36,6 @@ and keep a backup from before (` + "`muster backup save`" + `) in case you need 
 		RunE: func(c *cobra.Command, _ []string) error {
 			return flags.cluster(c.Context(), func(ctx context.Context, cluster clusterv1.ClusterServiceClient) error {
 				response, err := cluster.RaiseFeatureLevel(ctx, &clusterv1.RaiseFeatureLevelRequest{}, grpc.WaitForReady(true))
-				if status.Code(err) == codes.Unimplemented {
-					return errors.New("raise feature level: the server's version does not support feature levels: upgrade all servers first (`muster member list` shows their versions)")
-				}
 				if err != nil {
 					return grpccall.Wrap("raise feature level", err)
 				}

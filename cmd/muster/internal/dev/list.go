@@ -61,14 +61,6 @@ func List() (Summaries, error) {
 			dirs = append(dirs, dir)
 		}
 	}
-	if root, err := processHierarchy(); err == nil { // Older versions create no symlink.
-		names, _ := entriesOf(filepath.Join(root, "muster-dev"))
-		for _, name := range names {
-			if dir := runningDir(name); dir != "" {
-				dirs = append(dirs, dir)
-			}
-		}
-	}
 	return summarize(dirs)
 }
 

@@ -240,7 +240,7 @@ func (r *run) freeName(ctx context.Context, m *machine) error {
 		return fmt.Errorf("record the role and the labels of %s: %w", m.Name, err)
 	}
 	r.say(m, "removing the former machine from the cluster")
-	return departure.Forget(ctx, r.access, r.client, m.Name, r.Progress)
+	return departure.Forget(ctx, r.client, m.Name, r.Progress)
 }
 
 // completeSuccession gives a reinstalled machine its volumes.

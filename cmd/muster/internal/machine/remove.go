@@ -217,12 +217,12 @@ func (r *run) adviseOnOwnAddress(ctx context.Context, removed string) {
 // retireNode also recovers the volumes that could not move.
 func (r *run) retireNode(ctx context.Context, l *leaver) error {
 	if l.IsRunning() {
-		return l.RetireNode(ctx, r.access, r.client, r.Progress)
+		return l.RetireNode(ctx, r.client, r.Progress)
 	}
 	if err := l.Lost.Promote(ctx, r.operator()); err != nil {
 		return err
 	}
-	if err := l.RetireNode(ctx, r.access, r.client, r.Progress); err != nil {
+	if err := l.RetireNode(ctx, r.client, r.Progress); err != nil {
 		return err
 	}
 	return l.Lost.Restore(ctx, r.operator())

@@ -65,7 +65,7 @@ func flagValue(text string) string {
 
 // takeSharedSettings moves the cluster settings of --set from the machines to the run.
 func (r *run) takeSharedSettings() (err error) {
-	if !r.repairs || r.settingsLevel() < level.Operations {
+	if !r.repairs || r.settingsLevel() < level.Floor {
 		return nil
 	}
 	r.shared, err = sharedSettings(r.Set)

@@ -83,7 +83,7 @@ func Find(ctx context.Context, api *sdk.Client, name string, namespaces ...strin
 			return Application{}, ambiguous(name, found)
 		}
 	}
-	return Application{}, fmt.Errorf("application %s has no revisions: `muster history applications -A` lists the applications that have been deployed at feature level 6", name)
+	return Application{}, fmt.Errorf("application %s has no revisions: `muster history applications -A` lists the applications that have revisions", name)
 }
 
 func named(all []Application, name string) []Application {

@@ -60,10 +60,6 @@ func (c *Client) Copy(ctx context.Context, target CopyTarget, transfer func([]po
 		}
 		pod := c.copyPod(units[0], target.Service)
 		container := &pod.Spec.Containers[0]
-		if c.BelowLevel6(ctx) {
-			container.Command = []string{"sh", "-c", "read line"}
-			container.Stdin = true
-		}
 		_, inVolume := imagevolume.Locate(&pod.Spec, container, path.Join("/", target.Path))
 		if !inVolume {
 			return fmt.Errorf("%s is not in a writable volume, and %w", target.Path, notRunning)

@@ -19,7 +19,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/cmd/muster/internal/application/policy/prune"
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
-	"github.com/musterhq/muster/internal/model/level"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -91,10 +90,6 @@ func (c *Client) imageStore(ctx context.Context, s watched.Snapshot) *dirimage.S
 		Project:   translate.Name(c.Project),
 		Secrets:   watched.All[*corev1.Secret](s),
 		Connect:   sync.OnceValues(connect),
-		ServersCollect: sync.OnceValue(func() bool {
-			current, err := c.API.FeatureLevel(ctx)
-			return err != nil || current >= level.Operations // In doubt, the image stays.
-		}),
 	}
 }
 

@@ -114,7 +114,7 @@ func (d *delivery) prepare(ctx context.Context, s watched.Snapshot, names []stri
 	if err := images.Compare(ctx, d.plan); err != nil {
 		return err
 	}
-	if reason := d.obstacle(ctx, remembered); reason != "" {
+	if reason := d.obstacle(remembered); reason != "" {
 		d.Report.Warnf("your edits of %s do not reach the services, because %s", strings.Join(d.plan.Paths(), ", "), reason)
 		d.plan = &edits.Plan{}
 	}
@@ -145,14 +145,12 @@ func (d *delivery) resolveConflicts(ctx context.Context, s watched.Snapshot, nam
 }
 
 // obstacle returns why the edits cannot be delivered, or "".
-func (d *delivery) obstacle(ctx context.Context, remembered record) string {
+func (d *delivery) obstacle(remembered record) string {
 	switch {
 	case d.plan.IsEmpty():
 		return ""
 	case remembered.FromGit:
 		return "a Git source deploys the project: commit the files"
-	case d.BelowLevel6(ctx):
-		return "the cluster is below feature level 6: run `muster compose up`"
 	}
 	return ""
 }

@@ -21,9 +21,6 @@ func (c *Client) keptHostnames(s watched.Snapshot, r record) hostnames.Kept {
 // keepHostnames records the hostnames of all deployed services, before a pod goes. It also adds them to the manifests,
 // because a revision can be older than they are.
 func (d *deployment) keepHostnames(ctx context.Context) error {
-	if d.BelowLevel6(ctx) {
-		return nil
-	}
 	kept := d.client.keptHostnames(d.Before, d.remembered)
 	d.remembered.Hostnames = kept
 	if err := d.control.KeepAllHostnames(ctx, d.View, d.Deployed(d.View.Now()), kept); err != nil {
@@ -55,7 +52,7 @@ func (c *Client) recordHostnames(ctx context.Context, v *watched.View) error {
 	r, damage := c.record(v.Now())
 	kept := c.keptHostnames(v.Now(), r)
 	isWritable := damage == nil && (stored == nil || c.Owns(stored))
-	if !isWritable || maps.EqualFunc(kept, r.Hostnames, slices.Equal) || c.BelowLevel6(ctx) {
+	if !isWritable || maps.EqualFunc(kept, r.Hostnames, slices.Equal) {
 		return nil
 	}
 	r.Hostnames = kept

@@ -19,12 +19,12 @@ func broker(version int) string {
 	return fmt.Sprintf("services:\n  broker: {image: runs, environment: {VERSION: \"%d\"}, volumes: [data:/data]}\nvolumes: {data: {}}", version)
 }
 
-// deployUnnumbered deploys a project as v0.5.0 did, and returns the name of its first pod.
+// deployUnnumbered deploys a project without numbers and source addresses, and returns the name of its first pod.
 func (c *cluster) deployUnnumbered(text string) string {
 	file := *c.load(text)
 	plain := file.Translate
 	file.Translate = func(o translate.Options) (*translate.Plan, error) {
-		o.BelowLevel6 = true
+		o.PodAddresses = true
 		return plain(o)
 	}
 	c.must(errorOf(c.client().Up(c.Context(), file, options{})))

@@ -7,14 +7,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
-	"github.com/musterhq/muster/internal/model/level"
-	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -51,43 +48,16 @@ func (d *deployment) sharedVolume(claim, other string) error {
 		"otherwise choose another `name`", claim, other)
 }
 
-// checkPrefixes reports the new objects that have the project's prefix, because a renamed project starts without its data.
-func (d *deployment) checkPrefixes(ctx context.Context) error {
-	var service *translate.Prefixed
+// warnOfPrefixes reports the new volumes that have the project's prefix, because a renamed project starts without its data.
+func (d *deployment) warnOfPrefixes() {
 	for _, p := range d.Plan.Prefixed {
 		key := watched.Key(p.Ref)
 		other := d.OtherOwner(d.Before.Get(watched.Key{Kind: p.Kind, Name: p.Plain}))
-		switch {
-		case d.Before.Get(key) != nil || !slices.Contains(d.plannedKeys(), key):
-		case p.Kind == "Service":
-			service = cmp.Or(service, &p)
-		case p.Kind == update.ClaimKind && other != "":
+		if p.Kind == update.ClaimKind && other != "" && d.Before.Get(key) == nil && slices.Contains(d.plannedKeys(), key) {
 			d.Report.Warnf("volume %s belongs to project %s, so this project gets the new volume %s: if you have renamed that project, "+
 				"keep its data with `%s %[2]s`", p.Plain, other, p.Name, cmp.Or(d.client.Advice.NameSetting, "--project-name"))
 		}
 	}
-	if service == nil {
-		return nil
-	}
-	return d.checkDNS(ctx, service.Plain)
-}
-
-// checkDNS rejects a second service with a name while a node would resolve that name to another project's service.
-func (d *deployment) checkDNS(ctx context.Context, name string) error {
-	const problem = "another project in the namespace has the service %s, and %s; or choose another namespace or service name"
-	current, err := d.API.FeatureLevel(ctx)
-	if err != nil {
-		return err
-	}
-	if current < level.Applications {
-		return fmt.Errorf(problem, name, "the cluster is below feature level 6: upgrade it, and run `muster upgrade confirm`")
-	}
-	for _, node := range d.Nodes {
-		if supported := nodefeatures.Level(node); supported > 0 && supported < level.Applications {
-			return fmt.Errorf(problem, name, "node "+node.Name+" has an older version: upgrade or remove the node")
-		}
-	}
-	return nil
 }
 
 // checkNamesAreFree fails if another project has created one of the objects since the plan was made.

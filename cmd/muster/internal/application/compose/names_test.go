@@ -15,8 +15,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/revision"
-	"github.com/musterhq/muster/internal/model/nodefeatures"
-	"github.com/musterhq/muster/internal/version"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	"github.com/musterhq/muster/sdk"
 )
@@ -117,20 +115,6 @@ func TestProjectsOfOneNamespaceKeepSeparateObjects(t *testing.T) {
 		c.equal(c.mountedClaims(), "db:photos--data wiki--db:data")
 		photos.down(database, true)
 		c.equal(owned[*corev1.PersistentVolumeClaim](c), "wiki:data")
-	})
-}
-
-func TestSecondServiceWithANameNeedsCurrentNodes(t *testing.T) {
-	simulate(t, func(c *cluster) {
-		c.must(c.stack("wiki").up(database))
-		node := &corev1.Node{}
-		node.Name = "old"
-		node.Status.NodeInfo.KubeletVersion = version.Kubernetes("v0.5.0")
-		node.Status.DeclaredFeatures = []string{nodefeatures.Level5}
-		_, err := sdk.Create(c.Context(), c.api, node)
-		c.must(err)
-		c.fails(c.stack("photos").up(database), "nothing was changed", "has the service db, and node old has an older version")
-		c.must(c.stack("photos").up(strings.Replace(database, "db:", "photos-db:", 1)))
 	})
 }
 

@@ -62,9 +62,6 @@ func (d *deployment) joinNetwork(ctx context.Context, network string, mustExist 
 			network, remedy)
 	}
 	for _, m := range members {
-		if m.Nameless {
-			d.Report.Warnf("project %s exchanges no names on the network %s until its next `up`", m.Project, network)
-		}
 		if !m.Private {
 			continue
 		}

@@ -70,16 +70,16 @@ func (d *deployment) readCluster(ctx context.Context) (err error) {
 		d.remembered.Images[tag] = images.Pinned{Reference: reference}
 	}
 	d.secrets = d.client.knownSecrets(d.Before)
-	d.recall(ctx)
+	d.recall()
 	d.updateDomains()
 	d.images.PinArchitecture()
-	d.file.Translate = d.keepingTemplates(ctx, d.file.Translate)
+	d.file.Translate = d.keepingIdentities(ctx, d.file.Translate)
 	return nil
 }
 
 // recall applies the values of --skip and the warnings that the project remembers.
-func (d *deployment) recall(ctx context.Context) {
-	mayRemember := d.rollback == nil && !d.BelowLevel6(ctx) // Both belong to the files, which a rollback does not change.
+func (d *deployment) recall() {
+	mayRemember := d.rollback == nil // Both belong to the files, which a rollback does not change.
 	if mayRemember {
 		d.Skip, d.remembered.Skip = mergeSkip(d.file, d.UpOptions, d.remembered.Skip)
 	}

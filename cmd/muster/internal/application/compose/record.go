@@ -41,13 +41,9 @@ type record struct {
 	Skip []string `json:"skip,omitempty"`
 	// Hostnames has, by service, the hostnames that its replicas had before they had numbers.
 	Hostnames map[string][]string `json:"hostnames,omitempty"`
-	// Current lists the services that were planned with the pod templates of feature level 6.
-	Current []string `json:"current,omitempty"`
 	// Protections are what the project's routers owe to Traefik's configuration.
 	Protections []traefik.Protection `json:"protections,omitempty"`
 	images.Record
-	// AdvisedRecreate is true once `up` has said that services keep the templates of an earlier release.
-	AdvisedRecreate bool `json:"advisedRecreate,omitempty"`
 	// recorded is true if the last deployment was a revision.
 	recorded bool
 }

@@ -45,6 +45,12 @@ func (d *deployment) checkReplacements(ctx context.Context, results []result) er
 			plan.Updates = append(plan.Updates, update)
 			continue
 		}
+		if live := d.Before.Get(watched.KeyOf(u.Workload)); live != nil {
+			old := &unit.Unit{Workload: live, Services: u.Services}
+			if err := d.control.CheckAgentsKeepVolumes(ctx, d.Before, []*unit.Unit{old}); err != nil {
+				return err
+			}
+		}
 		orphans = slices.DeleteFunc(orphans, func(old *unit.Unit) bool {
 			yields := d.takesOver(u, old)
 			if yields {

@@ -119,6 +119,7 @@ func (d *deployment) claimContent(ctx context.Context, content revision.Content)
 	d.declared = keysOf(content)
 	request := d.request()
 	request.Before = d.client.observation(d.Before)
+	request.Finished = d.finishedSteps()
 	if err := d.captureData(ctx, request, content); err != nil {
 		return err
 	}

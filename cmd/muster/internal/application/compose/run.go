@@ -74,9 +74,6 @@ func (c *Client) createOneOff(ctx context.Context, v *watched.View, file File, o
 	if err != nil {
 		return nil, txn.Unchanged(err)
 	}
-	if o.Attached && d.Plan.BelowLevel5 {
-		return nil, errors.New("the cluster needs feature level 5 to attach to a new container: finish its upgrade, or add --detach")
-	}
 	if err := c.startDependencies(ctx, v, file, o, d.Units[0].Services[0].DependsOn); err != nil {
 		return nil, err
 	}

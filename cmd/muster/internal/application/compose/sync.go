@@ -28,10 +28,10 @@ import (
 )
 
 // SyncDirectories copies the local changes of the services' writable directories, and of their files that have a PVC.
-// It resolves all conflicts with c.Local.Conflicts before it copies a file, and does nothing if file is nil or below feature level 6.
+// It resolves all conflicts with c.Local.Conflicts before it copies a file, and does nothing if file is nil.
 // It opens its own view of the namespace.
 func (c *Client) SyncDirectories(ctx context.Context, file *File, services []string) error {
-	if file == nil || c.BelowLevel6(ctx) {
+	if file == nil {
 		return nil
 	}
 	claims, err := sdk.List[*corev1.PersistentVolumeClaim](ctx, c.API, sdk.ListOptions{Namespace: c.Namespace, LabelSelector: c.Labels().String()})

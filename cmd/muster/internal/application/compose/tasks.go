@@ -42,7 +42,10 @@ func (d *deployment) isOutrun(task *unit.Unit) bool {
 // hasCompleted reports whether a task has succeeded as it is planned.
 func (d *deployment) hasCompleted(task *unit.Unit) bool {
 	live := d.Before.Get(watched.KeyOf(task.Workload))
-	return live != nil && !jobChanged(live, task.Workload) && unit.Succeeded(live, workload.Pods(d.Before, live))
+	if live == nil || !unit.Succeeded(live, workload.Pods(d.Before, live)) {
+		return false
+	}
+	return !jobChanged(live, task.Workload) || (d.OnlyImages && haveSameImages(live, task.Workload))
 }
 
 // inheritedFrom returns a task's dependencies as an order only, which restarts nothing.

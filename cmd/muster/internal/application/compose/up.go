@@ -68,6 +68,8 @@ type UpOptions struct {
 	OutrunTags []string
 	// KeepCompletedTasks does not repeat a task that has succeeded and is unchanged.
 	KeepCompletedTasks bool
+	// OnlyImages is true if the files are those of the last deployment, so that a task with the same images is unchanged.
+	OnlyImages bool
 	// At most one of Source and Paste is set.
 	Source *Source
 	Paste  *Paste
@@ -157,9 +159,10 @@ func (d *deployment) run(ctx context.Context) error {
 	if err := d.checkMove(ctx); err != nil {
 		return txn.Unchanged(err)
 	}
-	if err := d.checkPrefixes(ctx); err != nil {
+	if err := d.checkFinishedNeighbours(); err != nil {
 		return txn.Unchanged(err)
 	}
+	d.warnOfPrefixes()
 	volumeErr := d.client.allConflicts(d.data.PlanVolumes(ctx), func() error { return markKeptFiles(ctx, d) })
 	results, dryRunErr := d.dryRun(ctx)
 	if err := txn.Unchanged(d.checkOwners(), d.checkRenames(), d.checkPaste(), d.checkPorts(ctx), dryRunErr, volumeErr); err != nil {

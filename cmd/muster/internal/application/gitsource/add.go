@@ -15,7 +15,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/fetch"
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
 	"github.com/musterhq/muster/internal/model/gitstatus"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/wait"
 )
 
@@ -140,9 +139,6 @@ func (a *addition) prepare(ctx context.Context) (err error) {
 	if err := a.spec.validate(); err != nil {
 		return err
 	}
-	if err := a.checkLevel(ctx); err != nil {
-		return err
-	}
 	if hadToken && len(a.spec.Secrets[settings.Token]) == 0 {
 		a.warn("this deletes the source's token: to supply another token, use --token-file")
 	}
@@ -165,27 +161,6 @@ func (a *addition) change() (err error) {
 		}
 	}
 	return a.changeTargetEnvFiles()
-}
-
-// checkLevel rejects new data that an older runner would ignore. That runner would deploy without the variables.
-func (a *addition) checkLevel(ctx context.Context) error {
-	isNew := func(key string) bool { return len(a.spec.Secrets[key]) > 0 && len(a.storedSecrets()[key]) == 0 }
-	var feature string
-	switch {
-	case a.API == nil:
-		return nil
-	case isNew(settings.AgeKey):
-		feature = "an age key"
-	case isNew(settings.TargetEnv):
-		feature = "an env file for one target"
-	default:
-		return nil
-	}
-	current, err := a.API.FeatureLevel(ctx)
-	if err != nil || current >= level.Operations {
-		return err
-	}
-	return fmt.Errorf("%s needs feature level %d: upgrade the cluster, and run `muster upgrade confirm`", feature, level.Operations)
 }
 
 // place chooses the namespace of the source's own objects.

@@ -91,8 +91,7 @@ func (id ID) networkPolicy() *networkingv1.NetworkPolicy {
 
 // deployment omits replicas, so that applying it again does not start a runner that a restore has stopped.
 func (id ID) deployment() *appsv1.Deployment {
-	// This option needs feature level 5. The servers therefore reject a source below that level from any client, and
-	// the scheduler avoids the nodes whose built-in image has no runner.
+	// This option keeps the runner off the nodes of a kubelet, which lack the built-in image.
 	var options dockercompat.Options
 	options.StopTimeoutSeconds = ptr.To[int64](gracePeriodSeconds)
 	encoded := dockercompat.EncodeOptions(map[string]dockercompat.Options{containerName: options})

@@ -2,19 +2,15 @@ package gitsource
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 	psaapi "k8s.io/pod-security-admission/api"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/gitsource/settings"
-	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/sdk"
 )
@@ -123,8 +119,6 @@ func errUnrelated(object sdk.Object) error {
 
 func explainRejection(id ID, err error) error {
 	switch {
-	case rejectsLevel5(err):
-		return errors.New("deploying from Git needs feature level 5: upgrade the cluster, and run `muster upgrade confirm`")
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
 		return fmt.Errorf("another client changed source %s at the same time: repeat the command", id.Name)
 	case apierrors.IsForbidden(err) && id.isAdmin():
@@ -139,15 +133,6 @@ func explainRejection(id ID, err error) error {
 func forbidden(denial error, advice string) error {
 	message := sdk.Reason(denial) + "\nNothing was changed. " + advice
 	return &apierrors.StatusError{ErrStatus: metav1.Status{Reason: metav1.StatusReasonForbidden, Message: message}}
-}
-
-func rejectsLevel5(err error) bool {
-	rejection, ok := errors.AsType[*apierrors.StatusError](err)
-	if !ok || rejection.ErrStatus.Details == nil {
-		return false
-	}
-	options := field.NewPath("spec", "template", "metadata", "annotations").Key(dockercompat.ContainerOptions).String()
-	return slices.ContainsFunc(rejection.ErrStatus.Details.Causes, func(cause metav1.StatusCause) bool { return cause.Field == options })
 }
 
 // warnOfNamespace reports a namespace that grants more than the user may expect. It skips what it cannot read.

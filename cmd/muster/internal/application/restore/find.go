@@ -159,8 +159,6 @@ func explain(operation string, err error) error {
 	switch status.Code(err) {
 	case codes.OK:
 		return nil
-	case codes.Unimplemented:
-		return errors.New("the server's version has no `muster restore`: upgrade all servers")
 	}
 	return grpccall.Wrap(operation, err)
 }

@@ -114,7 +114,7 @@ func choose(state revision.State, number int) (*application.Revision, error) {
 	record := state.Record
 	switch {
 	case record.Newest() == nil:
-		return nil, errors.New("has no revisions that you may read: its next deployment at feature level 6 creates the first")
+		return nil, errors.New("has no revisions that you may read: its next deployment creates the first")
 	case number != 0 && record.Revision(number) == nil:
 		return nil, fmt.Errorf("has no revision %d: it keeps the last %d, and the newest is %d", number, application.MaxRevisions, record.Number())
 	case number != 0:

@@ -34,7 +34,7 @@ type Captured struct {
 
 // Capture takes the moment before a content replaces the newest revision, if policy/capture calls for one. Call it before
 // Claim: a retry then finds its content claimed, and does not capture what the first attempt has changed. An application
-// without a revision may have data from an older client. repeatsTasks is as in capture.Update. progress is called while a
+// without a revision may have data. repeatsTasks is as in capture.Update. progress is called while a
 // capture is slow.
 //
 // A failure is only a warning, unless the user has requested the capture with capture.Always. A rollback always continues,
@@ -47,7 +47,7 @@ func (s *Store) Capture(ctx context.Context, r Request, content Content, repeats
 	response, err := s.requestCapture(ctx, number, mode, progress)
 	switch code := status.Code(err); {
 	case err == nil:
-	case ctx.Err() != nil, code == codes.Unimplemented, code == codes.Aborted: // Claim reports an interruption or a conflict.
+	case ctx.Err() != nil, code == codes.Aborted: // Claim reports an interruption or a conflict.
 		return Captured{}, nil
 	case number == 0 && code == codes.PermissionDenied: // Every deployment of a user who may not write the record is the first.
 		return Captured{}, nil

@@ -56,6 +56,9 @@ type Request struct {
 	RetryFailed bool
 	// ImageUpdate is true if only the images of followed tags change.
 	ImageUpdate bool
+	// Finished are the steps whose work has ended. Another release can derive another content from the same files. A repair
+	// or a retry then creates a revision, in which these steps stay done, so that no task runs again.
+	Finished []string
 }
 
 func (r Request) isFromGit() bool { return r.Client.Client == application.Git }
@@ -120,18 +123,14 @@ func describe(r *application.Revision) string {
 }
 
 // Claim makes a content the newest revision, unless it is that already. It fails with ErrConflict if another content
-// was claimed since the record was read. The claim is nil if the cluster or the user cannot keep records.
+// was claimed since the record was read. The claim is nil if the user cannot keep records.
 func (s *Store) Claim(ctx context.Context, r Request, content Content) (*Claim, error) {
-	supported, err := s.isSupported(ctx)
-	if err != nil || !supported {
-		return nil, err
-	}
 	if r.Client.Client == "" {
 		r.Client.Client = application.CLI
 	}
 	base := s.record.Number()
 	claim := &Claim{store: s, Request: r}
-	err = s.retry(ctx, func() error { return claim.write(content.Confine(ctx), base, content) })
+	err := s.retry(ctx, func() error { return claim.write(content.Confine(ctx), base, content) })
 	if apierrors.IsForbidden(err) && s.stored == nil {
 		return nil, nil
 	}
@@ -167,7 +166,9 @@ func (c *Claim) write(ctx context.Context, base int, content Content) error {
 			next.Revisions = next.Revisions[:len(next.Revisions)-1]
 		}
 		next.Note(c.Before)
-		next.Append(s.newRevision(ctx, c.Request, next.Number(), content))
+		revision := s.newRevision(ctx, c.Request, next.Number(), content)
+		revision.Done = c.stillDone()
+		next.Append(revision)
 		contents = s.contentsFor(next, encoded)
 	}
 	c.setOwner(ctx, &next)
@@ -177,6 +178,19 @@ func (c *Claim) write(ctx context.Context, base int, content Content) error {
 		c.done = slices.Clone(next.Newest().Done)
 	}
 	return s.writeChanged(ctx, next, contents)
+}
+
+// stillDone returns the finished steps of the newest revision, if a source deploys that revision's files again.
+func (c *Claim) stillDone() []string {
+	record := &c.store.record
+	newest := record.Newest()
+	if !c.isFromGit() || c.Force || newest == nil || newest.Number != record.ContentRevision {
+		return nil
+	}
+	if c.Digest == "" || c.Digest != record.Content {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(newest.Done), func(step string) bool { return !slices.Contains(c.Finished, step) })
 }
 
 // hasNewKey reports whether a source has the content that it has claimed last, but with another digest. The key of the

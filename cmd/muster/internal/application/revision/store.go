@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/application"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -91,15 +90,6 @@ func optional[T sdk.Object](ctx context.Context, api *sdk.Client, namespace, nam
 		return none, nil
 	}
 	return o, err
-}
-
-// isSupported reports whether the cluster's feature level allows records.
-func (s *Store) isSupported(ctx context.Context) (bool, error) {
-	if s.stored != nil {
-		return true, nil
-	}
-	current, err := s.API.FeatureLevel(ctx)
-	return current >= level.Applications, err
 }
 
 func (s *Store) meta() metav1.ObjectMeta {

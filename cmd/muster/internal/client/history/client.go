@@ -35,11 +35,11 @@ type Client struct {
 	Warnings io.Writer
 }
 
-// call runs one RPC, on another server if the current one is too old. An error keeps its gRPC code.
+// call runs one RPC. An error keeps its gRPC code.
 func (c Client) call(ctx context.Context, operation string, do func(context.Context, grpc.ClientConnInterface) error) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	err := c.Access.CallUpgraded(c.SDK, func(client *sdk.Client) error { return do(ctx, client.Conn()) })
+	err := do(ctx, c.SDK.Conn())
 	if err == nil {
 		return nil
 	}

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/text/bytesize"
 )
 
@@ -40,9 +39,6 @@ func (s Servers) Prune(ctx context.Context, all, dryRun bool) (pruned Pruned, er
 		return pruned, fmt.Errorf("%w: only an administrator can remove unused images", err)
 	case err != nil:
 		return pruned, err
-	case response.status == http.StatusNotFound, response.status == http.StatusPreconditionFailed:
-		return pruned, fmt.Errorf("removing unused images requires feature level %d: upgrade all servers, and run `muster upgrade confirm`",
-			level.Operations)
 	}
 	return pruned, response.decode(&pruned)
 }
@@ -105,8 +101,7 @@ func countImages(n int) string {
 	return fmt.Sprintf("%d images", n)
 }
 
-// Usage describes the size of the registry on one server. It is "" if the server is too old to report it, or the user
-// may not read it.
+// Usage describes the size of the registry on one server. It is "" if the user may not read it.
 func (s Servers) Usage(ctx context.Context) string {
 	var usage struct {
 		Server   string `json:"server"`

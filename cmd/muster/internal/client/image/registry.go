@@ -2,7 +2,6 @@ package image
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -84,57 +83,6 @@ func (r Registry) describe(tag name.Tag) (ListedImage, error) {
 		out.Size += layer.Size
 	}
 	return out, nil
-}
-
-// FetchTagged requests every part of the tagged images, which makes the server fetch the parts that only other servers have.
-func (r Registry) FetchTagged(ctx context.Context) error {
-	images, err := r.List(ctx)
-	if err != nil {
-		return err
-	}
-	for _, listed := range images {
-		tag, err := name.NewTag(r.host + "/" + listed.Name)
-		if err == nil {
-			err = r.fetch(tag.Context().Digest(listed.Digest))
-		}
-		if err != nil {
-			return fmt.Errorf("copy image %s: %w", listed.Name, err)
-		}
-	}
-	return nil
-}
-
-func (r Registry) fetch(reference name.Digest) error {
-	found, err := remote.Get(reference, r.options...)
-	if err != nil {
-		return err
-	}
-	var parts struct {
-		v1.Manifest
-		Manifests []v1.Descriptor `json:"manifests"`
-	}
-	if err := json.Unmarshal(found.Manifest, &parts); err != nil {
-		return err
-	}
-	for _, child := range parts.Manifests {
-		// An index may list platforms that were never pushed.
-		if err := r.fetch(reference.Context().Digest(child.Digest.String())); err != nil && !isNotFound(err) {
-			return err
-		}
-	}
-	for _, part := range append(parts.Layers, parts.Config) {
-		if part.Digest.Hex == "" || len(part.URLs) > 0 || len(part.Data) > 0 {
-			continue
-		}
-		blob, err := remote.Layer(reference.Context().Digest(part.Digest.String()), r.options...)
-		if err == nil {
-			_, err = blob.Size() // This sends a HEAD request.
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Remove removes a tag. Names are expanded as in Docker: busybox means docker.io/library/busybox:latest.

@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/musterhq/muster/agent/pressure"
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/memberaddr"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/component"
 	"github.com/musterhq/muster/cmd/muster/internal/daemon/crashloop"
@@ -172,9 +171,6 @@ func (s *controlPlane) load() error {
 		return err
 	}
 	s.updateKubeconfigServers(s.membership.APIAddresses)
-	if err := kubeconfig.ConvertKeys(s.config.Kubeconfig()); err != nil {
-		s.logger.Warn("converting the key of the admin kubeconfig failed; some Java clients cannot load the key", "file", s.config.Kubeconfig(), "error", err)
-	}
 	serviceAccountKey, err := provision.ServiceAccountKey(s.config.DataDir)
 	if err != nil {
 		return s.identityError(err)

@@ -157,11 +157,10 @@ func (d *Departure) prepareNode(ctx context.Context, m uninstall.Member) error {
 	return nil
 }
 
-// claimsOn lists the PVCs whose volumes are on a node's disk. Servers of the first release reject the query,
-// and have no such volumes.
+// claimsOn lists the PVCs whose volumes are on a node's disk.
 func claimsOn(ctx context.Context, client *sdk.Client, node string) ([]string, error) {
 	volumes, err := sdk.List[*corev1.PersistentVolume](ctx, client, sdk.ListOptions{FieldSelector: volumebinding.HostField + "=" + access.HostLabel(node)})
-	if apierrors.IsForbidden(err) || apierrors.IsBadRequest(err) {
+	if apierrors.IsForbidden(err) {
 		return nil, nil
 	}
 	if err != nil {

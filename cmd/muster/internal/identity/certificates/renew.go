@@ -134,5 +134,5 @@ func (r Renewer) renewedPair(ctx context.Context, access kubeconfig.Access) (*pk
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, signTimeout)
 	defer cancel()
-	return follow.Renew(ctx, access, client)
+	return follow.Renew(ctx, client)
 }

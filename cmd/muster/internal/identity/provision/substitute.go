@@ -8,7 +8,7 @@ import (
 )
 
 // MemberAddress returns the configured address of the member in dataDir, or its substitute if the machine has lost that
-// address. `muster machine` of v0.5.0 configured addresses that DHCP can change. A machine that has not joined gets no
+// address. DHCP can change an address that is configured. A machine that has not joined gets no
 // substitute, because its address may be mistyped. mustBeLocal is false if the address may be forwarded to the machine.
 func MemberAddress(dataDir, configured string, mustBeLocal bool) string {
 	address, err := netip.ParseAddr(configured)

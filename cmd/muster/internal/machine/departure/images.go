@@ -8,15 +8,13 @@ import (
 	"net/http"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
-	"github.com/musterhq/muster/cmd/muster/internal/client/image"
 	"github.com/musterhq/muster/internal/text/printable"
 )
 
 // maxResponse limits the registry's error, in bytes.
 const maxResponse = 64 << 10
 
-// CopyImages returns when every running server has all images of the built-in registry. If a server is older than
-// v0.6.0, it returns when the server of access has all tagged images.
+// CopyImages returns when every running server has all images of the built-in registry.
 func CopyImages(ctx context.Context, access kubeconfig.Access) error {
 	access.GRPC = nil // The list may have servers that are leaving, or those of a cluster before its restore.
 	client, err := access.HTTPClient(ctx)
@@ -33,11 +31,8 @@ func CopyImages(ctx context.Context, access kubeconfig.Access) error {
 		return fmt.Errorf("copy the images: %w", err)
 	}
 	defer response.Body.Close()
-	switch response.StatusCode {
-	case http.StatusNoContent:
+	if response.StatusCode == http.StatusNoContent {
 		return nil
-	case http.StatusNotFound:
-		return image.NewRegistry(ctx, request.URL.Host, client.Transport).FetchTagged(ctx)
 	}
 	var body struct {
 		Errors []struct {

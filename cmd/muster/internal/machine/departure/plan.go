@@ -17,7 +17,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	"github.com/musterhq/muster/cmd/muster/internal/machine/lostvolume"
 	"github.com/musterhq/muster/internal/membership/quorum"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/localvolume"
 	"github.com/musterhq/muster/internal/model/nodestate"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
@@ -27,7 +26,6 @@ import (
 // Cluster has the servers and the nodes that remain after the departures that are planned so far.
 type Cluster struct {
 	client  *sdk.Client
-	level   uint32
 	members []*clusterv1.Member
 	nodes   []*corev1.Node
 	// leaving names all machines of the command. expectsNode is true if a new node joins first.
@@ -45,7 +43,7 @@ func Survey(ctx context.Context, client *sdk.Client, leaving ...string) (*Cluste
 	if err != nil {
 		return nil, fmt.Errorf("list nodes: %w", err)
 	}
-	return &Cluster{client: client, level: list.GetLevel(), members: list.GetMembers(), nodes: nodes.Items, leaving: leaving}, nil
+	return &Cluster{client: client, members: list.GetMembers(), nodes: nodes.Items, leaving: leaving}, nil
 }
 
 // ExpectNode plans with a node that joins before the departures.
@@ -126,7 +124,7 @@ type Departure struct {
 	// Consequences are sentences for the user.
 	Consequences []string
 
-	isDead, revokes bool
+	isDead bool
 }
 
 // IsRunning reports whether the node can move its volumes and terminate its pods.
@@ -156,7 +154,7 @@ func (c *Cluster) Plan(ctx context.Context, request Request) (*Departure, error)
 func (c *Cluster) departure(request Request) *Departure {
 	return &Departure{
 		Request: request, Member: c.Member(request.Name), Node: c.Node(request.Name),
-		isDead: c.IsDead(request.Name, request.Disk) && request.Disk != DiskIntact, revokes: c.level >= level.NodeRevocation,
+		isDead: c.IsDead(request.Name, request.Disk) && request.Disk != DiskIntact,
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/memberclient"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/nodeclient"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
@@ -67,22 +66,20 @@ func RemoveServer(ctx context.Context, client *sdk.Client, name string) error {
 }
 
 // RetireNode revokes the node's identity, so that it cannot register again, and deletes the Node.
-func (d *Departure) RetireNode(ctx context.Context, access kubeconfig.Access, client *sdk.Client, out io.Writer) error {
+func (d *Departure) RetireNode(ctx context.Context, client *sdk.Client, out io.Writer) error {
 	if d.Node == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*grpccall.Timeout)
 	defer cancel()
-	if d.revokes {
-		if err := nodeclient.Revoke(ctx, access, client, &credentialv1.RevokeNodeRequest{Name: d.Name, Force: true}, out); err != nil {
-			return err
-		}
+	if err := nodeclient.Revoke(ctx, client, &credentialv1.RevokeNodeRequest{Name: d.Name, Force: true}, out); err != nil {
+		return err
 	}
 	return nodeclient.Delete(ctx, client, d.Name, out)
 }
 
 // Forget frees the name of a dead or erased machine. The machine's volumes wait for the next node with that name.
-func Forget(ctx context.Context, access kubeconfig.Access, client *sdk.Client, name string, out io.Writer) error {
+func Forget(ctx context.Context, client *sdk.Client, name string, out io.Writer) error {
 	cluster, err := Survey(ctx, client)
 	if err != nil {
 		return err
@@ -93,5 +90,5 @@ func Forget(ctx context.Context, access kubeconfig.Access, client *sdk.Client, n
 	if err := RemoveServer(ctx, client, name); err != nil {
 		return err
 	}
-	return cluster.departure(Request{Name: name}).RetireNode(ctx, access, client, out)
+	return cluster.departure(Request{Name: name}).RetireNode(ctx, client, out)
 }

@@ -9,11 +9,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/backupclient"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/text/printable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
-	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver/backup/storage"
 )
@@ -35,14 +33,6 @@ func (r *Restore) ensureDestination(ctx context.Context, client *sdk.Client) err
 
 // storeDestination makes the bucket that the cluster was restored from its destination.
 func (r *Restore) storeDestination(ctx context.Context, client *sdk.Client) error {
-	if r.contents.Level < level.Operations { // The new machines have no earlier version to roll back to.
-		service := clusterv1.NewClusterServiceClient(client.Conn())
-		raised, err := backupclient.Call(ctx, "raise feature level", service.RaiseFeatureLevel, &clusterv1.RaiseFeatureLevelRequest{})
-		if err != nil {
-			return err
-		}
-		r.say("the cluster is at feature level %d", raised.GetLevel())
-	}
 	r.say("storing %s as the cluster's backup destination", r.data.Location)
 	response, err := backupclient.Configure(ctx, backupv1.NewBackupServiceClient(client.Conn()), r.data, false)
 	if err != nil {

@@ -31,7 +31,7 @@ const digestAnnotation = filesync.DigestAnnotation
 func (p *Planner) planDirectories(ctx context.Context) error {
 	p.digests = map[string]string{}
 	p.changed = nil
-	syncer := p.syncer(ctx)
+	syncer := p.syncer()
 	var errs []error
 	var toCopy, copiedEarlier []*fill
 	for _, v := range p.Volumes() {
@@ -47,7 +47,7 @@ func (p *Planner) planDirectories(ctx context.Context) error {
 		case !update.HasData(claim):
 			err = p.planFirstCopy(ctx, syncer, v, f)
 			toCopy = append(toCopy, f)
-		case p.follows(syncer, v):
+		case p.follows(v):
 			hasChanged, err = p.planChanges(ctx, syncer, f, claim)
 		default:
 			hasChanged, err = p.planFixedCopy(ctx, f, claim)
@@ -74,7 +74,7 @@ func (p *Planner) planMissing(v translate.Volume, claim *corev1.PersistentVolume
 
 func (p *Planner) planFirstCopy(ctx context.Context, syncer *filesync.Syncer, v translate.Volume, f *fill) error {
 	err := f.measure(ctx)
-	if err == nil && f.files > 0 && p.follows(syncer, v) && !p.DryRun {
+	if err == nil && f.files > 0 && p.follows(v) && !p.DryRun {
 		f.list, err = syncer.First(ctx, p.source(f), v.Claim, f.digest)
 	}
 	if err != nil {
@@ -194,14 +194,10 @@ func (p *Planner) outdatedCopy(f *fill, claim string) error {
 		return fmt.Errorf("%s has changed, but is not copied, because volume %s already has data: mount configuration with :ro "+
 			"so that it follows your changes, or keep the volume's data with --ignore-local-changes", f, claim)
 	}
-	var edits string
-	if f.tool == "" && !p.IsLarge(claim) {
-		edits = "to copy an edited file, use `muster compose cp`; at feature level 6, `up` copies such files\n"
-	}
-	return fmt.Errorf("%s has changed, but is not copied, because volume %s already has data from an earlier `up`\n%s"+
+	return fmt.Errorf("%s has changed, but is not copied, because volume %s already has data from an earlier `up`\n"+
 		"to replace all of the volume's data with the local files, run:\n  %s\n  %s\n"+
 		"to keep the volume's data, run:\n  %s --ignore-local-changes",
-		f, claim, edits, p.DownCommand(), p.replacement(f, claim), p.Command)
+		f, claim, p.DownCommand(), p.replacement(f, claim), p.Command)
 }
 
 // replacement returns the command after which a PVC gets the local files. An import cannot read a single file.

@@ -13,11 +13,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/update"
 )
 
-// syncer returns the Syncer of this command, or nil below feature level 6.
-func (p *Planner) syncer(ctx context.Context) *filesync.Syncer {
-	if p.BelowLevel6(ctx) {
-		return nil
-	}
+// syncer returns the Syncer of this command.
+func (p *Planner) syncer() *filesync.Syncer {
 	s := &filesync.Syncer{Scope: &p.Scope, Report: p.Report, Open: p.OpenVolume, Unattended: p.Local == nil}
 	if p.Local != nil {
 		s.Policy = p.Local.Conflicts
@@ -83,12 +80,12 @@ func (p *Planner) copyChanges(ctx context.Context) error {
 // Sync copies the local changes into the volumes that have data. A project of a Git source gets them only if a flag
 // decides conflicts, which the source cannot do.
 func (p *Planner) Sync(ctx context.Context, volumes []translate.Volume, fromGit bool) error {
-	s := p.syncer(ctx)
-	p.DryRun = fromGit && s != nil && s.Policy.Choice == conflict.Undecided
+	s := p.syncer()
+	p.DryRun = fromGit && s.Policy.Choice == conflict.Undecided
 	var errs []error
 	for _, v := range volumes {
 		claim := update.ClaimIn(p.Before, v.Claim)
-		if !p.follows(s, v) || !update.HasData(claim) {
+		if !p.follows(v) || !update.HasData(claim) {
 			continue
 		}
 		f := p.newFill(v)
@@ -105,6 +102,6 @@ func (p *Planner) Sync(ctx context.Context, volumes []translate.Volume, fromGit 
 }
 
 // follows reports whether a PVC gets the changes of its local path. A large read-only directory gets an image instead.
-func (p *Planner) follows(s *filesync.Syncer, v translate.Volume) bool {
-	return s != nil && v.Upload != "" && !p.IsLarge(v.Claim)
+func (p *Planner) follows(v translate.Volume) bool {
+	return v.Upload != "" && !p.IsLarge(v.Claim)
 }

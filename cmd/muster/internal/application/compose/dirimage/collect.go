@@ -20,12 +20,10 @@ const (
 	maxUnusedAge   = 7 * 24 * time.Hour
 	maxUnusedBytes = 1 << 30
 	maxUnusedCount = 20
-	// minAge protects the upload of a concurrent command.
-	minAge = time.Hour
 )
 
-// Collect removes the images that have been unused for too long, or all unused images if immediately is set. If the servers
-// collect images, it leaves the former to them, because they know whether an undo or a backup needs an image.
+// Collect deletes the receipts of the images that have been unused for too long. The servers then remove these images,
+// because they know whether an undo or a backup needs an image. If immediately is set, Collect removes all unused images itself.
 func (s *Store) Collect(ctx context.Context, isUsed func(reference string) bool, immediately bool) error {
 	receipts := s.receipts()
 	slices.SortStableFunc(receipts, func(a, b receipt) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
@@ -41,16 +39,15 @@ func (s *Store) Collect(ctx context.Context, isUsed func(reference string) bool,
 		marked := parseErr == nil
 		expired := marked && time.Since(since) > maxUnusedAge
 		surplus := bytes > maxUnusedBytes || count > maxUnusedCount
-		isNew := time.Since(r.CreationTimestamp.Time) <= minAge
 		var err error
 		switch {
 		case used && marked:
 			err = s.markUnused(ctx, r, nil)
 		case used:
-		case !immediately && (expired || surplus) && s.ServersCollect():
-			err = sdk.Delete[*corev1.Secret](ctx, s.API, s.Namespace, r.Name, sdk.DeleteOptions{})
-		case immediately, expired, surplus && !isNew:
+		case immediately:
 			err = s.remove(ctx, r)
+		case expired, surplus:
+			err = sdk.Delete[*corev1.Secret](ctx, s.API, s.Namespace, r.Name, sdk.DeleteOptions{})
 		case !marked:
 			err = s.markUnused(ctx, r, time.Now().UTC().Format(time.RFC3339))
 		}

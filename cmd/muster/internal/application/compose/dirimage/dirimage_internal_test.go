@@ -87,7 +87,6 @@ func TestCollect(t *testing.T) {
 		registry := &removals{}
 		s := &Store{API: sdktest.New(t).Client(t), Namespace: "shop", Project: "shop"}
 		s.Connect = func() (Registry, error) { return registry, nil }
-		s.ServersCollect = func() bool { return false }
 		record := func(repository string, size int64) string {
 			packed := image.Untagged{Repository: "muster.internal/" + repository, Digest: fmt.Sprintf("sha256:%064d", 0)}
 			r := s.newReceipt("dist", "", &Tree{Bytes: size}, packed)
@@ -99,7 +98,7 @@ func TestCollect(t *testing.T) {
 		record("shop/files/small", 1)
 		record("other/files/foreign", 1)
 		used := record("shop/files/used", 2*maxUnusedBytes)
-		collectAfter := func(delay time.Duration, want ...string) {
+		collectAfter := func(delay time.Duration, immediately bool, receipts int, want ...string) {
 			t.Helper()
 			s.Secrets = must(sdk.List[*corev1.Secret](t.Context(), s.API, sdk.ListOptions{})).Items
 			for _, secret := range s.Secrets {
@@ -108,19 +107,18 @@ func TestCollect(t *testing.T) {
 					secret.Annotations[annotationUnused] = since.Add(-delay).Format(time.RFC3339)
 				}
 			}
-			must(0, s.Collect(t.Context(), func(reference string) bool { return reference == used }, false))
+			must(0, s.Collect(t.Context(), func(reference string) bool { return reference == used }, immediately))
 			if !slices.Equal(registry.names, want) {
 				t.Errorf("removed %q, want %q", registry.names, want)
 			}
+			if left := must(sdk.List[*corev1.Secret](t.Context(), s.API, sdk.ListOptions{})).Items; len(left) != receipts {
+				t.Errorf("%d receipts remain, want %d", len(left), receipts)
+			}
 		}
-		collectAfter(0)
-		collectAfter(minAge, "huge")
-		collectAfter(maxUnusedAge+time.Second, "huge", "small")
-		s.ServersCollect = func() bool { return true }
-		record("shop/files/left", 2*maxUnusedBytes)
-		collectAfter(0, "huge", "small")
-		if left := must(sdk.List[*corev1.Secret](t.Context(), s.API, sdk.ListOptions{})).Items; len(left) != 1 {
-			t.Errorf("%d receipts remain, want only that of the used image", len(left))
-		}
+		collectAfter(0, false, 3)
+		collectAfter(maxUnusedAge+time.Second, false, 1)
+		record("shop/files/left", 1)
+		record("other/files/foreign", 1)
+		collectAfter(0, true, 1, "left")
 	})
 }

@@ -57,8 +57,6 @@ type Store struct {
 	Secrets []*corev1.Secret
 	// Connect is called only if the registry is needed.
 	Connect func() (Registry, error)
-	// ServersCollect reports whether the servers remove the unused images that have no receipt.
-	ServersCollect func() bool
 }
 
 func (s *Store) receipts() (receipts []receipt) {

@@ -14,8 +14,6 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/workload"
 	"github.com/musterhq/muster/internal/model/dockercompat"
 	"github.com/musterhq/muster/internal/model/lbpool"
-	"github.com/musterhq/muster/internal/model/level"
-	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/internal/model/published"
@@ -128,12 +126,6 @@ func (e Exposure) Warnings() (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("service %s does not see its clients' addresses while another node announces its "+
 				"address: run `muster explain service %s -n %s`", name, service.Name, service.Namespace))
 		}
-		for _, node := range e.nodes {
-			if slices.Contains(nodes, node.Name) && nodefeatures.Level(node) < level.DockerBehaviour && needsLevel5(service) {
-				warnings = append(warnings, fmt.Sprintf("node %s has an older agent, which hides clients' addresses, publishes no ports "+
-					"on 127.0.0.1, and does not resolve other projects' names: upgrade the node", node.Name))
-			}
-		}
 		if !dockercompat.IsPublished(service) || len(nodes) == 0 {
 			continue
 		}
@@ -145,10 +137,6 @@ func (e Exposure) Warnings() (warnings []string) {
 		}
 	}
 	return warnings
-}
-
-func needsLevel5(service *corev1.Service) bool {
-	return dockercompat.IsPublished(service) || len(SharedNetworks(service)) > 0
 }
 
 // SharedNetworks returns the networks of a Service that other projects can join.

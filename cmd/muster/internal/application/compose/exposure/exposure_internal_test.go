@@ -49,10 +49,6 @@ func TestExposure(t *testing.T) {
 		"different nodes": func(e *Exposure) {
 			e.pods = append(e.pods, &corev1.Pod{Spec: corev1.PodSpec{NodeName: "n1", HostNetwork: true}})
 		},
-		"older agent": func(e *Exposure) {
-			e.nodes = []*corev1.Node{{}}
-			e.nodes[0].Name = "n2"
-		},
 	} {
 		e := publishedOnSecondNode()
 		change(&e)

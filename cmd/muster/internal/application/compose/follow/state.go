@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/internal/model/composemeta"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -55,7 +53,7 @@ func Load(ctx context.Context, api *sdk.Client, namespace, project string) (*Sta
 
 // Save writes the state if it has changed.
 func (s *State) Save(ctx context.Context) error {
-	encoded, err := s.encode(ctx)
+	encoded, err := json.Marshal(s.Tags)
 	if err != nil {
 		return err
 	}
@@ -75,25 +73,6 @@ func (s *State) Save(ctx context.Context) error {
 	}
 	s.stored = next
 	return nil
-}
-
-// encode omits Outrun below feature level 6. Observe then finds it again, as long as the task exists.
-func (s *State) encode(ctx context.Context) ([]byte, error) {
-	hasOutrun := slices.ContainsFunc(slices.Collect(maps.Values(s.Tags)), func(tag *Tag) bool { return tag.Outrun })
-	if !hasOutrun {
-		return json.Marshal(s.Tags)
-	}
-	current, err := s.api.FeatureLevel(ctx)
-	if err != nil {
-		return nil, err
-	}
-	tags := map[string]Tag{}
-	for name, tag := range s.Tags {
-		stored := *tag
-		stored.Outrun = tag.Outrun && current >= level.Applications
-		tags[name] = stored
-	}
-	return json.Marshal(tags)
 }
 
 // Pins returns the references to deploy, by tag.

@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	"github.com/musterhq/muster/internal/model/imagevolume"
 	"github.com/musterhq/muster/internal/model/metakey"
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/sdk"
 )
@@ -41,18 +42,19 @@ func CheckTemporaryVolumes(s watched.Snapshot, units []*unit.Unit) error {
 	return nil
 }
 
-// CheckAgentsKeepVolumes rejects a stop on a node before feature level 5. Its agent neither reports an image's VOLUMEs nor
-// has a trash, so their files would end with the pod.
+// CheckAgentsKeepVolumes rejects the replacement of pods on an outdated node whose agent may neither report an image's
+// VOLUMEs nor have a trash, so that their files would end with the pod. It skips the nodes that the user cannot read.
 func (c *Controller) CheckAgentsKeepVolumes(ctx context.Context, s watched.Snapshot, units []*unit.Unit) error {
 	for _, u := range units {
-		if !unit.IsLegacy(u) || watched.KeyOf(u.Workload).Kind != "Deployment" {
+		if u.KeepsFiles() || watched.KeyOf(u.Workload).Kind != "Deployment" {
 			continue
 		}
 		pods := slices.DeleteFunc(workload.Pods(s, u.Workload), func(pod *corev1.Pod) bool { return !unit.Reachable(pod) })
 		for _, pod := range pods {
-			if c.MayBeOutdated(ctx, s, pod.Spec.NodeName) {
-				return fmt.Errorf("service %s would lose the files of any VOLUME that only its image declares: finish the upgrade of "+
-					"the cluster and of node %s, or accept the loss with `muster compose down %[1]s`", u.Name(), pod.Spec.NodeName)
+			node, err := sdk.Get[*corev1.Node](ctx, c.API, "", pod.Spec.NodeName)
+			if err == nil && nodefeatures.Outdated(node) {
+				return fmt.Errorf("service %s would lose the files of any VOLUME that only its image declares: "+
+					"upgrade Muster on node %s, or accept the loss with `muster compose down %[1]s`", u.Name(), pod.Spec.NodeName)
 			}
 		}
 	}

@@ -33,7 +33,7 @@ func (c *Controller) keepHostnames(ctx context.Context, v *watched.View, u *unit
 		return nil
 	}
 	scheme := remembered.With(v.Now(), c.Project, []*unit.Unit{u}).SchemeOf(c.Project, u)
-	if scheme == nil || c.BelowLevel6(ctx) {
+	if scheme == nil {
 		return nil
 	}
 	values := map[string]any{}

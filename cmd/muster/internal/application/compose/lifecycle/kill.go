@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/verdict"
@@ -53,7 +55,7 @@ func (c *Controller) Kill(ctx context.Context, v *watched.View, u *unit.Unit, na
 func (c *Controller) killOneOff(ctx context.Context, v *watched.View, u *unit.Unit) error {
 	pods := workload.Pods(v.Now(), u.Workload)
 	request := dockercompat.Request{Action: dockercompat.Signal, Signal: KillSignal}
-	if err := c.request(ctx, v, pods, u.Services, request); txn.Ignore(err, isUnavailable) != nil {
+	if err := c.request(ctx, v, pods, u.Services, request); txn.Ignore(err, apierrors.IsForbidden) != nil {
 		return err
 	}
 	exited, err := v.On(watched.KeyOf(u.Workload)).Within(ctx, verdict.TransientTimeout, func(s watched.Snapshot) bool {

@@ -58,14 +58,13 @@ func haveStopped(pods []*corev1.Pod, services []workload.Service) bool {
 	})
 }
 
-// drains reports whether the deletion of a unit's pods would sleep in a preStop hook, which a stop in place skips. The agent
-// of a legacy unit may be too old for that.
+// drains reports whether the deletion of a unit's pods would sleep in a preStop hook, which a stop in place skips.
 func drains(s watched.Snapshot, u *unit.Unit) bool {
 	sleeps := func(c corev1.Container) bool {
 		return c.Lifecycle != nil && c.Lifecycle.PreStop != nil && c.Lifecycle.PreStop.Sleep != nil
 	}
 	hasSleep := func(pod *corev1.Pod) bool { return slices.ContainsFunc(pod.Spec.Containers, sleeps) }
-	return !unit.IsLegacy(u) && slices.ContainsFunc(workload.Pods(s, u.Workload), hasSleep)
+	return slices.ContainsFunc(workload.Pods(s, u.Workload), hasSleep)
 }
 
 func (c *Controller) removeEach(ctx context.Context, v *watched.View, units []*unit.Unit, remove func(context.Context, *unit.Unit) error) error {

@@ -22,25 +22,14 @@ import (
 	"github.com/musterhq/muster/sdk"
 )
 
-var (
-	errNoRequests = errors.New("signals and single services of a shared pod need feature level 5: upgrade the cluster")
-	errUnhandled  = errors.New("the node does not respond: check with `kubectl get nodes` that it is ready and upgraded")
-)
+var errUnhandled = errors.New("the node does not respond: check with `kubectl get nodes` that it is ready and upgraded")
 
-// isUnavailable reports whether the cluster or the user's role lacks requests, so that the caller must replace the pods.
-func isUnavailable(err error) bool {
-	return errors.Is(err, errNoRequests) || apierrors.IsForbidden(err)
-}
-
-// request has the agents act on the services' containers without replacing the pods, and waits for the result. It returns
-// errNoRequests if the cluster cannot do that.
+// request has the agents act on the services' containers without replacing the pods, and waits for the result. If the
+// user's role forbids that, the caller must replace the pods.
 func (c *Controller) request(ctx context.Context, v *watched.View, pods []*corev1.Pod, services []workload.Service, r dockercompat.Request) error {
 	pods = slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !podstate.Active(pod) })
 	if len(pods) == 0 || len(services) == 0 {
 		return nil
-	}
-	if !dockercompat.NeedsLevel5(pods[0].Annotations) && c.BelowLevel5(ctx, v.Now()) {
-		return errNoRequests
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	for _, pod := range pods {
@@ -97,7 +86,7 @@ func (c *Controller) stopInPlace(ctx context.Context, v *watched.View, u *unit.U
 		return !runs || !unit.Reachable(pod)
 	})
 	err := c.request(ctx, v, pods, u.Services, dockercompat.Request{Action: dockercompat.Stop, TimeoutSeconds: grace})
-	if isUnavailable(err) || errors.Is(err, errUnhandled) {
+	if apierrors.IsForbidden(err) || errors.Is(err, errUnhandled) {
 		return nil
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	batchv1 "k8s.io/api/batch/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/unit"
@@ -33,7 +34,7 @@ func (c *Controller) Restart(ctx context.Context, v *watched.View, u *unit.Unit,
 	}
 	if inPlace {
 		err := c.request(ctx, v, workload.Pods(s, u.Workload), targets, dockercompat.Request{Action: dockercompat.Restart, TimeoutSeconds: c.Grace})
-		if !isUnavailable(err) {
+		if !apierrors.IsForbidden(err) {
 			return err
 		}
 		c.noteLostFiles()

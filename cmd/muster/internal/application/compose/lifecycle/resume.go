@@ -120,7 +120,7 @@ func (c *Controller) startInPlace(ctx context.Context, v *watched.View, u *unit.
 		return false, nil
 	}
 	err := c.request(ctx, v, []*corev1.Pod{pod}, idle, dockercompat.Request{Action: dockercompat.Start})
-	if isUnavailable(err) {
+	if apierrors.IsForbidden(err) {
 		return false, nil
 	}
 	u.StartedPods = true

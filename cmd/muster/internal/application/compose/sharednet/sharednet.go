@@ -46,8 +46,6 @@ type Member struct {
 	Namespace, Project string
 	// Private is true if the project has yet to share the network.
 	Private bool
-	// Nameless is true if an older version deployed the project, without names on networks.
-	Nameless bool
 
 	network string
 	updates []sdk.Operation
@@ -91,7 +89,7 @@ func membersIn(ctx context.Context, api *sdk.Client, namespace, network string) 
 		}
 		id := projectOf(policy)
 		if byProject[id] == nil {
-			byProject[id] = &Member{Namespace: policy.Namespace, Project: policy.Labels[translate.LabelProject], Nameless: true, network: network}
+			byProject[id] = &Member{Namespace: policy.Namespace, Project: policy.Labels[translate.LabelProject], network: network}
 		}
 		byProject[id].addPolicy(policy, peers)
 	}
@@ -141,9 +139,6 @@ func (m *Member) addPolicy(policy *networkingv1.NetworkPolicy, peers []*networki
 
 func (m *Member) addService(service *corev1.Service) {
 	networks, _ := dockercompat.NetworksOf(service) // An invalid annotation has no effect.
-	if len(networks) > 0 {
-		m.Nameless = false
-	}
 	i := slices.IndexFunc(networks, func(n dockercompat.Network) bool { return n.Name == m.network && !n.Shared })
 	if i >= 0 {
 		networks[i].Shared = true

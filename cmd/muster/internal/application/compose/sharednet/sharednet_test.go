@@ -52,7 +52,7 @@ func member(t *testing.T, api *sdk.Client, network string) *sharednet.Member {
 func TestShare(t *testing.T) {
 	api := deploy(t, translate.Options{})
 	owner := member(t, api, "proxy_default")
-	if !owner.Private || owner.Nameless {
+	if !owner.Private {
 		t.Fatalf("got %+v", owner)
 	}
 	check(t, owner.Share(t.Context(), api))
@@ -63,11 +63,5 @@ func TestShare(t *testing.T) {
 		if member(t, api, "proxy_default").Private || !member(t, api, "proxy_back").Private {
 			t.Errorf("%s: exactly proxy_default must be shared", when)
 		}
-	}
-}
-
-func TestOlderProjectIsNameless(t *testing.T) {
-	if !member(t, deploy(t, translate.Options{BelowLevel5: true}), "proxy_default").Nameless {
-		t.Error("the project has no names on networks")
 	}
 }

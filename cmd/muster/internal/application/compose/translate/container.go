@@ -142,9 +142,7 @@ func (c *container) setLifecycle() {
 	grace := int64(seconds(ptr.Deref(c.spec.StopGracePeriod, types.Duration(10*time.Second))))
 	longestSoFar := ptr.Deref(c.pod.Spec.TerminationGracePeriodSeconds, 0)
 	c.pod.Spec.TerminationGracePeriodSeconds = new(max(grace, longestSoFar))
-	if !c.pod.legacy {
-		c.docker.StopTimeoutSeconds = &grace
-	}
+	c.docker.StopTimeoutSeconds = &grace
 	var lifecycle corev1.Lifecycle
 	lifecycle.PostStart = c.hook("post_start", c.service.PostStart)
 	lifecycle.PreStop = c.hook("pre_stop", c.service.PreStop)

@@ -12,17 +12,9 @@ import (
 // addDevices translates the keys devices and device_cgroup_rules.
 func (c *container) addDevices() {
 	for _, device := range c.spec.Devices {
-		if c.pod.legacy {
-			c.mountDevice(device)
-		} else {
-			c.addDevice(device)
-		}
+		c.addDevice(device)
 	}
-	switch {
-	case len(c.spec.DeviceCgroupRules) == 0, c.spec.Privileged: // A privileged container may use every device.
-	case c.pod.legacy:
-		c.reject(c.at.At("device_cgroup_rules"), "device_cgroup_rules needs feature level 5; upgrade the cluster, or use privileged: true")
-	default:
+	if len(c.spec.DeviceCgroupRules) > 0 && !c.spec.Privileged { // A privileged container may use every device.
 		c.docker.DeviceRules = c.spec.DeviceCgroupRules
 	}
 }

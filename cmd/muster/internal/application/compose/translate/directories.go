@@ -70,12 +70,12 @@ func (c *container) imageDirectory(m mount) Directory {
 	return d
 }
 
-// mountLarge mounts read-only files that exceed a Secret. Older agents cannot execute the files of an image volume.
+// mountLarge mounts read-only files that exceed a Secret.
 func (c *container) mountLarge(m mount) {
 	options := c.options.Mounts
-	if !options.Uploads || c.options.BelowLevel5 {
+	if !options.Uploads {
 		claim := c.mountCopy(m, m.Source)
-		c.warn(m.at, "%s exceeds 1 MiB or 500 files, and is copied to the PVC %s only once; with up at feature level 5, it follows your changes",
+		c.warn(m.at, "%s exceeds 1 MiB or 500 files, and is copied to the PVC %s only once; with up, it follows your changes",
 			c.project.Local[m.Source], claim.Claim)
 		return
 	}

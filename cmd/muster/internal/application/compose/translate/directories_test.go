@@ -20,7 +20,6 @@ func TestLocalDirectories(t *testing.T) {
 		{uploads, `volumes: ["./absent:/a:ro"]`, "warnings so /a is empty"},
 		{uploads, `volumes: ["./html:/a:ro", "./html/css:/b"]`, "warnings also mount ./html/css at /a/css"},
 		{uploads, `volumes: ["./html:/a:ro", "./html/css:/a/css"]`, "warnings !also mount"},
-		{translate.Options{Mounts: uploads.Mounts, BelowLevel5: true}, `volumes: ["./large:/a:ro"]`, "Persistent bind-large"},
 		{inPlace, `volumes: ["./html:/a", "./nginx.conf:/b:ro"]`, `
 			Deployment shop/html,type:Directory
 			Deployment shop/nginx.conf,type:File

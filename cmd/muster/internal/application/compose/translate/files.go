@@ -65,7 +65,7 @@ func (c *container) mountUnwritten(m mount, root string) {
 	c.warnOfHiddenWrites(m)
 	files, err := c.readTree(m.at, m.Source)
 	c.source().Directory = c.imageDirectory(m)
-	if c.pod.level6 && len(files) == 1 && files[0].Path == "" {
+	if len(files) == 1 && files[0].Path == "" {
 		c.warnOfSeparateCopy(m)
 	}
 	switch {
@@ -77,7 +77,7 @@ func (c *container) mountUnwritten(m mount, root string) {
 		c.reject(m.at, "%v", err)
 	case err != nil:
 		c.reject(m.at, "cannot read %s: %v; make it readable, or mount an absolute path of a node", short, err)
-	case !m.ReadOnly && c.pod.level6 && len(files) == 1:
+	case !m.ReadOnly && len(files) == 1:
 		c.mountSeeded(m, files[0])
 	default:
 		if !m.ReadOnly {
@@ -119,10 +119,7 @@ func (t *translator) writtenRoot(source string) string {
 func (c *container) mountWritten(m mount, root string) {
 	isFirst := c.claims[c.directory(root).Claim] == nil
 	claim := c.mountCopy(m, root)
-	state := "is copied only once " + c.advice("(unless you use :ro or --directories in-place)", "(with :ro, it follows commits)", "(unless you use :ro)")
-	if !c.options.BelowLevel6 {
-		state = "is a copy, which gets your edits " + c.advice("with up, restart and start", "with each commit", "with each deployment")
-	}
+	state := "is a copy, which gets your edits " + c.advice("with up, restart and start", "with each commit", "with each deployment")
 	if claim.Upload == "" {
 		state = "does not exist, and is not created"
 	}
@@ -165,10 +162,6 @@ func (c *container) mountFiles(m mount, files []project.File) {
 	for _, file := range files {
 		size += len(file.Content)
 		c.setOwner(m.Target, file.Owner)
-		if c.options.BelowLevel5 && dockerResolver().Match(file.Content) {
-			c.warn(m.at, "%s names Docker's resolver 127.0.0.11, which pods do not have; use kube-dns.kube-system and names such as "+
-				"SERVICE.%s.svc.cluster.local, or remove the resolver", path.Join(m.Target, file.Path), c.options.Namespace)
-		}
 	}
 	c.checkSize(m.at, size)
 	c.attach(m, corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{}}, Content)
@@ -202,8 +195,6 @@ func (c *container) addFiles(source *Source, subPath string) corev1.SecretVolume
 }
 
 func isBelow(inner, outer string) bool { return strings.HasPrefix(inner, outer+"/") }
-
-var dockerResolver = pattern(`\b127\.0\.0\.11\b`)
 
 // setOwner sets the owner of a mount's files, unless it is root.
 func (c *container) setOwner(target, owner string) {

@@ -61,7 +61,6 @@ func (t *translator) authHost(r *route, host string, number int32) string {
 			prefixIfSet(" in ", r.AuthStack), err, authAdvice(stack.Commit, err))
 		return ""
 	}
-	t.needLevel6(r, "forwardAuth across stacks")
 	return server.Object + "." + server.Namespace
 }
 

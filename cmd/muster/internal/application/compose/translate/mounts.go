@@ -94,18 +94,6 @@ func (c *container) mountAll() {
 	c.allowNestedMounts()
 }
 
-// mountDevice adds a device to a pod template of v0.4.0.
-func (c *container) mountDevice(device types.DeviceMapping) {
-	m := c.mountAt(cmp.Or(device.Target, device.Source), false, "devices", device.Source)
-	m.Source = device.Source
-	hasPrivilege := c.spec.Privileged && path.IsAbs(m.Source)
-	if !hasPrivilege && !openDevice().MatchString(m.Source) {
-		c.reject(m.at, "%s: host devices need feature level 5; upgrade the cluster, or use privileged: true", m.Source)
-	} else if !c.isMounted(m.Target) { // Files often list a device in volumes too.
-		c.mountHostPath(m)
-	}
-}
-
 // mountImage mounts an image, which the source can also name by the service that builds it.
 func (c *container) mountImage(m mount) {
 	if s := c.byName[m.Source]; s != nil && s.Build != nil {
@@ -169,8 +157,6 @@ func program(image string) string {
 }
 
 var (
-	// openDevice matches the devices that the runtime allows in every container.
-	openDevice = pattern(`^/dev/(null|zero|u?random|net/tun)$`)
 	// onEveryNode matches the paths that have the same meaning on all machines.
 	onEveryNode = pattern(`^/(etc/(localtime|timezone|ssl/certs)|usr/share/zoneinfo|(usr/)?lib/modules|sys/fs/cgroup|` +
 		`dev/(null|zero|u?random|shm|fuse|net/tun))(/|$)`)

@@ -11,7 +11,7 @@ import (
 
 // isolate keeps a container out of the PID and IPC namespaces that only other services of its pod have asked for.
 func (c *container) isolate() {
-	if c.pod.legacy || len(c.pod.members) == 1 {
+	if len(c.pod.members) == 1 {
 		return
 	}
 	reference := types.ServicePrefix + c.service.Name
@@ -48,7 +48,7 @@ func (p *pod) hasMember(matches func(*service) bool) bool {
 
 // warnOfNeighbours reports the settings that cannot be limited to one service of a pod.
 func (t *translator) warnOfNeighbours(p *pod) {
-	if p.legacy || len(p.members) == 1 {
+	if len(p.members) == 1 {
 		return
 	}
 	var names []string

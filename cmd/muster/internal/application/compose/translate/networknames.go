@@ -15,12 +15,6 @@ import (
 
 // addNetworkNames gives a Service the names that the service has on each of its networks.
 func (t *translator) addNetworkNames(s *service, object *corev1.Service) {
-	if t.options.BelowLevel5 {
-		if len(s.ExternalLinks) > 0 {
-			t.reject(s.at.At("external_links"), "external_links %s", needsRaisedLevel)
-		}
-		return
-	}
 	var networks []dockercompat.Network
 	for _, network := range t.networksOf(s.pod) {
 		if slices.ContainsFunc(networks, func(n dockercompat.Network) bool { return n.Name == network.Name }) {

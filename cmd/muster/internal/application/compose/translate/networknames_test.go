@@ -28,15 +28,9 @@ func TestNamesOnNetworks(t *testing.T) {
 	})
 }
 
-func TestPublishedPortsByLevel(t *testing.T) {
+func TestPublishedPorts(t *testing.T) {
 	enterProject(t)
-	for want, options := range map[string]translate.Options{
-		"Service/web-published io/published:true\nDeployment mismatchLabelKeys": {},
-		"Service io/published:true\nService io/networks\nDeployment !affinity":  {Kept: []string{"web"}},
-		"Service !io/published\nService !io/networks\nwarnings feature level 5": {BelowLevel5: true},
-	} {
-		run(t, onSharedNetwork, options).expect(t, onSharedNetwork, want)
-	}
+	run(t, onSharedNetwork, translate.Options{}).expect(t, onSharedNetwork, "Service/web-published io/published:true\nDeployment mismatchLabelKeys")
 }
 
 func TestOneOffIsAMemberWithoutNames(t *testing.T) {

@@ -16,8 +16,6 @@ import (
 	"github.com/musterhq/muster/internal/model/ingressconfig"
 )
 
-const needsRaisedLevel = "needs feature level 5; upgrade the cluster, and run `muster upgrade confirm`"
-
 // NetworkLabel returns the label of the pods on a network.
 func NetworkLabel(name string) string {
 	return dockercompat.NetworkLabelPrefix + hashedName(name, name)
@@ -44,8 +42,6 @@ func (t *translator) networksOf(p *pod) (networks []types.NetworkConfig) {
 				t.reject(at.At("driver"), "%s: %s", network.Driver, fixedAddress)
 			case network.Name == "host" || !slices.Contains([]string{"", "bridge", "overlay", "default"}, network.Driver):
 				t.reject(at.At("driver"), "only bridge and overlay networks are supported; remove the driver, or use network_mode")
-			case bool(network.External) && t.options.BelowLevel5:
-				t.warn(at, "the services of other projects on this network have the name SERVICE.PROJECT; any other name %s", needsRaisedLevel)
 			}
 			// Other projects can join a network that has a custom name, or that one of them has shared.
 			if network.Name != t.project.Name+"_"+key || slices.Contains(t.options.SharedNetworks, network.Name) {

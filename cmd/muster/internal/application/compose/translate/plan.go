@@ -71,14 +71,6 @@ type Options struct {
 	Names Names
 	// Secrets is nil without a cluster. The name of each Secret then has a digest of its content.
 	Secrets *KnownSecrets
-	// BelowLevel5 is true if the cluster lacks feature level 5. All services then get the pod templates of v0.4.0.
-	BelowLevel5 bool
-	// Kept lists the services that keep the pod templates of v0.4.0. The first service of a pod decides.
-	Kept []string
-	// BelowLevel6 is true if the cluster lacks feature level 6. BelowLevel5 implies that.
-	BelowLevel6 bool
-	// KeptAtLevel5 lists the services that keep the pod templates of v0.5.0. The first service of a pod decides.
-	KeptAtLevel5 []string
 	// PodAddresses keeps the services connecting from their pods' addresses instead of their cluster IPs.
 	PodAddresses bool
 	// Hostnames has, by service, the hostnames that replace those of its first replicas.
@@ -128,8 +120,6 @@ type Plan struct {
 	Pinned bool
 	// Capture is x-muster.capture_on_update.
 	Capture capture.Mode
-	// BelowLevel5 is that of the Options.
-	BelowLevel5 bool
 	// Protections are what the routers owe to Traefik's configuration.
 	Protections []traefik.Protection
 	// WithoutPort has, by service, the error that applies unless the caller finds a port in the image. Until then the

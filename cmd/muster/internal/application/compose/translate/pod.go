@@ -25,10 +25,6 @@ type pod struct {
 	dependsOn []Dependency
 	options   map[string]dockercompat.Options
 	isJob     bool
-	// legacy is true if the pod must get the template of v0.4.0.
-	legacy bool
-	// level6 is true if the pod's template may have dockercompat.Level6Options.
-	level6 bool
 	// node is the only node that can run the pod, or "".
 	node   string
 	claims []*claim
@@ -40,14 +36,6 @@ type pod struct {
 }
 
 func (p *pod) first() *service { return p.members[0] }
-
-// legacy reports whether a service must get the pod template of v0.4.0.
-func (t *translator) legacy(s *service) bool {
-	if s.pod != nil {
-		return s.pod.legacy
-	}
-	return t.options.BelowLevel5 || slices.Contains(t.options.Kept, s.Name)
-}
 
 func (t *translator) selector(p *pod) *metav1.LabelSelector {
 	return &metav1.LabelSelector{MatchLabels: map[string]string{
@@ -84,8 +72,6 @@ func (t *translator) groupPods() (ordered []*pod) {
 			t.reject(s.at.At(key), "%s needs the service %s, which is skipped; add --skip %s", key, other.Name, s.Name)
 		}
 		s.pod.members = append(s.pod.members, s)
-		s.pod.legacy = t.options.BelowLevel5 || slices.Contains(t.options.Kept, s.pod.first().Name)
-		s.pod.level6 = !s.pod.legacy && !t.options.BelowLevel6 && !slices.Contains(t.options.KeptAtLevel5, s.pod.first().Name)
 	}
 	for _, s := range t.active {
 		join(s)

@@ -160,13 +160,9 @@ func (c *container) addPublished(suffix string, spec corev1.ServiceSpec) {
 	name := c.objectName("Service", c.derivedName(c.service, suffix), c.service)
 	object := &corev1.Service{ObjectMeta: c.meta(name, c.pod), Spec: spec}
 	object.Annotations[dockercompat.NotReadyFallback] = "true"
-	if c.options.BelowLevel5 {
-		c.warn(c.at.At("ports"), "the service does not see its clients' addresses, and has no port on 127.0.0.1; that %s", needsRaisedLevel)
-	} else {
-		object.Annotations[dockercompat.Published] = "true"
-	}
+	object.Annotations[dockercompat.Published] = "true"
 	c.add(corev1.SchemeGroupVersion.WithKind("Service"), object)
-	if !c.pod.legacy && c.pod.Labels[publisherLabel] == "" {
+	if c.pod.Labels[publisherLabel] == "" {
 		c.pod.Labels[publisherLabel] = Name(c.project.Name)
 		// An update stays on the node whose address clients use. The replicas of one revision do not attract each other.
 		preferNodesOf(c.pod, c.selector(c.pod), appsv1.DefaultDeploymentUniqueLabelKey)
@@ -176,7 +172,7 @@ func (c *container) addPublished(suffix string, spec corev1.ServiceSpec) {
 // followPublishers draws a service in the host's network to the nodes that have the project's ports on 127.0.0.1. The
 // scheduler also applies the preference in reverse, if that service starts first.
 func (c *container) followPublishers() {
-	if c.pod.Spec.HostNetwork && !c.pod.legacy && c.service == c.pod.first() {
+	if c.pod.Spec.HostNetwork && c.service == c.pod.first() {
 		preferNodesOf(c.pod, &metav1.LabelSelector{MatchLabels: map[string]string{publisherLabel: Name(c.project.Name)}})
 	}
 }

@@ -26,7 +26,7 @@ func ReplicaPrefix(project, service, container string) string {
 func (t *translator) schemeOf(p *pod) *numbering.Scheme {
 	first := p.first()
 	isOneOff := t.options.OneOff != nil && t.options.OneOff.Config.Name == first.Name
-	if t.options.BelowLevel6 || isOneOff || t.isScheduled(first) {
+	if isOneOff || t.isScheduled(first) {
 		return nil
 	}
 	return &numbering.Scheme{Prefix: ReplicaPrefix(t.project.Name, first.Name, first.object), Kept: t.options.Hostnames[first.Name]}

@@ -44,11 +44,6 @@ func TestReplicaNamesChangeNoTemplate(t *testing.T) {
 	enterProject(t)
 	const compose = "services: {web: {image: app, scale: 2}}"
 	run(t, compose, translate.Options{}).expect(t, compose, "Deployment/web host-names:web,shop-web-1")
-	run(t, compose, translate.Options{BelowLevel6: true}).expect(t, compose, `
-		Deployment/web host-names:web,shop-web-1
-		Deployment/web !replica-name
-		Service/web dns-aliases:shop-web-1
-		Service/web !replica`)
 }
 
 func TestScheduledJobHasNoReplicaName(t *testing.T) {

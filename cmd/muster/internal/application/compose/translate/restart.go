@@ -13,12 +13,9 @@ import (
 )
 
 // restartOf returns the service's restart policy in the terms of the key restart, and its limit on attempts or 0.
-func (t *translator) restartOf(s *service) (policy string, attempts int32) {
+func restartOf(s *service) (policy string, attempts int32) {
 	renamed := map[string]string{"none": "no", "any": "always"}
 	if deployed := deployOf(s).RestartPolicy; deployed != nil {
-		if t.legacy(s) {
-			renamed[""] = "always"
-		}
 		return cmp.Or(renamed[deployed.Condition], deployed.Condition), count(ptr.Deref(deployed.MaxAttempts, 0))
 	}
 	policy, limit, _ := strings.Cut(s.Restart, ":")
@@ -29,11 +26,8 @@ func (t *translator) restartOf(s *service) (policy string, attempts int32) {
 // setRestart gives a service's container Docker's restart policy. Outside a Job, "no" is OnFailure with a limit of 0: with
 // Never, the pod would fail and be replaced.
 func (c *container) setRestart() {
-	if c.pod.legacy {
-		return
-	}
 	c.docker.Restart = &dockercompat.RestartOptions{}
-	policy, attempts := c.restartOf(c.service)
+	policy, attempts := restartOf(c.service)
 	c.checkRestart(policy, attempts)
 	never := policy == "" || policy == "no"
 	switch {
@@ -67,42 +61,14 @@ func (c *container) checkRestart(policy string, attempts int32) {
 }
 
 // setJobRetries lets a Job with a restart policy replace a disrupted pod. The agent handles the failures of containers.
-func (t *translator) setJobRetries(p *pod, spec *batchv1.JobSpec) {
-	policy, attempts := t.restartOf(p.first())
-	switch {
-	case policy == "" || policy == "no":
-	case !p.legacy:
-		disrupted := batchv1.PodFailurePolicyOnPodConditionsPattern{Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue}
-		spec.PodFailurePolicy = &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{
-			Action:          batchv1.PodFailurePolicyActionIgnore,
-			OnPodConditions: []batchv1.PodFailurePolicyOnPodConditionsPattern{disrupted},
-		}}}
-	case attempts > 0: // With OnFailure, the Job would fail as soon as its last attempt starts.
-		spec.BackoffLimit = &attempts
-	default:
-		p.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
-		spec.BackoffLimit = new(int32(6))
-	}
-}
-
-// setLegacyRestarts keeps the containers of a v0.4.0 template stopped after they have completed.
-func (t *translator) setLegacyRestarts(p *pod) {
-	if !p.legacy {
+func setJobRetries(p *pod, spec *batchv1.JobSpec) {
+	policy, _ := restartOf(p.first())
+	if policy == "" || policy == "no" {
 		return
 	}
-	for i, s := range p.members {
-		policy, attempts := t.restartOf(s)
-		if attempts > 0 {
-			t.warn(s.at.At("restart"), "the limit of %d restarts has no effect until the service is recreated at feature level 5", attempts)
-		}
-		switch {
-		case policy == "no":
-			p.Spec.Containers[i].RestartPolicy = new(corev1.ContainerRestartPolicyNever)
-		case policy == "" || policy == "on-failure" || t.runsOnce(s):
-			p.Spec.Containers[i].RestartPolicy = new(corev1.ContainerRestartPolicyOnFailure)
-		default:
-			continue
-		}
-		p.Annotations[dockercompat.KeepCompleted] = "true"
-	}
+	disrupted := batchv1.PodFailurePolicyOnPodConditionsPattern{Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue}
+	spec.PodFailurePolicy = &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{
+		Action:          batchv1.PodFailurePolicyActionIgnore,
+		OnPodConditions: []batchv1.PodFailurePolicyOnPodConditionsPattern{disrupted},
+	}}}
 }

@@ -1,10 +1,6 @@
 package translate_test
 
-import (
-	"testing"
-
-	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
-)
+import "testing"
 
 func TestRestartPolicies(t *testing.T) {
 	checkWeb(t, map[string]string{
@@ -20,22 +16,4 @@ func TestRestartPolicies(t *testing.T) {
 		`deploy: {restart_policy: {delay: 1s}}`:                       "Deployment restart:{limit:0}\nwarnings never restarts",
 		`deploy: {mode: replicated-job}, restart: on-failure:2`:       "Job restart:{limit:2}\nJob backoffLimit:0\nJob action:Ignore",
 	})
-}
-
-func TestTemplatesOfV040(t *testing.T) {
-	enterProject(t)
-	for settings, want := range map[string]string{
-		`tty: true`:                             "Deployment container-options:{web:{healthcheck:{}}}\nDeployment restartPolicy:OnFailure",
-		`deploy: {restart_policy: {delay: 1s}}`: "Deployment !restartPolicy",
-		`devices: [/dev/net/tun]`:               "Deployment path:/dev/net/tun",
-		`devices: [/dev/dri]`:                   "error privileged: true",
-		`device_cgroup_rules: [a]`:              "error use privileged: true",
-
-		`devices: [/dev/net/tun], volumes: ["/dev/net/tun:/dev/net/tun"]`: "Deployment path:/dev/net/tun",
-		`deploy: {mode: replicated-job}, restart: "on-failure:2"`:         "Job backoffLimit:2\nJob restartPolicy:Never",
-	} {
-		compose := "services: {web: {image: app, " + settings + "}}"
-		run(t, compose, translate.Options{BelowLevel5: true}).expect(t, compose, want)
-		run(t, compose, translate.Options{Kept: []string{"web"}}).expect(t, compose, want)
-	}
 }

@@ -50,7 +50,7 @@ func (t *translator) addIndexed(source *Source, index dockercompat.FileIndex) co
 	if known == nil {
 		return corev1.SecretVolumeSource{SecretName: t.nameAndAdd(secret), Items: index.Items}
 	}
-	if source.Name != "" && !t.options.BelowLevel6 {
+	if source.Name != "" {
 		secret.Annotations[AnnotationSource] = source.Name
 	}
 	secret.Name = t.opaqueName(secret, known, index.Items)
@@ -114,8 +114,8 @@ func (t *translator) opaqueName(secret *corev1.Secret, known *KnownSecrets, item
 	}
 }
 
-// equalSecret returns the name of a candidate with the purpose and the content of a Secret, or "". v0.5.0 has named its
-// Secrets by their digests, and can have several such candidates.
+// equalSecret returns the name of a candidate with the purpose and the content of a Secret, or "". Secrets that are named
+// by their digests can be several such candidates.
 func equalSecret(candidates []*corev1.Secret, secret *corev1.Secret, items []corev1.KeyToPath) (name string) {
 	for _, c := range candidates {
 		hasPurpose := stemOf(c.Name) == stemOf(secret.Name) && c.Labels[LabelService] == secret.Labels[LabelService]

@@ -142,15 +142,14 @@ func (c *container) setSysctls() {
 		at := c.at.At("sysctls", name)
 		setting := corev1.Sysctl{Name: name, Value: c.spec.Sysctls[name]}
 		namespace, dotted, _ := sysctl.GetNamespace(name)
-		likeDocker := !c.options.BelowLevel6 && !c.pod.legacy
 		switch {
 		case namespace == sysctl.UnknownNamespace,
 			namespace == sysctl.UserNamespace,
-			likeDocker && dockercompat.IsMachineSysctl(dotted),
+			dockercompat.IsMachineSysctl(dotted),
 			namespace == sysctl.NetNamespace && pod.HostNetwork,
 			namespace == sysctl.IPCNamespace && pod.HostIPC:
 			c.reject(at, "the sysctl %s applies to the whole machine; remove it, and set it on the nodes", name)
-		case likeDocker && dockercompat.AllowsSysctl(dotted):
+		case dockercompat.AllowsSysctl(dotted):
 		case !isSafe(setting):
 			c.warn(at, "the sysctl %s needs nodes with the setting allowed-unsafe-sysctls: %[1]s", name)
 		}

@@ -19,10 +19,6 @@ func TestWritableFile(t *testing.T) {
 		mount + `, scale: 2`:               "Deployment emptyDir\nPersistent !shop\nwarnings separate copy",
 		mount + `, deploy: {mode: global}`: "DaemonSet emptyDir\nPersistent !shop",
 	})
-	const compose = "services: {web: {image: app, " + mount + "}}"
-	for _, options := range []translate.Options{{BelowLevel6: true}, {KeptAtLevel5: []string{"web"}}} {
-		run(t, compose, options).expect(t, compose, "Deployment readOnly:true\nPersistent !shop\nSecret !live-files\nwarnings mounted read-only")
-	}
 }
 
 func TestFileThatAnotherServiceWrites(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/dockercompat"
 )
@@ -30,11 +29,8 @@ func (c *container) mountTmpfsType(m mount) {
 
 // mountTmpfsVolume mounts a volume with the driver option type: tmpfs, which lacks the restrictions of the key tmpfs.
 func (c *container) mountTmpfsVolume(m mount, options string) {
-	var defaults []string
-	if c.pod.level6 {
-		defaults = []string{"exec", "suid", "dev", "mode=1777"}
-	}
-	m = c.mountAt(m.Target, m.ReadOnly && c.pod.level6, "tmpfs", m.Target)
+	defaults := []string{"exec", "suid", "dev", "mode=1777"}
+	m = c.mountAt(m.Target, m.ReadOnly, "tmpfs", m.Target)
 	c.attachTmpfs(m, append(defaults, dockercompat.TmpfsOptions(options)...))
 }
 
@@ -53,10 +49,6 @@ func sizeOptions(limit types.UnitBytes) []string {
 }
 
 func (c *container) attachTmpfs(m mount, options []string) {
-	if !c.pod.level6 {
-		c.attachMemoryVolume(m, options)
-		return
-	}
 	c.checkTarget(m)
 	var accepted []string
 	for _, option := range options {
@@ -84,26 +76,6 @@ func normalSize(option string) string {
 		return option
 	}
 	return fmt.Sprintf("size=%d", limit)
-}
-
-// attachMemoryVolume stands in for a tmpfs in a pod template below feature level 6.
-func (c *container) attachMemoryVolume(m mount, options []string) {
-	var limit types.UnitBytes
-	for _, option := range options {
-		value, isSize := strings.CutPrefix(option, "size=")
-		switch {
-		case slices.Contains([]string{"rw", "exec", "mode=1777", "mode=777", "mode=0777"}, option):
-		case option == "ro":
-			m.ReadOnly = true
-		case !isSize || limit.DecodeMapstructure(value) != nil:
-			c.warn(m.at, "only the tmpfs options ro and size have an effect until the service is recreated at feature level 6")
-		}
-	}
-	source := &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}
-	if limit > 0 {
-		source.SizeLimit = size(limit)
-	}
-	c.attach(m, corev1.VolumeSource{EmptyDir: source}, "")
 }
 
 // hasTmpfsIn reports whether the container has a tmpfs below a directory.

@@ -20,14 +20,3 @@ func TestTmpfs(t *testing.T) {
 	compose := `{volumes: {mem: {driver_opts: {type: tmpfs, device: tmpfs, o: "size=1m,uid=5"}}}, services: {web: {image: app, volumes: ["mem:/m"]}}}`
 	run(t, compose, translate.Options{}).expect(t, compose, "Deployment tmpfs:{/m:exec,suid,dev,mode=1777,size=1m,uid=5}")
 }
-
-func TestTmpfsKeepsItsTemplateBelowLevel6(t *testing.T) {
-	enterProject(t)
-	compose := `services: {web: {image: app, tmpfs: ["/run:size=1m,uid=1,ro"], shm_size: 1g}}`
-	run(t, compose, translate.Options{BelowLevel6: true}).expect(t, compose, `
-		Deployment medium:Memory,sizeLimit:1Mi
-		Deployment medium:Memory,sizeLimit:1Gi
-		Deployment readOnly:true
-		Deployment !tmpfs
-		warnings feature level 6`)
-}

@@ -93,16 +93,13 @@ func (t *translator) addMiddlewares(r *route, annotations map[string]string) {
 	}
 	if address := r.Annotations["auth-url"]; address != "" {
 		annotations[nginx+"auth-url"] = t.authURL(r, address)
-		if !t.options.BelowLevel6 {
-			annotations[ingressconfig.AuthRedirectsKey] = "true"
-		}
+		annotations[ingressconfig.AuthRedirectsKey] = "true"
 	}
 	if len(r.RateLimits) > 0 {
 		annotations[ingressconfig.RateLimitsKey] = annotationJSON(r.RateLimits)
-		t.needLevel6(r, "rateLimit")
 	}
 	if r.Compress {
-		t.addCompression(r, annotations)
+		annotations[ingressconfig.CompressionKey] = "true"
 	}
 	if r.Users != "" {
 		annotations[nginx+"auth-type"] = "basic"
@@ -126,20 +123,6 @@ func (t *translator) addMiddlewares(r *route, annotations map[string]string) {
 	maps.Copy(response, r.ResponseHeaders)
 	if len(response) > 0 {
 		annotations[ingressconfig.ResponseHeadersKey] = annotationJSON(response)
-	}
-}
-
-func (t *translator) addCompression(r *route, annotations map[string]string) {
-	if t.options.BelowLevel6 {
-		t.warn(r.At, "the router %s is served uncompressed, because compress needs feature level 6", r.Name)
-		return
-	}
-	annotations[ingressconfig.CompressionKey] = "true"
-}
-
-func (t *translator) needLevel6(r *route, subject string) {
-	if t.options.BelowLevel6 {
-		t.reject(r.At, "%s needs feature level 6; upgrade the cluster, and run `muster upgrade confirm`", subject)
 	}
 }
 

@@ -29,7 +29,6 @@ func TestTraefikCompress(t *testing.T) {
 	} {
 		run(t, withCompress(options), translate.Options{}).expect(t, options, want)
 	}
-	run(t, withCompress("=true"), translate.Options{BelowLevel6: true}).expect(t, "level 5", "Ingress !compression\nwarnings feature level 6")
 }
 
 func TestTraefikCompressRestartsNoPod(t *testing.T) {

@@ -165,9 +165,7 @@ func TestTraefikMiddlewaresThatDependOnOptions(t *testing.T) {
 		{"plugin.p.a=b", "example.com/login", translate.Options{Skip: []string{"m@docker"}}, "warnings without the middleware m"},
 		{"plugin.p.a=b", umami, translate.Options{}, "warnings reports no visits"},
 		{"plugin.p.a=b", "github.com/sablierapp/sablier", translate.Options{}, "warnings neither starts nor stops"},
-		{"rateLimit.average=1", "", translate.Options{BelowLevel6: true}, "error feature level 6"},
 		{"forwardAuth.address=https://id.example", "", translate.Options{}, "Ingress auth-redirects:true"},
-		{"forwardAuth.address=https://id.example", "", translate.Options{BelowLevel6: true}, "Ingress !auth-redirects"},
 	} {
 		compose := `
 services:

@@ -86,7 +86,6 @@ func Translate(p *project.Project, options Options) (*Plan, error) {
 
 func newTranslator(p *project.Project, options Options) *translator {
 	options.Namespace = cmp.Or(options.Namespace, Name(p.Name))
-	options.BelowLevel6 = options.BelowLevel6 || options.BelowLevel5
 	t := &translator{
 		project: p,
 		options: options,
@@ -96,7 +95,6 @@ func newTranslator(p *project.Project, options Options) *translator {
 	}
 	t.plan.Origins = map[string]Origin{}
 	t.plan.WithoutPort = map[string]string{}
-	t.plan.BelowLevel5 = options.BelowLevel5
 	t.listServices()
 	return t
 }

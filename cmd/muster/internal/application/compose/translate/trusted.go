@@ -58,7 +58,7 @@ func (t *translator) peerCIDRs(s *service, cidrs clusternetwork.Ranges) []netip.
 	}
 	isShared := func(n types.NetworkConfig) bool { return bool(n.External) }
 	hasPeers := len(t.active) > 1 || slices.ContainsFunc(t.networksOf(s.pod), isShared)
-	seesPods := t.options.BelowLevel6 || t.options.PodAddresses || s.pod.Spec.HostNetwork || deployOf(s).EndpointMode == "dnsrr"
+	seesPods := t.options.PodAddresses || s.pod.Spec.HostNetwork || deployOf(s).EndpointMode == "dnsrr"
 	if seesPods || !hasPeers {
 		return []netip.Prefix{cidrs.PodCIDR}
 	}
@@ -75,8 +75,6 @@ func (t *translator) unmatchedNames() map[string]string {
 			reason = "that service is skipped"
 		case s.pod == nil || deployOf(s).EndpointMode == "dnsrr":
 			continue
-		case t.options.BelowLevel6:
-			reason = "a service connects from its name's address only at feature level 6"
 		case t.options.PodAddresses:
 			reason = "the services connect from their pods' addresses until you run `muster compose up --force-recreate`"
 		case s.GetScale() > 1 || deployOf(s).Mode == "global":

@@ -37,7 +37,6 @@ func TestTrustedAddresses(t *testing.T) {
 		{web: nginx, want: "warnings !trusts"},
 		{web: nginx, proxy: "scale: 2", want: "warnings ./nginx.conf trusts the name proxy\nwarnings " + both},
 		{web: nginx, options: translate.Options{Skip: []string{"proxy"}}, want: "warnings replace the name with 10.1.0.0/16"},
-		{web: nginx, options: translate.Options{BelowLevel6: true}, want: "warnings feature level 6; add 10.1.0.0/16 to"},
 	} {
 		compose := "services: {web: {image: app, " + test.web + "}, proxy: {image: app, " + test.proxy + "}}"
 		test.options.CIDRs = cidrs

@@ -17,7 +17,7 @@ var swarmTemplate = pattern(`\{\{[^}]*\.(Service|Node|Task)\.`)
 // addVariables puts the environment in Secrets, where $ has no meaning. A name that is not a valid key of a Secret,
 // such as list[0], is in the pod's spec and refers to a second Secret.
 func (c *container) addVariables() {
-	c.docker.NoServiceVariables = !c.pod.legacy
+	c.docker.NoServiceVariables = true
 	plain := map[string][]byte{}
 	others := map[string][]byte{}
 	var renamed []string

@@ -34,7 +34,7 @@ func (t *translator) runsOnce(s *service) bool {
 	awaits := func(other *service) bool {
 		return other.DependsOn[s.Name].Condition == types.ServiceConditionCompletedSuccessfully
 	}
-	policy, _ := t.restartOf(s)
+	policy, _ := restartOf(s)
 	return policy == "no" || deployOf(s).Mode == "replicated-job" || slices.ContainsFunc(t.all, awaits)
 }
 
@@ -50,7 +50,7 @@ func (t *translator) addWorkload(p *pod) {
 		if value := s.Annotations[prune.KeepAnnotation]; value != "" { // Pruning reads the workload, and not its pods.
 			meta.Annotations[prune.KeepAnnotation] = value
 		}
-		policy, _ := t.restartOf(s)
+		policy, _ := restartOf(s)
 		if !slices.Contains([]string{"", "no", "always", "unless-stopped", "on-failure"}, policy) {
 			t.reject(s.at.At("restart"), `unknown restart policy %q; use "no", always, unless-stopped or on-failure`, policy)
 		}
@@ -89,7 +89,7 @@ func (t *translator) job(p *pod, meta metav1.ObjectMeta) *unstructured.Unstructu
 	replicas := int32(p.first().GetScale())
 	spec := batchv1.JobSpec{Completions: &replicas, Parallelism: &replicas, BackoffLimit: new(int32(0))}
 	p.Spec.RestartPolicy = corev1.RestartPolicyNever
-	t.setJobRetries(p, &spec)
+	setJobRetries(p, &spec)
 	if deployOf(p.first()).UpdateConfig != nil {
 		t.warn(p.first().at.At("deploy", "update_config"), "deploy.update_config has no effect on a service that runs once")
 	}
@@ -130,7 +130,6 @@ func (t *translator) updateOf(s *service, meta *metav1.ObjectMeta) (update *type
 }
 
 func (t *translator) daemonSet(p *pod, meta metav1.ObjectMeta) *unstructured.Unstructured {
-	t.setLegacyRestarts(p)
 	update, batch := t.updateOf(p.first(), &meta)
 	rolling := &appsv1.RollingUpdateDaemonSet{MaxUnavailable: &batch, MaxSurge: new(intstr.FromInt32(0))}
 	if update.Order == "start-first" && t.canOverlap(p, update) {
@@ -147,7 +146,6 @@ func (t *translator) daemonSet(p *pod, meta metav1.ObjectMeta) *unstructured.Uns
 }
 
 func (t *translator) deployment(p *pod, meta metav1.ObjectMeta) *unstructured.Unstructured {
-	t.setLegacyRestarts(p)
 	replicas := int32(p.first().GetScale())
 	update, batch := t.updateOf(p.first(), &meta)
 	rolling := &appsv1.RollingUpdateDeployment{MaxSurge: &batch, MaxUnavailable: new(intstr.FromInt32(0))}

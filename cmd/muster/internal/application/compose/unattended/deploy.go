@@ -83,6 +83,7 @@ func (p *Project) UpdateImages(ctx context.Context, c Cluster) (Result, error) {
 	options := p.options()
 	options.Observation = safeguard.ImageObservation
 	options.NoDeps = true
+	options.OnlyImages = true
 	options.KeepCompletedTasks = true
 	options.RemoveOrphans = false
 	for name, tag := range t.Tags {

@@ -48,8 +48,8 @@ func digest(p *project.Project, plan *translate.Plan) (string, error) {
 	return fmt.Sprintf("%x", sum.Sum(nil)), nil
 }
 
-// removeImplied removes the annotations that follow from the rest of a plan, and that v0.5.0 lacks. For most projects, a runner of
-// that version then computes the same digest, and deploys nothing after a rollback.
+// removeImplied removes the annotations that follow from the rest of a plan. v0.6.0 removes them too, so its runner
+// computes the same digest, and deploys nothing after a rollback.
 func removeImplied(plan *translate.Plan) {
 	for _, object := range plan.Objects {
 		removeAnnotation(object, dockercompat.SourceAddress)

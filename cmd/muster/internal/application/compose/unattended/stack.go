@@ -83,13 +83,6 @@ func adviseOnEntryPoints(loaded *project.Project, options translate.Options, cau
 	if len(commit.EntryPoints) == 0 && commit.Unknown == "" {
 		return cause
 	}
-	if options.BelowLevel6 {
-		confirmed := options
-		confirmed.BelowLevel6 = false
-		if _, err := translate.Translate(loaded, confirmed); err == nil { // The cause has a remedy that keeps the login.
-			return cause
-		}
-	}
 	options.Skip = append(slices.Clone(options.Skip), traefik.SkipEntryPoints)
 	if _, err := translate.Translate(loaded, options); err != nil {
 		return cause

@@ -49,11 +49,6 @@ func UsersOf(s watched.Snapshot, claim string, removed []*Unit) (usedByRemoved b
 	return usedByRemoved, otherUser
 }
 
-// IsLegacy reports whether a deployed unit has a pod template of v0.4.0. Every later template has options of level 5.
-func IsLegacy(u *Unit) bool {
-	return !dockercompat.NeedsLevel5(workload.Template(u.Workload).Annotations)
-}
-
 // IsIdle reports whether none of a unit's services will run until a command starts it.
 func (u *Unit) IsIdle(s watched.Snapshot) bool {
 	if stopped.Is(u.Workload) || workload.IsScheduled(u.Workload) {

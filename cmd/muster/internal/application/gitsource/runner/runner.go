@@ -62,8 +62,6 @@ type runner struct {
 	statusCache                 *informer.Informer[*metav1.PartialObjectMetadata]
 	// stored is the status ConfigMap, as last read or written.
 	stored *corev1.ConfigMap
-	// level is the cluster's feature level, or 0 until a status needs it.
-	level uint32
 }
 
 // Run runs a source until ctx ends.

@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/model/gitstatus"
-	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/sdk"
 )
 
@@ -48,7 +47,7 @@ func (r *runner) createStatus(ctx context.Context) (*corev1.ConfigMap, error) {
 
 // store writes the status with a compare-and-swap, which keeps a replaced runner from starting a deployment.
 func (r *runner) store(ctx context.Context, status gitstatus.Status) error {
-	data, err := r.storable(ctx, status).Data()
+	data, err := status.Data()
 	if err != nil {
 		return err
 	}
@@ -66,18 +65,6 @@ func (r *runner) store(ctx context.Context, status gitstatus.Status) error {
 	}
 	r.stored = written
 	return nil
-}
-
-// storable omits the parts of failures unless the cluster is known to have their feature level.
-func (r *runner) storable(ctx context.Context, status gitstatus.Status) gitstatus.Status {
-	plain, differs := status.WithoutParts()
-	if differs && r.level < level.Operations {
-		r.level, _ = r.Client.FeatureLevel(ctx)
-	}
-	if r.level < level.Operations {
-		return plain
-	}
-	return status
 }
 
 // refresh reads the ConfigMap again. It returns errOverwritten unless the data is the stored or the attempted data.

@@ -75,7 +75,7 @@ func (c *check) probePod(where placement, resources corev1.ResourceRequirements)
 	}
 	_, hasOptions := c.pod.Annotations[dockercompat.ContainerOptions] // Nodes allow such a pod additional sysctls.
 	if devices := c.devices(); len(devices) > 0 || (hasOptions && len(pod.Spec.SecurityContext.Sysctls) > 0) {
-		options := map[string]dockercompat.Options{probeContainer: {Level5Options: dockercompat.Level5Options{Devices: devices}}}
+		options := map[string]dockercompat.Options{probeContainer: {Devices: devices}}
 		pod.Annotations = map[string]string{dockercompat.ContainerOptions: dockercompat.EncodeOptions(options)}
 	}
 	return pod

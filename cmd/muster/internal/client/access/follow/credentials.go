@@ -23,17 +23,13 @@ const (
 	temporaryLife = 48 * time.Hour
 )
 
-// Renew requests a new certificate for the administrator of access.
-func Renew(ctx context.Context, access kubeconfig.Access, client *sdk.Client) (*pki.KeyPair, error) {
+// Renew requests a new certificate for the administrator whose certificate the client has.
+func Renew(ctx context.Context, client *sdk.Client) (*pki.KeyPair, error) {
 	key, request, err := pki.NewRequest()
 	if err != nil {
 		return nil, err
 	}
-	var response *credentialv1.RenewCertificateResponse
-	err = access.CallUpgraded(client, func(client *sdk.Client) (err error) {
-		response, err = credentialv1.NewCredentialServiceClient(client.Conn()).RenewCertificate(ctx, &credentialv1.RenewCertificateRequest{CsrDer: request})
-		return err
-	})
+	response, err := credentialv1.NewCredentialServiceClient(client.Conn()).RenewCertificate(ctx, &credentialv1.RenewCertificateRequest{CsrDer: request})
 	if err != nil {
 		return nil, errors.New(status.Convert(err).Message())
 	}

@@ -210,7 +210,7 @@ func (w *Watch) updateCredentials(ctx context.Context, access kubeconfig.Access,
 
 // extendedPair is Renew, but rejects a certificate that is no improvement.
 func extendedPair(ctx context.Context, access kubeconfig.Access, client *sdk.Client) (*pki.KeyPair, error) {
-	pair, err := Renew(ctx, access, client)
+	pair, err := Renew(ctx, client)
 	if err == nil && pair.Leaf().NotAfter.Sub(access.KeyPair.Leaf().NotAfter) < temporaryLife {
 		return nil, errors.New("a new certificate would expire as soon: check the clocks, and run `muster certificate list`")
 	}

@@ -58,5 +58,8 @@ func Wrap(operation string, err error) error {
 	if s.Code() == codes.Unavailable && strings.HasPrefix(s.Message(), "error reading from server: ") {
 		return fmt.Errorf("%s: the server closed the connection: check the servers with `muster member list`", operation)
 	}
+	if s.Code() == codes.Unimplemented {
+		return fmt.Errorf("%s: the server or node runs a version of Muster without this operation: upgrade it first (%s)", operation, s.Message())
+	}
 	return fmt.Errorf("%s: %s", operation, s.Message())
 }

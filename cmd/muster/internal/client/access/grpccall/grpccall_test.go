@@ -15,7 +15,9 @@ func TestWrap(t *testing.T) {
 	for want, err := range map[string]error{
 		"list members: no server is reachable: dial tcp 10.0.0.1:6442: connect: connection refused": status.Error(codes.Unavailable, refused),
 		"list members: no leader": status.Error(codes.Unavailable, "no leader"),
-		"list members: broken":    errors.New("broken"),
+		"list members: the server or node runs a version of Muster without this operation: upgrade it first (unknown method)": status.Error(
+			codes.Unimplemented, "unknown method"),
+		"list members: broken": errors.New("broken"),
 		"list members: the server closed the connection: check the servers with `muster member list`": status.Error(codes.Unavailable,
 			"error reading from server: read tcp 10.0.0.9:1->10.0.0.1:6442: use of closed network connection"),
 	} {

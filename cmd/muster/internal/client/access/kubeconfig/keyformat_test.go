@@ -20,15 +20,14 @@ func noError(t *testing.T, err error) {
 func TestKeysNameTheirAlgorithm(t *testing.T) {
 	access := kubeconfig.Access{Cluster: "c1", Server: "https://127.0.0.1:1234", KeyPair: adminPair(t)}
 	for name, write := range map[string]func(path string) error{
-		"write":   func(path string) error { return kubeconfig.Write(path, access) },
-		"renew":   func(path string) error { return kubeconfig.ReplacePair(path, "", access.KeyPair) },
-		"convert": kubeconfig.ConvertKeys,
+		"write": func(path string) error { return kubeconfig.Write(path, access) },
+		"renew": func(path string) error { return kubeconfig.ReplacePair(path, "", access.KeyPair) },
 		"merge": func(path string) error {
 			_, err := kubeconfig.Merge(path, access)
 			return err
 		},
 	} {
-		// The file begins as v0.4.0 wrote it, with a PKCS #8 key.
+		// The file begins with a PKCS #8 key.
 		path := filepath.Join(t.TempDir(), name)
 		noError(t, kubeconfig.Write(path, access))
 		config, err := clientcmd.LoadFromFile(path)

@@ -4,7 +4,6 @@ package backupclient
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"google.golang.org/grpc"
@@ -24,10 +23,6 @@ func Call[Q, A any](ctx context.Context, operation string, call func(context.Con
 		return answer, nil
 	case codes.DeadlineExceeded:
 		return answer, fmt.Errorf("%s: %w", operation, grpccall.ErrNoResponse)
-	case codes.Unimplemented:
-		return answer, fmt.Errorf("%s: %w", operation, errNoBackups)
 	}
 	return answer, grpccall.Wrap(operation, err)
 }
-
-var errNoBackups = errors.New("the server's version does not support automatic backups: upgrade all servers, and use `muster backup save` until then")

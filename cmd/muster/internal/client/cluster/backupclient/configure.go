@@ -5,9 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/internal/text/printable"
 	backupv1 "github.com/musterhq/muster/proto/muster/backup/v1"
@@ -31,11 +28,8 @@ func Configure(ctx context.Context, client backupv1.BackupServiceClient, to stor
 		CredentialChain: to.S3.CredentialChain,
 		Ca:              to.S3.CA,
 	}})
-	switch status.Code(err) {
-	case codes.OK:
+	if err == nil {
 		return response, nil
-	case codes.Unimplemented:
-		return nil, errors.New("the server's version cannot store a backup destination: run `muster upgrade`, and then `muster upgrade confirm`")
 	}
 	return nil, errors.New(printable.Escape(grpccall.Wrap("set up backups", err).Error())) // It may quote an S3 server.
 }

@@ -2,12 +2,10 @@ package backupclient
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
@@ -25,25 +23,12 @@ import (
 // maxNoted limits the host paths that DescribeRisks names for each risk.
 const maxNoted = 5
 
-// ErrNoHostPaths means that a server lacks the methods for host paths.
-var ErrNoHostPaths = errors.New("the server's version does not support backups of host paths: upgrade all servers")
-
-// CallHostPaths is Call for a method about host paths.
-func CallHostPaths[Q, A any](ctx context.Context, operation string, call func(context.Context, Q, ...grpc.CallOption) (A, error), request Q) (A, error) {
-	response, err := Call(ctx, operation, call, request)
-	if errors.Is(err, errNoBackups) {
-		err = fmt.Errorf("%s: %w", operation, ErrNoHostPaths)
-	}
-	return response, err
-}
-
-// HostPaths lists host paths for another command's output. A server that is too old to know them has none.
+// HostPaths lists host paths for another command's output. A caller who may not list them gets none.
 func HostPaths(ctx context.Context, client *sdk.Client, request *backupv1.ListHostPathsRequest) ([]*backupv1.Volume, error) {
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
 	response, err := backupv1.NewBackupServiceClient(client.Conn()).ListHostPaths(ctx, request)
-	// An older server's guard may reject a method that it does not know.
-	if code := status.Code(err); err != nil && code != codes.Unimplemented && code != codes.PermissionDenied {
+	if err != nil && status.Code(err) != codes.PermissionDenied {
 		return nil, grpccall.Wrap("list host paths", err)
 	}
 	return response.GetHostPaths(), nil

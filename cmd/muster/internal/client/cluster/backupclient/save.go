@@ -74,7 +74,7 @@ func (s *Saver) beginEncrypted(ctx context.Context, client backupv1.BackupServic
 		return nil, nil, err
 	}
 	first, err := stream.Recv()
-	if code := status.Code(err); code == codes.FailedPrecondition || code == codes.Unimplemented {
+	if status.Code(err) == codes.FailedPrecondition {
 		return nil, nil, fmt.Errorf("the server cannot encrypt the backup: %s. For a file in which all Secrets are unencrypted, add --encrypt=false",
 			status.Convert(err).Message())
 	}

@@ -4,13 +4,10 @@ package memberclient
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/internal/membership/quorum"
@@ -53,13 +50,10 @@ func (c *Client) Promote(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
 	_, err := c.PromoteServer(ctx, &clusterv1.PromoteServerRequest{Id: name}, grpc.WaitForReady(true))
-	switch status.Code(err) {
-	case codes.OK:
-		return nil
-	case codes.Unimplemented:
-		return errors.New("promote member: the server runs an older version, in which a second server votes immediately: upgrade it first")
+	if err != nil {
+		return grpccall.Wrap("promote member", err)
 	}
-	return grpccall.Wrap("promote member", err)
+	return nil
 }
 
 // waitFor polls the members until found returns true or ctx ends.

@@ -9,18 +9,14 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
-	"github.com/musterhq/muster/cmd/muster/internal/client/access/kubeconfig"
 	"github.com/musterhq/muster/cmd/muster/internal/client/volume/volumeclient"
 	credentialv1 "github.com/musterhq/muster/proto/muster/credential/v1"
 	"github.com/musterhq/muster/sdk"
 )
 
 // Revoke makes all servers reject a node's certificate.
-func Revoke(ctx context.Context, access kubeconfig.Access, client *sdk.Client, request *credentialv1.RevokeNodeRequest, out io.Writer) error {
-	err := access.CallUpgraded(client, func(client *sdk.Client) error {
-		_, err := credentialv1.NewCredentialServiceClient(client.Conn()).RevokeNode(ctx, request)
-		return err
-	})
+func Revoke(ctx context.Context, client *sdk.Client, request *credentialv1.RevokeNodeRequest, out io.Writer) error {
+	_, err := credentialv1.NewCredentialServiceClient(client.Conn()).RevokeNode(ctx, request)
 	if err != nil {
 		return grpccall.Wrap("revoke node", err)
 	}

@@ -10,9 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/musterhq/muster/internal/process/wait"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 )
@@ -68,14 +65,6 @@ var phases = map[rotationv1.Phase]string{
 	rotationv1.Phase_PHASE_READY:  "ready: both keys are valid",
 	rotationv1.Phase_PHASE_SWITCH: "switch: servers present certificates from the new CA",
 	rotationv1.Phase_PHASE_DROP:   "drop: machines reject the old key",
-}
-
-// Explain replaces an Unimplemented error with its cause and remedy.
-func Explain(err error) error {
-	if status.Code(err) == codes.Unimplemented {
-		return errors.New("the server runs a version of muster that cannot rotate keys: upgrade all machines first")
-	}
-	return err
 }
 
 func phaseLine(s *rotationv1.StatusResponse) string {

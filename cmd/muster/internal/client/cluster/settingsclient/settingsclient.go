@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
+	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/floor"
 	"github.com/musterhq/muster/internal/model/settings"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/userfile"
@@ -45,13 +46,13 @@ func ReadFile(path string) (string, error) {
 	return string(content), err
 }
 
-// Read returns the stored settings. It fails below level.Operations.
+// Read returns the stored settings. It fails below level.Floor.
 func Read(ctx context.Context, client *sdk.Client) (settings.Stored, error) {
 	list, err := clusterv1.NewClusterServiceClient(client.Conn()).ListMembers(ctx, &clusterv1.ListMembersRequest{})
 	if err != nil {
 		return settings.Stored{}, grpccall.Wrap("list members", err)
 	}
-	if err := settings.CheckLevel(list.GetLevel(), nil); err != nil {
+	if err := floor.Check(ctx, client); err != nil {
 		return settings.Stored{}, err
 	}
 	var members []string
@@ -98,7 +99,7 @@ func get(ctx context.Context, client *sdk.Client, name string) (objects settings
 }
 
 // Update sets and unsets settings in one transaction. The value of a key that names a file is the file's content. The
-// cluster must have reached level.Operations.
+// cluster must have reached level.Floor.
 func Update(ctx context.Context, client *sdk.Client, set settings.Values, unset []string) (err error) {
 	for range maxAttempts {
 		err = update(ctx, client, set, unset)

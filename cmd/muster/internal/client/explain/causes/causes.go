@@ -33,7 +33,7 @@ func (l *List) AddCause(c *routecheck.Cause) string {
 }
 
 // AddReported adds the problems that `muster status` shows for an object, unless the list has their codes already. It adds
-// nothing if the server is too old or does not respond, or the user may not list the namespace's objects.
+// nothing if the server does not respond, or the user may not list the namespace's objects.
 func (l *List) AddReported(ctx context.Context, client *sdk.Client, kind, namespace, name string) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()

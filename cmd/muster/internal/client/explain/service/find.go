@@ -180,8 +180,6 @@ func (f *Facts) inspect(ctx context.Context, client *sdk.Client, node string) (s
 		return response.GetService(), ""
 	case codes.PermissionDenied:
 		return nil, adminOnly
-	case codes.Unimplemented:
-		return nil, "the node, or the server that relays the request, runs a version without this feature"
 	}
 	return nil, status.Convert(err).Message()
 }

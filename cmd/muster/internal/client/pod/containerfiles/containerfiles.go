@@ -1,5 +1,5 @@
 // Package containerfiles reads and writes the files of a container. The agent performs the operations, so the image needs
-// no programs. They need level.DockerContainers and the permission to exec.
+// no programs. They need the permission to exec.
 //
 // An operation runs as root if the user may create pods in the namespace and Pod Security admits root there. Otherwise
 // it has the permissions of the container's user.
@@ -20,7 +20,7 @@ import (
 	"github.com/musterhq/muster/internal/text/printable"
 )
 
-// ErrUnsupported means that the agent is too old, or that the container runs in a sandbox such as gVisor.
+// ErrUnsupported means that the container runs in a sandbox such as gVisor.
 var ErrUnsupported = errors.New("the node cannot access the files of this container")
 
 // Files are the files of one container. Paths are absolute in the container. Symlinks in their directories are followed.

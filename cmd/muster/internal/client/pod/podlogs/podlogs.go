@@ -86,8 +86,6 @@ func Print(ctx context.Context, client logsv1.LogServiceClient, q *logsv1.Query,
 		switch code := status.Code(err); {
 		case err == nil, ctx.Err() != nil && q.GetFollow():
 			return nil
-		case code == codes.Unimplemented:
-			return errors.New("the server's version of Muster cannot search logs: upgrade the cluster, or use kubectl logs")
 		case (code != codes.Unavailable && code != codes.DeadlineExceeded) || !s.caughtUp:
 			return errors.New(escape(grpccall.Wrap("search logs", err).Error()))
 		case responded || !announced:

@@ -7,9 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/musterhq/muster/cmd/muster/internal/client/access/grpccall"
 	"github.com/musterhq/muster/cmd/muster/internal/client/cluster/rotate"
 	"github.com/musterhq/muster/cmd/muster/internal/client/image"
@@ -79,18 +76,18 @@ func (u *Client) upload(ctx context.Context, programs []*release.Program, old ma
 	}
 	for _, b := range old {
 		if len(programs) > 0 {
-			_ = release.Remove(ctx, servers[0], b) // Best effort: the first release cannot delete blobs.
+			_ = release.Remove(ctx, servers[0], b) // A blob that remains only takes space.
 		}
 	}
 	return nil
 }
 
-// checkNoRotation rejects an upgrade during a key rotation. Servers without RotationService cannot be rotating.
+// checkNoRotation rejects an upgrade during a key rotation.
 func checkNoRotation(ctx context.Context, cluster rotationv1.RotationServiceClient) error {
 	ctx, cancel := context.WithTimeout(ctx, grpccall.Timeout)
 	defer cancel()
 	s, err := cluster.Status(ctx, &rotationv1.StatusRequest{})
-	if err != nil && status.Code(err) != codes.Unimplemented {
+	if err != nil {
 		return grpccall.Wrap("get rotation status", err)
 	}
 	if s.GetPhase() != rotationv1.Phase_PHASE_UNSPECIFIED {

@@ -24,7 +24,6 @@ func (r rotationIn) Status(context.Context, *rotationv1.StatusRequest, ...grpc.C
 func TestNoUpgradeDuringARotation(t *testing.T) {
 	for cluster, allowed := range map[rotationIn]bool{
 		{}:                                    true,
-		{code: codes.Unimplemented}:           true, // the first release
 		{code: codes.Unavailable}:             false,
 		{phase: rotationv1.Phase_PHASE_READY}: false,
 	} {

@@ -62,29 +62,20 @@ func TestRestartKeepsQuorum(t *testing.T) {
 }
 
 func TestNodesFollowTheServers(t *testing.T) {
-	released := &clusterv1.Member{Version: "4b3ab64"}
-	two, three := &clusterv1.Member{Version: "v2", Level: 2}, &clusterv1.Member{Version: "v3", Level: 2}
+	two, three := &clusterv1.Member{Version: "v2"}, &clusterv1.Member{Version: "v3"}
 	for name, test := range map[string]struct {
 		serial int64
-		target string
-		back   bool
 		server *clusterv1.Member
 		want   bool
 	}{
-		"a package after the servers":      {0, "3", false, three, true},
-		"a package before a server":        {0, "3", false, two, false},
-		"a package after a rollback":       {0, "3", true, two, false},
-		"a turn that only they could give": {1, "3", false, two, true},
-		"a turn that anybody could give":   {1, "3", false, released, false},
-		"the way back":                     {1, "2", true, released, true},
+		"a package after the servers": {0, three, true},
+		"a package before a server":   {0, two, false},
+		"a turn of an order":          {1, two, true},
 	} {
-		err := upgradestatus.MayFollow(upgradestatus.Attempt{Serial: test.serial, Target: test.target}, test.back, []*clusterv1.Member{three, test.server})
+		err := upgradestatus.MayFollow(upgradestatus.Attempt{Serial: test.serial, Target: "3"}, []*clusterv1.Member{three, test.server})
 		if (err == nil) != test.want {
 			t.Errorf("%s: %v", name, err)
 		}
-	}
-	if err := upgradestatus.MayFollow(upgradestatus.Attempt{Serial: 1, Target: "4b3ab64"}, false, []*clusterv1.Member{released}); err != nil {
-		t.Errorf("an order of the first release: %v", err)
 	}
 }
 

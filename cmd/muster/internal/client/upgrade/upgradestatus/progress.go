@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
-	"github.com/musterhq/muster/internal/model/level"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 )
 
@@ -98,11 +97,10 @@ func MayRestart(name string, members []*clusterv1.Member) error {
 }
 
 // MayFollow returns an error if a node must wait for the servers. A package may have been installed
-// everywhere at the same time. An order puts nodes after servers, but through a server of the first release
-// anyone who may annotate Nodes can assign it early. In a rollback, nodes come first.
-func MayFollow(a Attempt, back bool, members []*clusterv1.Member) error {
+// everywhere at the same time. An order assigns the turns itself.
+func MayFollow(a Attempt, members []*clusterv1.Member) error {
 	for _, m := range members {
-		if (a.Serial == 0 || (!back && m.GetLevel() < level.GuardedUpgrades)) && !order.SameVersion(a.Target, m.GetVersion()) {
+		if a.Serial == 0 && !order.SameVersion(a.Target, m.GetVersion()) {
 			return fmt.Errorf("servers are upgraded first, and %s runs %s", m.GetId(), m.GetVersion())
 		}
 	}

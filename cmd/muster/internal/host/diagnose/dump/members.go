@@ -140,7 +140,7 @@ func fileName(name string) string {
 }
 
 // reportClient reaches a member through a server or directly. From outside the cluster's network only a
-// server is reachable, but that server may be partitioned from the member, or too old to relay.
+// server is reachable, but that server may be partitioned from the member.
 type reportClient struct {
 	server supportv1.RelayServiceClient
 	direct *support.Caller

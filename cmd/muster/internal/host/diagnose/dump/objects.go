@@ -76,9 +76,6 @@ func (d *Dump) list(ctx context.Context, client *sdk.Client, k kind, each func(a
 	defer cancel()
 	var out []byte
 	for obj, err := range k.list(ctx, client) {
-		if sdk.IsNotServed(err) { // The servers run an older version.
-			return nil, nil
-		}
 		if err != nil {
 			return out, err
 		}

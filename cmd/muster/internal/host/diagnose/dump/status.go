@@ -10,8 +10,6 @@ import (
 	"strings"
 	"sync"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -48,10 +46,7 @@ var statuses = []struct {
 	{"upgrade", true, connection.upgrade},
 }
 
-var (
-	errNoLeader = errors.New("unavailable while the cluster has no leader")
-	errOlder    = errors.New("not supported by the version of the server that responded")
-)
+var errNoLeader = errors.New("unavailable while the cluster has no leader")
 
 func (d *Dump) statuses(ctx context.Context, c connection) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -65,9 +60,6 @@ func (d *Dump) statuses(ctx context.Context, c connection) {
 		}
 		group.Go(func() {
 			value, notes, err := s.fetch(c, ctx)
-			if status.Code(err) == codes.Unimplemented {
-				err = errOlder
-			}
 			if err == nil {
 				value, err = redactJSON(value)
 			}

@@ -135,14 +135,9 @@ func statusOf(s agentv1.HealthStatus) Status {
 	return Failed
 }
 
-// TooOld is the detail for a member that responds but does not implement health checks.
-const TooOld = "runs an older version without health checks: restart it with this version"
-
 // errorText explains why a call failed.
 func errorText(address string, err error) string {
 	switch status.Code(err) {
-	case codes.Unimplemented:
-		return TooOld
 	case codes.DeadlineExceeded:
 		return fmt.Sprintf("timed out waiting for %s (--timeout)", address)
 	case codes.Unavailable:

@@ -164,14 +164,12 @@ func (c *cluster) healthyNode(ctx context.Context, m datadir.Member) error {
 	return fmt.Errorf("node %s is not ready", m.Name)
 }
 
-// checkHealth returns the first failed check. An agent that predates health checks passes if it responds.
+// checkHealth returns the first failed check.
 func checkHealth(ctx context.Context, m datadir.Member, host string) error {
 	reports, err := health.Ask(ctx, m.Dir, host)
 	for _, r := range reports {
-		for _, check := range r.Failed() {
-			if check.Detail != health.TooOld {
-				return fmt.Errorf("%s %s, check %s: %s", r.Part, r.Name, check.Name, check.Detail)
-			}
+		if failed := r.Failed(); len(failed) > 0 {
+			return fmt.Errorf("%s %s, check %s: %s", r.Part, r.Name, failed[0].Name, failed[0].Detail)
 		}
 	}
 	return err

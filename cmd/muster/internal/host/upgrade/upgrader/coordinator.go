@@ -46,8 +46,6 @@ type nodeCoordinator struct {
 	own *corev1.Node
 	// refused is why the order assigned to the node is invalid.
 	refused error
-	// back is true for a rollback.
-	back bool
 }
 
 func (s *nodeCoordinator) read(ctx context.Context, seen int64) (v view, err error) {
@@ -64,7 +62,7 @@ func (s *nodeCoordinator) read(ctx context.Context, seen int64) (v view, err err
 		return v, s.refused
 	}
 	v.mine = s.refused == nil && !v.order.Aborted && slices.Contains(v.order.Nodes, s.node)
-	v.running, s.back = v.mine, v.order.Back
+	v.running = v.mine
 	return v, nil
 }
 
@@ -82,7 +80,7 @@ func (s *nodeCoordinator) claim(ctx context.Context, r upgradestatus.Report) err
 	if err != nil {
 		return err
 	}
-	if err := upgradestatus.MayFollow(r.Attempt, s.back, members); err != nil {
+	if err := upgradestatus.MayFollow(r.Attempt, members); err != nil {
 		return err
 	}
 	return s.publish(ctx, r)
@@ -211,8 +209,7 @@ func (s *serverCoordinator) claim(ctx context.Context, r upgradestatus.Report) e
 	return s.stepDown(ctx, members)
 }
 
-// stepDown transfers the leadership to a healthy voter. It names the voter, because a server of the
-// first release repeats a forwarded request, and without a name that returns the leadership.
+// stepDown transfers the leadership to a healthy voter.
 func (s *serverCoordinator) stepDown(ctx context.Context, members []*clusterv1.Member) error {
 	if !find(members, s.server).GetLeader() {
 		return nil
