@@ -34,7 +34,6 @@ import (
 	"github.com/musterhq/muster/agent/volume/trash"
 	"github.com/musterhq/muster/internal/linux/diskhealth"
 	"github.com/musterhq/muster/internal/membership/gossip"
-	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/process/metrics"
 	"github.com/musterhq/muster/internal/process/wait"
 	"github.com/musterhq/muster/internal/security/pki"
@@ -125,11 +124,6 @@ func New(cfg Config) (*Agent, error) {
 		recorder: events.New(events.Config{Client: client, Component: "kubelet", Host: cfg.NodeName, Logger: cfg.Logger}),
 		probes:   prometheus.NewRegistry(),
 	}
-	a.nodes.Trim(func(n *corev1.Node) { // Older servers send whole Nodes.
-		if n.Name != cfg.NodeName {
-			nodelink.TrimPeer(n)
-		}
-	})
 	a.imagesChanged = make(chan struct{}, 1)
 	a.cfg.Runtime = imageWatcher{cfg.Runtime, a.imagesChanged}
 	a.localNode = localNode{name: cfg.NodeName, client: client, nodes: a.nodes, recorder: a.recorder}

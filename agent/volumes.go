@@ -144,7 +144,7 @@ func (a *Agent) runVolumes(ctx context.Context, volumes *persistent.Volumes) err
 	return group.Wait()
 }
 
-// watchVolumes retries until the servers support the field selector, which they do after a rolling upgrade.
+// watchVolumes repeats a watch that a server has rejected.
 func (a *Agent) watchVolumes(ctx context.Context, own *informer.Informer[*corev1.PersistentVolume]) error {
 	for {
 		err := own.Run(ctx)

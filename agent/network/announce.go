@@ -91,8 +91,7 @@ func (o addressOwner) recordAnnounceEvent(t announce.Problem) {
 	}
 }
 
-// describeAnnounceProblem returns an event's reason, and its message with a finding. Older clients look for the prefix
-// "Node NAME " and for " ADDRESS," in the messages.
+// describeAnnounceProblem returns an event's reason, and its message with a finding.
 func describeAnnounceProblem(node string, t announce.Problem) (reason string, message error) {
 	if t.ConflictingMAC != "" {
 		return "AddressConflict", warning.UnusableAddress(finding.AddressConflict, t.Address.String()).Errorf(

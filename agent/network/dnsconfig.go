@@ -22,8 +22,7 @@ import (
 	"github.com/musterhq/muster/sdk/informer"
 )
 
-// dnsConfigRetry is the delay between attempts to watch the ConfigMap on older servers, which deny nodes
-// access to it.
+// dnsConfigRetry is the delay between attempts to watch the ConfigMap, after a server has rejected the watch.
 const dnsConfigRetry = time.Minute
 
 // prepareDNS runs the DNS server once start is called, or from the checkpoint if that takes too
@@ -127,7 +126,7 @@ func (c *customDNS) sync(ctx context.Context, server *dns.Server, known func()) 
 		err := c.informer.Run(ctx)
 		known()
 		if ctx.Err() == nil {
-			c.logger.Info("custom DNS configuration is not available from this server; upgrade the server if it runs an older version", "error", err)
+			c.logger.Warn("watching the custom DNS configuration failed; retrying", "error", err)
 		}
 		wait.Sleep(ctx, dnsConfigRetry)
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	resourcev1 "k8s.io/api/resource/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/fields"
 
 	"github.com/musterhq/muster/internal/process/wait"
@@ -42,9 +41,6 @@ func (m *Manager) cleanSlices(ctx context.Context) {
 func (m *Manager) findDrivers(ctx context.Context) (done bool) {
 	own := fields.Set{resourcev1.ResourceSliceSelectorNodeName: m.cfg.NodeName}
 	for slice, err := range sdk.All[*resourcev1.ResourceSlice](ctx, m.cfg.Client, sdk.ListOptions{FieldSelector: own.String()}) {
-		if sdk.IsNotServed(err) || apierrors.IsForbidden(err) { // The servers are older, and have no ResourceSlices.
-			return true
-		}
 		if err != nil {
 			if ctx.Err() == nil {
 				m.cfg.Logger.Warn("listing the node's ResourceSlices failed; retrying", "node", m.cfg.NodeName, "error", err)

@@ -80,7 +80,7 @@ func (b *Builder) temporaryMount(ctx context.Context, pod *corev1.Pod, in Instan
 	default:
 		return mount, imagefill.Replace(ctx, mount.Host, image, path)
 	}
-	// Agents before feature level 4 copied the files with their owners in the user namespace's range.
+	// Agents before v0.4.0 copied the files with their owners in the user namespace's range.
 	var st unix.Stat_t
 	mount.Shifted = unix.Stat(mount.Host, &st) == nil && st.Uid > math.MaxUint16
 	return mount, err

@@ -34,7 +34,7 @@ func (b *Builder) SaveImageVolumes(ctx context.Context, pod *corev1.Pod) error {
 	return err
 }
 
-// hidden returns the places that a container's temporary directories hide, by path. Only agents before feature level 5
+// hidden returns the places that a container's temporary directories hide, by path. Only agents before v0.5.0
 // have mounted such directories.
 func (b *Builder) hidden(pod *corev1.Pod, c *corev1.Container) map[string]imagevolume.Place {
 	places := map[string]imagevolume.Place{}

@@ -30,7 +30,7 @@ func stopFirstWorkload(ctx context.Context, api API, pod *corev1.Pod) (membershi
 	}
 	workload, err := topController(ctx, api, pod.Namespace, owner)
 	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
-		// The workload was deleted, or the server is below feature level 5. A needless wait is better than a second writer.
+		// The workload was deleted, or the node may not read it. A needless wait is better than a second writer.
 		return func(*corev1.Pod) bool { return true }, nil
 	}
 	if err != nil {

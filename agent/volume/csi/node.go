@@ -72,8 +72,7 @@ func (m *Manager) nodeChanged(old, new *corev1.Node) {
 	}
 }
 
-// syncNodes calls syncNode on demand. A server of an older version denies it until the server is upgraded, so
-// only the first of consecutive failures is logged.
+// syncNodes calls syncNode on demand. Only the first of consecutive failures is logged.
 func (m *Manager) syncNodes(ctx context.Context) {
 	retry := wait.Forever
 	for failures := 0; wait.For(ctx, m.nodeStale, retry); {

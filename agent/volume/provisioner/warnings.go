@@ -61,7 +61,7 @@ func (c *Controller) warnOfOrphans(ctx context.Context, node *corev1.Node, cache
 		orphans[i] = localvolume.Orphan{Handle: handle, Claim: c.cfg.Local.Claim(handle)}.String()
 	}
 	c.cfg.Logger.Warn("found volume data without a PersistentVolume", "directory", c.cfg.Local.Dir, "volumes", orphans)
-	// `muster volume adopt` of release v0.4.0 reads these messages, so none may be truncated.
+	// The diagnosis reads these messages, so none may be truncated.
 	head := localvolume.OrphansHead(len(orphans), c.cfg.Local.Dir)
 	for len(orphans) > 0 {
 		n, size := 1, len(head)+len(orphans[0])

@@ -36,9 +36,6 @@ func (e *Enforcer) Admit(ctx context.Context, uid string) error {
 	if !wait.For(ctx, e.synced, wait.Forever) {
 		return errNotSynced
 	}
-	if e.unsupported.Load() {
-		return nil
-	}
 	admitted, err := e.admission(ctx, uid)
 	if err != nil || admitted == nil {
 		return err

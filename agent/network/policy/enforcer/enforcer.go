@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -65,11 +64,8 @@ type Enforcer struct {
 	watchNamespaces sync.Once // starts with the first policy
 	watches         watches
 	changed         chan struct{}
-	// synced is closed once the policies are known, or unsupported is set because the servers are too old to
-	// let nodes watch them.
-	synced      chan struct{}
-	syncedOnce  sync.Once
-	unsupported atomic.Bool
+	// synced is closed once the policies are known.
+	synced chan struct{}
 
 	mu      sync.Mutex
 	waiting []chan struct{} // closed after the next sync
@@ -107,22 +103,14 @@ func (e *Enforcer) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer e.watches.group.Wait()
 	defer cancel()
-	e.watches.group.Go(func() {
-		runInformer(ctx, e.policies.Run, e.cfg.Logger, func() {
-			if !e.policies.HasSynced() { // Otherwise the cached policies apply.
-				e.unsupported.Store(true)
-				e.syncedOnce.Do(func() { close(e.synced) })
-			}
-		})
-	})
+	e.watches.group.Go(func() { runInformer(ctx, e.policies.Run, e.cfg.Logger, func() {}) })
 	// The existing rules remain until all caches have synced.
 	for _, wait := range []func(context.Context) error{e.policies.WaitSynced, e.cfg.Pods.WaitSynced, e.cfg.Nodes.WaitSynced} {
 		if wait(ctx) != nil {
 			return nil
 		}
 	}
-	e.unsupported.Store(false)
-	e.syncedOnce.Do(func() { close(e.synced) })
+	close(e.synced)
 	defer e.listen()()
 	for ctx.Err() == nil {
 		start, waiting := time.Now(), e.take()

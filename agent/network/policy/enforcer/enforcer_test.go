@@ -294,21 +294,6 @@ func refusePolicies(_ string, req any) error {
 	return nil
 }
 
-// Servers of an older version do not let nodes see policies. Pods run there as before.
-func TestOlderServers(t *testing.T) {
-	randtest.Bubble(t, func(t *testing.T) {
-		cluster := sdktest.New(t)
-		cluster.Fail(refusePolicies)
-		e, client := start(t, cluster, &kernel{})
-		web := create(t, client, pod("default", "web", "n1"))
-		synctest.Wait()
-		before := time.Now()
-		if err := e.Admit(t.Context(), string(web.UID)); err != nil || time.Since(before) > time.Second {
-			t.Errorf("after %s: %v", time.Since(before), err)
-		}
-	})
-}
-
 // Who looks at a pod is told what its policies refused, once.
 func TestDenialsAreReported(t *testing.T) {
 	randtest.Bubble(t, func(t *testing.T) {

@@ -15,8 +15,7 @@ import (
 	"github.com/musterhq/muster/sdk/informer"
 )
 
-// forbiddenRetry is the delay before retrying a watch that a server rejected. Such a server runs an older
-// version, and will be upgraded.
+// forbiddenRetry is the delay before retrying a watch that a server rejected.
 const forbiddenRetry = 5 * time.Second
 
 // runInformer runs an informer until ctx ends, and restarts it when it fails.
@@ -24,7 +23,7 @@ func runInformer(ctx context.Context, run func(context.Context) error, logger *s
 	for reported := false; ctx.Err() == nil; {
 		if err := run(ctx); err != nil && ctx.Err() == nil {
 			if !reported {
-				logger.Warn("watch for network policy enforcement was rejected, probably by servers of an older version; retrying", "error", err)
+				logger.Warn("watch for network policy enforcement was rejected; retrying", "error", err)
 			}
 			reported = true
 			refused()
