@@ -20,7 +20,7 @@ const reading = ({ resource, namespace, name }: Ref) => ({ verb: 'get', resource
 const same = (a: Ref | undefined, b: Ref) =>
   a?.resource === b.resource && a.name === b.name && (a.namespace || '') === (b.namespace || '')
 
-/** Whether a problem names an object or a project. An older server reports no projects. */
+/** Whether a problem names an object or a project. */
 export const concerns = ({ subject, affected, projects = [] }: view.Problem, object: Ref) =>
   [subject, ...affected, ...projects].some((other) => same(other, object))
 
@@ -31,7 +31,7 @@ function Affected({ object, subject }: { object: view.Reference; subject: view.R
   return useAllowed(reading(object)) === false ? tag : <Link href={objectLink(object)}>{tag}</Link>
 }
 
-/** Returns a problem's actions, followed by links to its log and its subject. An older server sends only a command. */
+/** Returns a problem's actions, followed by links to its log and its subject. */
 export function useActions(problem: view.Problem): view.Action[] {
   const { subject, command, logLines, projects, actions = [] } = problem
   const mayOpen = useAllowed(subject && reading(subject)) !== false

@@ -49,7 +49,7 @@ function Item({ notice }: { notice: view.Problem }) {
   )
 }
 
-/** Lists missing protection. It renders nothing without notices, as with an older server. */
+/** Lists missing protection. It renders nothing without notices. */
 export function Notices({ notices = [] }: { notices?: view.Problem[] }) {
   if (notices.length === 0) return null
   return (

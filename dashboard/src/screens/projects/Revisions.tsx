@@ -24,8 +24,7 @@ const latestCount = 3
 const None = () => (
   <Card>
     <Empty icon={History} title="No revisions">
-      Each deployment creates a revision, once the cluster has feature level 6. To see revisions, you need permission to
-      list ConfigMaps.
+      Each deployment creates a revision. To see revisions, you need permission to list ConfigMaps.
     </Empty>
   </Card>
 )

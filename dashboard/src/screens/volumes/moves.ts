@@ -3,7 +3,7 @@ import { toApiError } from '../../api/errors'
 import { getObject, listObjects, patchObject } from '../../api/objects'
 import { sleep } from '../../api/remote'
 import { toast } from '../../ui/Toasts'
-import { annotation, hostOf, moveReason, placementOf } from './volumes'
+import { annotation, hostOf, placementOf } from './volumes'
 
 const resource = 'persistentvolumes'
 
@@ -23,7 +23,7 @@ export const volumeTitle = ({ metadata, spec }: PersistentVolume) =>
 function progress(pv: PersistentVolume) {
   const placement = placementOf(pv)
   const { move, problem } = placement
-  if (moveReason(placement) === 'MoveWaiting') return problem
+  if (placement.reason === 'MoveWaiting') return problem
   if (!move) return 'Waiting for the move to start'
   return move.stopping ? `Stopping its pods, and copying the last writes to ${move.to}` : `Copying to ${move.to}`
 }
@@ -58,7 +58,7 @@ async function move(name: string, host: string, report: (text: string) => void, 
       throw new Error(`The standby of ${volumeTitle(pv)} was promoted. Recent writes may be only on ${host}.`)
     }
     if (!annotation(pv, 'move-to') && !signal.aborted) {
-      const why = moveReason(placement) === 'MoveFailed' ? problem : 'Another client has canceled the move'
+      const why = placement.reason === 'MoveFailed' ? problem : 'Another client has canceled the move'
       throw new Error(`The volume ${volumeTitle(pv)} stays on this node, so the drain has stopped. ${why}.`)
     }
     report(`Volume ${volumeTitle(pv)}: ${progress(pv)}`)

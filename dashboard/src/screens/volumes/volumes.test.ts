@@ -1,7 +1,7 @@
 import type { PersistentVolume, PersistentVolumeClaim } from 'kubernetes-types/core/v1'
 import { expect, test } from 'vitest'
 import type { backup } from '../../api/messages'
-import { describeVolume, moveReason, promotionPatch } from './volumes'
+import { describeVolume, promotionPatch } from './volumes'
 
 const now = Date.parse('2030-01-10T12:00:00Z')
 
@@ -58,12 +58,4 @@ test('a promotion after a lost disk does not confirm that the node is off', () =
   expect(describeVolume(claim(1), pv, undefined, now)).toMatchObject({ status: 'Data lost', lost: true })
   expect(promotionPatch(pv, true).metadata.annotations).toEqual({ 'muster.io/promote': 'lost-0' })
   expect(promotionPatch(pv, false).metadata.annotations).toEqual({ 'muster.io/promote': '0' })
-})
-
-test("a move's problem is classified by its reason, and by its text only without a reason", () => {
-  expect(moveReason({ reason: 'MoveFailed', problem: 'a new wording' })).toBe('MoveFailed')
-  expect(moveReason({ reason: 'NoStandby', problem: 'The move failed: no node fits' })).toBe('NoStandby')
-  expect(moveReason({ problem: 'The move failed: no node fits' })).toBe('MoveFailed')
-  expect(moveReason({ problem: 'The move is waiting: node b is not Ready' })).toBe('MoveWaiting')
-  expect(moveReason({})).toBeUndefined()
 })

@@ -12,7 +12,7 @@ export interface Placement {
   move?: { to: string; stopping?: boolean }
   former?: { node: string; diverged?: boolean }[]
   problem?: string
-  /** Classifies the problem. It is missing if the problem was written below feature level 5. */
+  /** Classifies the problem. */
   reason?: string
 }
 
@@ -25,14 +25,6 @@ export function placementOf(pv: PersistentVolume | undefined): Placement {
   } catch {
     return {}
   }
-}
-
-/** The reason of a move's problem. Without a stored reason, it reads the text of v0.4.0, like internal/compat/volumetext. */
-export function moveReason({ reason, problem }: Placement) {
-  if (reason) return reason
-  if (problem?.startsWith('The move is waiting: ')) return 'MoveWaiting'
-  if (problem?.startsWith('The move failed: ')) return 'MoveFailed'
-  return undefined
 }
 
 /** The hostname label of a local volume's node. */
