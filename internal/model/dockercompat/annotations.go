@@ -1,5 +1,5 @@
 // Package dockercompat defines the annotations that give pods and Services behaviour of Docker that Kubernetes lacks.
-// `muster compose` sets them, and any manifest may. They need feature level 4, and some need level 5.
+// `muster compose` sets them, and any manifest may.
 package dockercompat
 
 import (
@@ -32,6 +32,21 @@ const (
 	// ContainerOptions is a JSON object that maps container names to Options.
 	ContainerOptions = "muster.io/container-options"
 )
+
+// Annotations of workloads, Services and Secrets.
+const (
+	// ReplicaName is on a workload. Its pods get the label Replica, and the hostname VALUE-NUMBER.
+	ReplicaName = "muster.io/replica-name"
+	// ReplicaHostnames is on a workload with ReplicaName. Its comma-separated hostnames replace those of the first replicas.
+	ReplicaHostnames = "muster.io/replica-hostnames"
+	// SourceAddress is "true" on a Service whose pods connect from its cluster IP to the pods of other such Services.
+	SourceAddress = "muster.io/source-address"
+	// LiveFiles is on a Secret whose changes reach the files of running containers. It lists the files.
+	LiveFiles = "muster.io/live-files"
+)
+
+// Replica is the label with a pod's number, from 1, among the pods of a workload with ReplicaName.
+const Replica = "muster.io/replica"
 
 // Healthy is the condition of a pod that has Options.Healthcheck. It is absent if no container has a check, and Unknown
 // until every check has passed or one has used up its retries. If it is False, its message has the check's last output.

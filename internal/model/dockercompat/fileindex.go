@@ -21,7 +21,7 @@ type FileIndex struct {
 	Items []corev1.KeyToPath `json:"items"`
 	// Owner, unless it is nil, replaces the owner from Options.FileOwners.
 	Owner *Owner `json:"owner,omitempty"`
-	// KeepChanged leaves a file of Level6Options.SeededFiles as it is, if a container has changed the file.
+	// KeepChanged leaves a file of Options.SeededFiles as it is, if a container has changed the file.
 	KeepChanged bool `json:"keepChanged,omitempty"`
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/musterhq/muster/internal/model/lbpool"
 )
 
-// Annotations of Services that need feature level 5.
+// Annotations of Services for published ports and networks.
 const (
 	// Published is "true" if a node with an endpoint serves the Service's ports like host ports: on all of the node's
 	// addresses, and with the client's address.

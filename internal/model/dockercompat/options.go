@@ -3,14 +3,14 @@ package dockercompat
 import (
 	"encoding/json"
 	"fmt"
-	"reflect"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/musterhq/muster/internal/bounded"
 )
 
-// Options are the settings of one container for which a pod has no field.
+// Options are the settings of one container for which a pod has no field. Their JSON is in pod templates, so a change
+// of the order of the fields would replace pods.
 type Options struct {
 	// User is USER or USER:GROUP, as names in the image or as numbers. It replaces the image's user.
 	User string `json:"user,omitempty"`
@@ -26,13 +26,6 @@ type Options struct {
 	ClearEntrypoint bool `json:"clearEntrypoint,omitempty"`
 	// Healthcheck enables Docker's rules for health checks, even if it is empty.
 	Healthcheck *Healthcheck `json:"healthcheck,omitempty"`
-
-	Level5Options
-	Level6Options
-}
-
-// Level5Options are the options that need feature level 5.
-type Level5Options struct {
 	// Restart enables Docker's delays between restarts, even if it is empty.
 	Restart *RestartOptions `json:"restart,omitempty"`
 	// StopTimeoutSeconds limits the time between the stop signal and SIGKILL, within the pod's grace period.
@@ -48,6 +41,11 @@ type Level5Options struct {
 	Devices    []Device `json:"devices,omitempty"`
 	// DeviceRules allow access to more devices, in the format of ParseDeviceRule.
 	DeviceRules []string `json:"deviceRules,omitempty"`
+	// Tmpfs maps paths in the container to mount options, such as "size=64m,mode=1777". Each path gets an empty tmpfs
+	// whenever the container starts.
+	Tmpfs map[string]string `json:"tmpfs,omitempty"`
+	// SeededFiles maps the mount paths of writable files to the secret volumes that have their sources.
+	SeededFiles map[string]string `json:"seededFiles,omitempty"`
 }
 
 // RestartOptions refine the restartPolicy of a regular container. Its state is terminated only if no restart follows.
@@ -55,17 +53,6 @@ type RestartOptions struct {
 	// Limit is the number of restarts after which a failed container stays stopped, or nil for no limit. The pod then fails
 	// only if its own restartPolicy is Never, so that a ReplicaSet does not replace it.
 	Limit *int32 `json:"limit,omitempty"`
-}
-
-// NeedsLevel5 reports whether any container has Level5Options.
-func NeedsLevel5(annotations map[string]string) bool {
-	all, _ := DecodeOptions(annotations) // No container starts with invalid options.
-	for _, options := range all {
-		if !reflect.ValueOf(options.Level5Options).IsZero() {
-			return true
-		}
-	}
-	return false
 }
 
 // OptionsOf returns the options of one container, without validating them.

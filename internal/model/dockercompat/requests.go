@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// ContainerRequests is an annotation of pods, from feature level 5. It is a JSON object that maps the names of regular
+// ContainerRequests is an annotation of pods. It is a JSON object that maps the names of regular
 // containers to their latest Request.
 const ContainerRequests = "muster.io/container-requests"
 

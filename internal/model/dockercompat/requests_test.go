@@ -21,7 +21,7 @@ func TestParseSignal(t *testing.T) {
 	}
 }
 
-func TestValidationOfLevel5(t *testing.T) {
+func TestValidationOfRequestsAndRestarts(t *testing.T) {
 	const requests, options = dockercompat.ContainerRequests, dockercompat.ContainerOptions
 	spec := &corev1.PodSpec{InitContainers: []corev1.Container{{Name: "init"}}, Containers: []corev1.Container{{Name: "a"}}}
 	for _, c := range []struct{ key, value, want string }{

@@ -13,7 +13,7 @@ import (
 // ReasonFileReplaced is the reason of a pod's event when a new source replaces a seeded file that a container has changed.
 const ReasonFileReplaced = "FileReplaced"
 
-// SeededFile is an entry of Level6Options.SeededFiles.
+// SeededFile is an entry of Options.SeededFiles.
 type SeededFile struct {
 	Container string
 	// Mount has a subPath of the form VERSION/NAME.

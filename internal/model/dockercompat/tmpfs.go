@@ -14,7 +14,7 @@ import (
 // SharedMemory is the path of a container's POSIX shared memory.
 const SharedMemory = "/dev/shm"
 
-// maxTmpfs limits the entries of Level6Options.Tmpfs, because each is a mount on the node.
+// maxTmpfs limits the entries of Options.Tmpfs, because each is a mount on the node.
 const maxTmpfs = 64
 
 // tmpfsOption matches the options that grant nothing that an emptyDir volume lacks. Those of bind mounts and of mount
@@ -22,12 +22,12 @@ const maxTmpfs = 64
 var tmpfsOption = regexp.MustCompile(`^(defaults|ro|rw|(no)?(exec|suid|dev|atime|diratime|relatime|strictatime)|a?sync|dirsync|noswap|` +
 	`(size|nr_blocks|nr_inodes)=[0-9]+[kKmMgGtT]?|size=[0-9]+%|mode=0*[0-7]?[0-7]?[0-7]?[0-7]|[ug]id=[0-9]+)$`)
 
-// IsTmpfsOption reports whether Level6Options.Tmpfs accepts one mount option, such as noexec or size=64m.
+// IsTmpfsOption reports whether Options.Tmpfs accepts one mount option, such as noexec or size=64m.
 func IsTmpfsOption(option string) bool {
 	return len(option) <= maxQuoted && tmpfsOption.MatchString(option)
 }
 
-// TmpfsOptions splits a value of Level6Options.Tmpfs.
+// TmpfsOptions splits a value of Options.Tmpfs.
 func TmpfsOptions(value string) []string {
 	return strings.FieldsFunc(value, func(r rune) bool { return r == ',' })
 }
