@@ -25,7 +25,7 @@ func TestStatusesAreCollected(t *testing.T) {
 	got.has(t, "cluster/upgrade.json", `"version": "9.0.1"`, `"phase": "stopped"`)
 	got.has(t, "cluster/backup.json", `"inactive"`)
 	got.has(t, "cluster/encryption.json", `"server": "s1"`)
-	got.has(t, "summary.txt", "cluster/rotate.json: not supported by the version of the server that responded") // It has nowhere to keep keys.
+	got.has(t, "summary.txt", "cluster/rotate.json: unknown service") // It has nowhere to keep keys.
 	got.has(t, "summary.txt", "upgrade: stopped: parse [redacted]", "upgrade: s1 failed with 9.0.1", "encryption: server s1: off", "backup: "+inactive)
 }
 
