@@ -37,11 +37,11 @@ const VolumeData = "MusterVolumeData"
 // DockerCompat is declared by an agent that implements the annotations of package dockercompat.
 const DockerCompat = "MusterDockerCompat"
 
-// level4 is declared by an agent that takes part in the features of feature level 4.
-const level4 = "MusterLevel4"
-
-// Level5 is declared by an agent that takes part in the features of feature level 5.
-const Level5 = "MusterLevel5"
+// Features that only servers of v0.6.0 read.
+const (
+	level4 = "MusterLevel4"
+	level5 = "MusterLevel5"
+)
 
 // level6 is declared by an agent that takes part in the features of feature level 6.
 const level6 = "MusterLevel6"
@@ -71,7 +71,7 @@ func MayBeOutdated(encoded []byte) bool { return !bytes.Contains(encoded, []byte
 
 // Declared returns the features of this version's agent, sorted.
 func Declared() []string {
-	return []string{restartRules, claims, envFiles, PodResize, initResize, DockerCompat, level4, Level5, level6, level7, VolumeData, restartAll, sharedPID}
+	return []string{restartRules, claims, envFiles, PodResize, initResize, DockerCompat, level4, level5, level6, level7, VolumeData, restartAll, sharedPID}
 }
 
 // Required returns the features that a pod needs in order to start, and that a kubelet may lack. It returns nil for most pods.
