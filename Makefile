@@ -116,7 +116,7 @@ test: setup-go ## The quick unit tests, those of the changed packages and, as ro
 	@scripts/test
 
 test-unit: setup-go ## All unit tests and clusters in virtual time; needs only Go
-	@GOGC=400 scripts/go-test $@ - $(PACKAGES) -- -timeout 15m $(ARGS)
+	@scripts/unit-tests $@ $$(scripts/unit-packages slow) $$(scripts/unit-packages quick 2>/dev/null) -- $(ARGS)
 
 test-unit-quick: ## The unit tests of make test
 test-unit-slow: ## The unit tests that make test omits
@@ -124,7 +124,7 @@ test-unit-quick test-unit-slow: test-unit-%: setup-go
 	@packages=$$(scripts/unit-packages $*); \
 	scripts/build/download -test $$packages; \
 	echo "Compiling and testing $$(wc -w <<<"$$packages") packages. The first result can take a minute."; \
-	GOGC=400 scripts/go-test $@ - $$packages -- -timeout 15m $(ARGS)
+	scripts/unit-tests $@ $$packages -- $(ARGS)
 
 test-dashboard: ## The unit tests of the dashboard
 	@scripts/dashboard test

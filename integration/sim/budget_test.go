@@ -27,7 +27,7 @@ import (
 // checkBudget compares a count with its line in scripts/check/budgets.txt.
 func checkBudget(t *testing.T, name string, count int) {
 	t.Helper()
-	budgets, err := os.ReadFile("../../scripts/check/budgets.txt")
+	budgets, err := os.ReadFile("testdata/budgets.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -329,7 +329,7 @@ func (c tenants) explain(ctx context.Context, id pki.Identity, message proto.Mes
 
 // allMethods returns the methods of all files in proto/, by names such as api.ObjectService/Get.
 func allMethods(t *testing.T) map[string]protoreflect.MethodDescriptor {
-	methods, tree := map[string]protoreflect.MethodDescriptor{}, os.DirFS("../../proto")
+	methods, tree := map[string]protoreflect.MethodDescriptor{}, os.DirFS("testdata/proto")
 	for _, path := range must(fs.Glob(tree, "muster/*/*/*.proto")) {
 		if !bytes.Contains(must(fs.ReadFile(tree, path)), []byte("\nservice ")) {
 			continue
