@@ -64,6 +64,7 @@
   sets: [release]
   needs: root
   setup: setup images debian-kubectl nfpm released-latest
+  steps: scripts/released v0.5.0 >/dev/null
   test: {packages: 'integration/e2e/{upgrade,released}', tags: 'e2e,long', all: true, skip: ^TestRecordCluster$, timeout: 60m, flags: -p 2 -parallel 4}
 - name: test-cluster-long
   about: Installation, restores and key rotation

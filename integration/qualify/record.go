@@ -24,6 +24,8 @@ type Result struct {
 	Commit  string `json:"commit"`
 	Machine string `json:"machine"`
 	Seconds int    `json:"seconds"`
+	// Stages has the times of a suite that runs scripts/stages.
+	Stages []Stage `json:"stages,omitempty"`
 	// Error is empty if the suite has passed.
 	Error   string `json:"error,omitempty"`
 	Passed  int    `json:"passed"`

@@ -98,6 +98,11 @@ func (c Checkout) run(ctx context.Context, s Suite, commit string) (*Result, err
 	case r.Passed == 0 && r.Figures == nil:
 		r.Error = "the suite reported no results"
 	}
+	output, err := os.ReadFile(log.Name())
+	if err != nil {
+		return nil, err
+	}
+	r.Stages = stagesIn(string(output))
 	r.redact(c.privateNames(ctx))
 	return r, nil
 }
@@ -105,8 +110,8 @@ func (c Checkout) run(ctx context.Context, s Suite, commit string) (*Result, err
 func (c Checkout) execute(ctx context.Context, command string, log io.Writer) error {
 	cmd := exec.CommandContext(ctx, "bash", "-c", command)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = string(c), log, log
-	// These variables would select a part of a suite, or make it test an older build.
-	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "GOFLAGS=", "MUSTER_BUILD=release", "ARGS=", "ONLY=", "FOCUS=", "SUITE=", "ARCH=", "PLATFORMS=", "DURATION=",
+	// These variables would select a part of a suite, or make it test an older build. -count=1 keeps Go from reusing results.
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "GOFLAGS=-count=1", "MUSTER_BUILD=release", "ARGS=", "ONLY=", "FOCUS=", "SUITE=", "ARCH=", "PLATFORMS=", "DURATION=",
 		"SEED=", "SEEDS=", "EXCEPT=", "PROFILE=")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }

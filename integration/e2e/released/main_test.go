@@ -17,7 +17,7 @@ func releasedBinary(t *testing.T, r harness.Release) string {
 	t.Helper()
 	path, err := harness.Released(t.Context(), r.Commit)
 	if err != nil {
-		t.Fatalf("%v\nTests have no network: run make released first.", err)
+		t.Fatalf("%v\nTests have no network: run scripts/released %s first.", err, r.Version)
 	}
 	return path
 }
