@@ -45,7 +45,7 @@ func (s *Server) copyBelowFloor(config replica.Config) error {
 	copied, err := replica.CopyBelowFloor(config)
 	if copied {
 		s.logger.Info("the data of the older release was copied; the copy is removed when the upgrade is confirmed",
-			"copy", replica.FloorCopy(config.Dir))
+			"path", replica.FloorCopy(config.Dir))
 	}
 	return err
 }
@@ -63,7 +63,7 @@ func (s *Server) removeFloorCopy(ctx context.Context) error {
 		}
 	}
 	if err := os.RemoveAll(path); err != nil {
-		s.logger.Warn("removing the copy of the older release's data failed", "copy", path, "error", err)
+		s.logger.Warn("removing the copy of the older release's data failed", "path", path, "error", err)
 	}
 	return nil
 }

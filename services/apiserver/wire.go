@@ -55,7 +55,7 @@ func (s *Server) openReplica() error {
 	if err != nil {
 		return err
 	}
-	s.replica = floor.New(member, s.migrateToFloor, s.logger)
+	s.replica = floor.New(member, s.migrateToFloor)
 	return nil
 }
 

@@ -256,7 +256,7 @@ func (s *controlPlane) logWaiting(ctx context.Context) {
 	for wait.Sleep(ctx, waitLogInterval) {
 		line.Set(s.statusLine(false))
 		if obstacle := s.apiserver.Obstacle(); obstacle != nil {
-			s.logger.Warn("not ready yet: the cluster's data is from an older release", "error", obstacle)
+			s.logger.Warn("not ready yet: the cluster's data is from an older release", "server", s.config.Name, "error", obstacle)
 			continue
 		}
 		args := []any{"others", s.peers()}

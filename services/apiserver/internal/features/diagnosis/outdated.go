@@ -36,7 +36,7 @@ func (s *versionRules) outdatedNodes(current uint32) {
 	var effects []string
 	if unsupported := s.nodesBelow(level.Floor); len(unsupported) > 0 {
 		effects = append(effects, fmt.Sprintf("Versions before %s are not supported, so no new pods are scheduled to %s.",
-			level.Releases()[level.Floor], advice.Enumerate(unsupported)))
+			level.FloorRelease, advice.Enumerate(unsupported)))
 	}
 	if current >= level.NetworkSettings {
 		effects = append(effects, "Below feature level 7, a node ignores the settings overlay and trusted-networks, and accepts pod traffic from any host.")

@@ -52,9 +52,6 @@ func newReplicaAt(at uint32) *Replica {
 	return r
 }
 
-// NewReplicaLevel1 returns an empty Replica at feature level 1.
-func NewReplicaLevel1() *Replica { return &Replica{store: state.New()} }
-
 // Forget makes the replica keep very little history. Call it before storing anything.
 func (r *Replica) Forget() {
 	level := r.store.View().Level()

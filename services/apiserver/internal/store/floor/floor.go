@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -32,7 +31,6 @@ type Replica struct {
 	*replica.Replica
 
 	migrate func(context.Context, state.View) error
-	logger  *slog.Logger
 	// ended is closed when isMigrated is set, or when the member stops before that.
 	ended      chan struct{}
 	isMigrated atomic.Bool
@@ -40,8 +38,8 @@ type Replica struct {
 }
 
 // New wraps a member. Run calls migrate with a current view at the floor or above, until a call succeeds.
-func New(member *replica.Replica, migrate func(context.Context, state.View) error, logger *slog.Logger) *Replica {
-	return &Replica{Replica: member, migrate: migrate, logger: logger, ended: make(chan struct{})}
+func New(member *replica.Replica, migrate func(context.Context, state.View) error) *Replica {
+	return &Replica{Replica: member, migrate: migrate, ended: make(chan struct{})}
 }
 
 // Run runs the member, and brings its cluster to the floor.
@@ -79,7 +77,6 @@ func (r *Replica) attempt(ctx context.Context, view state.View) (err error) {
 		if err != nil {
 			return fmt.Errorf("the cluster is at feature level %d, and this version serves only from level %d on: %w", from, level.Floor, err)
 		}
-		r.logger.Info("the cluster has reached the lowest feature level that this version serves", "from", from, "to", view.Level())
 	}
 	if err := r.migrate(ctx, view); err != nil {
 		return fmt.Errorf("migrate the data of an older release: %w", err)
