@@ -20,7 +20,7 @@ func TestTaggedImagesAreListed(t *testing.T) {
 	}
 	listed := state.Key{Resource: "_imagemanifests", Name: "example.com/new@sha256:c"}
 	c.put(listed, "sha256:subject")
-	c.migrate()
+	c.toFloor(nil)
 	for table, want := range map[string][]string{
 		"_imagemanifests": {listed.Name, "example.com:5000/old@sha256:a", "example.com:5000/old@sha256:b", "muster.internal/shop/web@sha256:d"},
 		"_imageunlisted":  {"example.com:5000/old"},

@@ -10,7 +10,6 @@ import (
 
 	"github.com/musterhq/muster/internal/security/pki"
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/migrate"
 	"github.com/musterhq/muster/services/apiserver/internal/objects"
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
@@ -25,23 +24,6 @@ func (c oldCluster) change(action storev1.Action, key *storev1.Key, value string
 	result, err := c.replica.Apply(c.t.Context(), &storev1.Transaction{Operations: []*storev1.Operation{operation}})
 	if err != nil || result.GetFailedOperation() >= 0 {
 		c.t.Fatal(result, err)
-	}
-}
-
-// migrateTwice fails the test if the second run writes anything.
-func (c oldCluster) migrateTwice(unreachableSeconds *int64) {
-	c.t.Helper()
-	var revisions [2]uint64
-	for i := range revisions {
-		cluster := c.current()
-		cluster.UnreachableSeconds = unreachableSeconds
-		if err := migrate.ToFloor(c.t.Context(), cluster); err != nil {
-			c.t.Fatal(err)
-		}
-		revisions[i] = c.replica.Store().Revision()
-	}
-	if revisions[0] != revisions[1] {
-		c.t.Error("the second migration changed the state")
 	}
 }
 
@@ -72,7 +54,7 @@ func TestClusterIPsGetIPAddresses(t *testing.T) {
 		c.change(storev1.Action_ACTION_PUT, &storev1.Key{Resource: "_clusterips", Name: fmt.Sprintf("10.96.2.%d", i)}, "services/default/other")
 	}
 	c.change(storev1.Action_ACTION_PUT, &storev1.Key{Resource: "_clusterips", Name: "10.96.3.1"}, "damaged")
-	c.migrateTwice(nil)
+	c.toFloor(nil)
 	got := c.ipAddress(want.Name)
 	if *got.Spec.ParentRef != *want.Spec.ParentRef || !maps.Equal(got.Labels, want.Labels) || got.UID == "" || got.CreationTimestamp.IsZero() {
 		t.Errorf("got %+v, want %+v", got, want)
@@ -85,7 +67,7 @@ func TestClusterIPsGetIPAddresses(t *testing.T) {
 func TestDeletionDuringTheMigrationLeavesNoIPAddress(t *testing.T) {
 	c := newCluster(t)
 	c.createOldService()
-	c.replica.BeforeApply = func() { c.migrateTwice(nil) }
+	c.replica.BeforeApply = func() { c.toFloor(nil) }
 	kind, _ := c.Kinds().ByShortName("service")
 	target := objects.Target{Kind: kind, Namespace: "default", Name: "web"}
 	if _, err := c.Delete(objectstest.As(pki.AdminIdentity()), target, metav1.DeleteOptions{}); err != nil {

@@ -20,7 +20,7 @@ func TestVolumeProblemsAreClassified(t *testing.T) {
 	} {
 		c := newRecords(t)
 		c.putObject(key, &corev1.PersistentVolume{Name: key.Name, Annotations: map[string]string{localvolume.AnnotationPlacement: old}})
-		c.migrate()
+		c.toFloor(nil)
 		var pv corev1.PersistentVolume
 		c.getObject(key, &pv)
 		if got := localvolume.PlacementOf(&pv); got.Reason != want || got.Epoch != 3 || got.Problem == "" {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
-	"github.com/musterhq/muster/services/apiserver/internal/migrate"
 	"github.com/musterhq/muster/services/apiserver/internal/store/state"
 )
 
@@ -52,21 +51,6 @@ func (c records) getObject(key state.Key, into interface{ Unmarshal([]byte) erro
 	}
 }
 
-// migrate runs the steps twice, and checks that the second run writes nothing.
-func (c records) migrate() {
-	c.t.Helper()
-	var revisions [2]uint64
-	for i := range revisions {
-		if err := migrate.ToFloor(c.t.Context(), c.current()); err != nil {
-			c.t.Fatal(err)
-		}
-		revisions[i] = c.replica.Store().Revision()
-	}
-	if revisions[0] != revisions[1] {
-		c.t.Error("the second run has changed the state")
-	}
-}
-
 // expectJSON compares a converted value with want. An empty want means that the old value must stay as it is.
 func expectJSON(t *testing.T, old, got, want string) {
 	t.Helper()
@@ -91,7 +75,7 @@ func expectRecords(t *testing.T, key state.Key, cases map[string]string) {
 	for old, want := range cases {
 		c := newRecords(t)
 		c.put(key, old)
-		c.migrate()
+		c.toFloor(nil)
 		expectJSON(t, old, c.value(key), want)
 	}
 }

@@ -21,7 +21,7 @@ func TestRolloutStatesAreCompleted(t *testing.T) {
 	c := newRecords(t)
 	c.putObject(setKey, &appsv1.ReplicaSet{ObjectMeta: meta})
 	c.putObject(revisionKey, &appsv1.ControllerRevision{ObjectMeta: meta})
-	c.migrate()
+	c.toFloor(nil)
 
 	var set appsv1.ReplicaSet
 	var revision appsv1.ControllerRevision
@@ -45,7 +45,7 @@ func TestCompleteRolloutsOfPausedDeploymentsAreRecorded(t *testing.T) {
 		}
 		c := newRecords(t)
 		c.putObject(key, d)
-		c.migrate()
+		c.toFloor(nil)
 
 		var stored appsv1.Deployment
 		c.getObject(key, &stored)

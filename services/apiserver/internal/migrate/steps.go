@@ -6,11 +6,8 @@ import "github.com/musterhq/muster/internal/model/level"
 // because a server runs them before it is ready, when an admission webhook may be unreachable.
 func floorSteps() []step {
 	return []step{
-		// Objects.
 		{"create the IPAddresses of cluster IPs", createIPAddresses},
 		{"lengthen the six-second tolerations of pods", lengthenTolerations},
-
-		// The records of features.
 		{"list the manifests of tagged images", listTaggedImages},
 		{"complete the open incidents", completeIncidents},
 		{"record the damage of volume backups", recordBackupDamage},

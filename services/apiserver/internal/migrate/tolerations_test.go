@@ -57,7 +57,7 @@ func TestOnlyTheTolerationFromAdmissionIsLengthened(t *testing.T) {
 		indexes[name] = e.Index()
 	}
 	sets := c.replica.Store().View().Mark("replicasets.apps", "")
-	c.migrateTwice(nil)
+	c.toFloor(nil)
 	for name := range cases {
 		got, e := c.pod(name)
 		if !equality.Semantic.DeepEqual(got, want[name]) || !slices.Equal(e.Index(), indexes[name]) {
@@ -87,7 +87,7 @@ func TestTolerationFollowsTheAdministratorsDefault(t *testing.T) {
 			c.create("kube-system", `configmap {metadata: {name: `+tc.configMap+`}, data: {default-unreachable-toleration-seconds: "90"}}`)
 		}
 		c.create("default", `pod {metadata: {name: a, generateName: a-}, spec: `+shortSpec+`}`)
-		c.migrateTwice(tc.flag)
+		c.toFloor(tc.flag)
 		pod, _ := c.pod("a")
 		if got := *pod.Spec.Tolerations[0].TolerationSeconds; got != tc.want {
 			t.Errorf("%s: %d seconds, want %d", name, got, tc.want)
