@@ -21,6 +21,7 @@ test-long: ## Upgrades, key rotation, rollouts, volume backups, disk faults, ran
 	@scripts/stages test-random crash-points test-kernel-long test-upgrade test-{cluster,workloads,volumes}-long race
 
 test-upgrade: setup images debian-kubectl nfpm released-latest ## Upgrades from the latest release, rollbacks, and the data of every release; needs root
+	@scripts/released v0.5.0 >/dev/null
 	@scripts/go-test $@ - ./integration/e2e/{upgrade,released} -- -count 1 -tags e2e,long -skip '^TestRecordCluster$$' -timeout 60m -p 2 -parallel 4 $(ARGS)
 
 test-cluster-long: setup images debian-kubectl nfpm released-latest ## Installation, restores and key rotation; needs root

@@ -1897,13 +1897,13 @@ type ExecRequest_Resize struct {
 }
 
 type ExecRequest_Ready struct {
-	// ready starts a command that has await_ready. Older agents ignore it.
+	// ready starts a command that has await_ready.
 	Ready *ExecReady `protobuf:"bytes,5,opt,name=ready,proto3,oneof"`
 }
 
 type ExecRequest_Detach struct {
-	// detach ends the call with CANCELLED once all earlier input is delivered, which cancelling the call
-	// does not ensure. Older agents ignore it, and end the call when the command exits.
+	// detach ends the call with CANCELLED once all earlier input is delivered, which cancelling the call does not
+	// ensure.
 	Detach *ExecDetach `protobuf:"bytes,6,opt,name=detach,proto3,oneof"`
 }
 
@@ -1941,11 +1941,11 @@ type ExecStart struct {
 	Stderr bool `protobuf:"varint,8,opt,name=stderr,proto3" json:"stderr,omitempty"`
 	// tty runs the command in a terminal. All output is then sent as stdout.
 	Tty bool `protobuf:"varint,9,opt,name=tty,proto3" json:"tty,omitempty"`
-	// await_ready delays the command until the next request, so that the command does not run for a client
-	// that fails to open its streams. Older agents start the command immediately.
+	// await_ready delays the command until the next request, so that the command does not run for a client that
+	// fails to open its streams.
 	AwaitReady bool `protobuf:"varint,10,opt,name=await_ready,json=awaitReady,proto3" json:"await_ready,omitempty"`
-	// grant is set by an API server for a command that is a request of package agentexec. The agent then
-	// performs the request. Without a grant, and on older agents, the command names a missing program.
+	// grant is set by an API server for a command that is a request of package agentexec. The agent then performs
+	// the request. Without a grant, the command names a missing program.
 	Grant *ExecGrant `protobuf:"bytes,11,opt,name=grant,proto3" json:"grant,omitempty"`
 	// redact sends only the end of the output, as stdout, after the command has ended, with the pod's Secret
 	// values masked.

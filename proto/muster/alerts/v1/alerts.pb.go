@@ -699,7 +699,7 @@ type AddReceiverRequest struct {
 	Ca string `protobuf:"bytes,6,opt,name=ca,proto3" json:"ca,omitempty"`
 	// skip_test stores the receiver without a test message.
 	SkipTest bool `protobuf:"varint,7,opt,name=skip_test,json=skipTest,proto3" json:"skip_test,omitempty"`
-	// include_log is as in Receiver. It needs feature level 5.
+	// include_log is as in Receiver.
 	IncludeLog bool `protobuf:"varint,8,opt,name=include_log,json=includeLog,proto3" json:"include_log,omitempty"`
 	// replace makes the call repeatable. It overwrites a receiver with the same name. If another receiver sends
 	// all alerts to the same URL, the call only tests and returns that receiver.

@@ -315,11 +315,11 @@ type KindsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// kinds are the served kinds, in no particular order.
 	Kinds []*Kind `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`
-	// feature_level is the cluster's feature level. Servers up to v0.5.0 leave it unset.
+	// feature_level is the cluster's feature level.
 	FeatureLevel uint32 `protobuf:"varint,2,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
-	// pod_cidr is the CIDR for the pod IPs of the primary IP family. Servers up to v0.5.0 leave it unset.
+	// pod_cidr is the CIDR for the pod IPs of the primary IP family.
 	PodCidr string `protobuf:"bytes,3,opt,name=pod_cidr,json=podCidr,proto3" json:"pod_cidr,omitempty"`
-	// service_cidr is the default CIDR for the cluster IPs of the primary IP family. Servers up to v0.5.0 leave it unset.
+	// service_cidr is the default CIDR for the cluster IPs of the primary IP family.
 	ServiceCidr   string `protobuf:"bytes,4,opt,name=service_cidr,json=serviceCidr,proto3" json:"service_cidr,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -885,11 +885,10 @@ type WatchRequest struct {
 	// phase and container ports), and omits changes to other fields. The request is authorized as a
 	// watch of pods/network, which nodes may use for other nodes' pods.
 	NetworkOnly bool `protobuf:"varint,8,opt,name=network_only,json=networkOnly,proto3" json:"network_only,omitempty"`
-	// omit_managed_fields removes metadata.managedFields from the objects. Older servers still send it.
+	// omit_managed_fields removes metadata.managedFields from the objects.
 	OmitManagedFields bool `protobuf:"varint,9,opt,name=omit_managed_fields,json=omitManagedFields,proto3" json:"omit_managed_fields,omitempty"`
-	// peers_of is the name of a node. It limits all other Nodes to the fields that this node needs to
-	// reach them (addresses, pod CIDRs, readiness and Muster's annotations), and omits changes to other
-	// fields. Older servers send whole Nodes.
+	// peers_of is the name of a node. It limits all other Nodes to the fields that this node needs to reach them
+	// (addresses, pod CIDRs, readiness and Muster's annotations), and omits changes to other fields.
 	PeersOf       string `protobuf:"bytes,10,opt,name=peers_of,json=peersOf,proto3" json:"peers_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2293,7 +2292,7 @@ type TransactRequest struct {
 	Operations []*Operation `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
 	// dry_run validates all operations and returns the results without storing them.
 	DryRun bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	// omit_objects leaves the response's objects empty. Older servers still return them.
+	// omit_objects leaves the response's objects empty.
 	OmitObjects   bool `protobuf:"varint,3,opt,name=omit_objects,json=omitObjects,proto3" json:"omit_objects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

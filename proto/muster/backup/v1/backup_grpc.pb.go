@@ -37,23 +37,21 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// BackupService is served by every server. All RPCs except GetStatus and ListHostPaths require
-// feature level 2, and return FAILED_PRECONDITION below it.
+// BackupService is served by every server.
 type BackupServiceClient interface {
 	// GetStatus returns the backup status, as known to the server that handles the call.
 	GetStatus(ctx context.Context, in *GetStatusRequest, opts ...grpc.CallOption) (*GetStatusResponse, error)
 	// RequestBackup requests a backup to every destination. It does not wait for the backups.
 	RequestBackup(ctx context.Context, in *RequestBackupRequest, opts ...grpc.CallOption) (*RequestBackupResponse, error)
-	// Configure tests a destination from every server that responds, and then stores it in the cluster's
-	// settings. It returns FAILED_PRECONDITION, and changes nothing, if a test fails. It requires feature level 6.
-	// If an error is about one field, its details have a Kubernetes Status with a cause such as "destination.endpoint".
+	// Configure tests a destination from every server that responds, and then stores it in the cluster's settings.
+	// It returns FAILED_PRECONDITION, and changes nothing, if a test fails. If an error is about one field, its
+	// details have a Kubernetes Status with a cause such as "destination.endpoint".
 	Configure(ctx context.Context, in *ConfigureRequest, opts ...grpc.CallOption) (*ConfigureResponse, error)
 	// TestDestination writes, reads, lists and deletes a file in a destination, from the server that handles the call.
 	TestDestination(ctx context.Context, in *TestDestinationRequest, opts ...grpc.CallOption) (*TestDestinationResponse, error)
 	// ListHostPaths returns the host paths in which workloads keep data. A node may list only its own.
 	ListHostPaths(ctx context.Context, in *ListHostPathsRequest, opts ...grpc.CallOption) (*ListHostPathsResponse, error)
-	// SetHostPathPolicy decides whether backups include a directory of a node. It requires feature
-	// level 5.
+	// SetHostPathPolicy decides whether backups include a directory of a node.
 	SetHostPathPolicy(ctx context.Context, in *SetHostPathPolicyRequest, opts ...grpc.CallOption) (*SetHostPathPolicyResponse, error)
 	// GetKey returns the current and previous recovery keys.
 	GetKey(ctx context.Context, in *GetKeyRequest, opts ...grpc.CallOption) (*GetKeyResponse, error)
@@ -176,23 +174,21 @@ type BackupService_SaveClient = grpc.ServerStreamingClient[SaveResponse]
 // All implementations must embed UnimplementedBackupServiceServer
 // for forward compatibility.
 //
-// BackupService is served by every server. All RPCs except GetStatus and ListHostPaths require
-// feature level 2, and return FAILED_PRECONDITION below it.
+// BackupService is served by every server.
 type BackupServiceServer interface {
 	// GetStatus returns the backup status, as known to the server that handles the call.
 	GetStatus(context.Context, *GetStatusRequest) (*GetStatusResponse, error)
 	// RequestBackup requests a backup to every destination. It does not wait for the backups.
 	RequestBackup(context.Context, *RequestBackupRequest) (*RequestBackupResponse, error)
-	// Configure tests a destination from every server that responds, and then stores it in the cluster's
-	// settings. It returns FAILED_PRECONDITION, and changes nothing, if a test fails. It requires feature level 6.
-	// If an error is about one field, its details have a Kubernetes Status with a cause such as "destination.endpoint".
+	// Configure tests a destination from every server that responds, and then stores it in the cluster's settings.
+	// It returns FAILED_PRECONDITION, and changes nothing, if a test fails. If an error is about one field, its
+	// details have a Kubernetes Status with a cause such as "destination.endpoint".
 	Configure(context.Context, *ConfigureRequest) (*ConfigureResponse, error)
 	// TestDestination writes, reads, lists and deletes a file in a destination, from the server that handles the call.
 	TestDestination(context.Context, *TestDestinationRequest) (*TestDestinationResponse, error)
 	// ListHostPaths returns the host paths in which workloads keep data. A node may list only its own.
 	ListHostPaths(context.Context, *ListHostPathsRequest) (*ListHostPathsResponse, error)
-	// SetHostPathPolicy decides whether backups include a directory of a node. It requires feature
-	// level 5.
+	// SetHostPathPolicy decides whether backups include a directory of a node.
 	SetHostPathPolicy(context.Context, *SetHostPathPolicyRequest) (*SetHostPathPolicyResponse, error)
 	// GetKey returns the current and previous recovery keys.
 	GetKey(context.Context, *GetKeyRequest) (*GetKeyResponse, error)

@@ -1601,12 +1601,12 @@ type ListMembersResponse struct {
 	RefreshSeconds uint32 `protobuf:"varint,7,opt,name=refresh_seconds,json=refreshSeconds,proto3" json:"refresh_seconds,omitempty"`
 	// no_seccomp_default is true if containers without a seccomp profile run unconfined.
 	NoSeccompDefault bool `protobuf:"varint,8,opt,name=no_seccomp_default,json=noSeccompDefault,proto3" json:"no_seccomp_default,omitempty"`
-	// trusted_ca_pins are the pins of the CAs that the server trusts. Older servers leave it empty.
+	// trusted_ca_pins are the pins of the CAs that the server trusts.
 	TrustedCaPins []string `protobuf:"bytes,9,rep,name=trusted_ca_pins,json=trustedCaPins,proto3" json:"trusted_ca_pins,omitempty"`
 	// signing_ca_pin is the pin of the CA that signs new client certificates. A client whose
 	// certificate is from another CA calls RotationService.Exchange.
 	SigningCaPin string `protobuf:"bytes,10,opt,name=signing_ca_pin,json=signingCaPin,proto3" json:"signing_ca_pin,omitempty"`
-	// traffic says how nodes must carry and protect pod traffic. Older servers leave it unset.
+	// traffic says how nodes must carry and protect pod traffic. Servers of v0.6.0 leave it unset.
 	Traffic       *PodTraffic `protobuf:"bytes,11,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

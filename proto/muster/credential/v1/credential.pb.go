@@ -382,8 +382,7 @@ type RevokeNodeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// name is the name of the node.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// force revokes a name that the cluster has no record of, such as that of a Node that
-	// was deleted before feature level 3.
+	// force revokes a name that the cluster has no record of.
 	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

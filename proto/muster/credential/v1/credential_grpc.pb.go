@@ -37,9 +37,8 @@ type CredentialServiceClient interface {
 	// RevokeTokens atomically revokes the named tokens and terminates the calls that use them. It
 	// returns NOT_FOUND if any name matches no token.
 	RevokeTokens(ctx context.Context, in *RevokeTokensRequest, opts ...grpc.CallOption) (*RevokeTokensResponse, error)
-	// RevokeNode makes all servers reject a node's certificates, and closes its connections. The
-	// caller then deletes the Node. It returns NOT_FOUND for an unknown name, and FAILED_PRECONDITION
-	// below feature level 3.
+	// RevokeNode makes all servers reject a node's certificates, and closes its connections. The caller then deletes
+	// the Node. It returns NOT_FOUND for an unknown name.
 	RevokeNode(ctx context.Context, in *RevokeNodeRequest, opts ...grpc.CallOption) (*RevokeNodeResponse, error)
 	// RenewCertificate issues a new certificate with the identity of the calling administrator's
 	// certificate. Cluster members use ClusterService.Renew instead.
@@ -106,9 +105,8 @@ type CredentialServiceServer interface {
 	// RevokeTokens atomically revokes the named tokens and terminates the calls that use them. It
 	// returns NOT_FOUND if any name matches no token.
 	RevokeTokens(context.Context, *RevokeTokensRequest) (*RevokeTokensResponse, error)
-	// RevokeNode makes all servers reject a node's certificates, and closes its connections. The
-	// caller then deletes the Node. It returns NOT_FOUND for an unknown name, and FAILED_PRECONDITION
-	// below feature level 3.
+	// RevokeNode makes all servers reject a node's certificates, and closes its connections. The caller then deletes
+	// the Node. It returns NOT_FOUND for an unknown name.
 	RevokeNode(context.Context, *RevokeNodeRequest) (*RevokeNodeResponse, error)
 	// RenewCertificate issues a new certificate with the identity of the calling administrator's
 	// certificate. Cluster members use ClusterService.Renew instead.

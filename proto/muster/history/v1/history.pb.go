@@ -164,8 +164,7 @@ type Change struct {
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// time is when the leader accepted the request.
 	Time *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	// user is the name under which the request was authorized. It is empty below feature level 3, and
-	// for objects that expired.
+	// user is the name under which the request was authorized. It is empty for objects that expired.
 	User string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
 	// impersonator is the user who impersonated user, if any.
 	Impersonator string `protobuf:"bytes,4,opt,name=impersonator,proto3" json:"impersonator,omitempty"`
@@ -176,10 +175,10 @@ type Change struct {
 	Component bool `protobuf:"varint,6,opt,name=component,proto3" json:"component,omitempty"`
 	// entries are the matching objects, in the order in which they were written.
 	Entries []*Entry `protobuf:"bytes,7,rep,name=entries,proto3" json:"entries,omitempty"`
-	// command is the same in all changes of one run of kubectl or muster, as the client reported it.
-	// It is empty for other clients, and below feature level 4.
+	// command is the same in all changes of one run of kubectl or muster, as the client reported it. It is empty for
+	// other clients.
 	Command string `protobuf:"bytes,8,opt,name=command,proto3" json:"command,omitempty"`
-	// git is set if the runner of a Git source made the change, from feature level 5 on.
+	// git is set if the runner of a Git source made the change.
 	Git           *GitOrigin `protobuf:"bytes,9,opt,name=git,proto3" json:"git,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -747,7 +746,7 @@ type ListChangesRequest struct {
 	Limit uint32 `protobuf:"varint,17,opt,name=limit,proto3" json:"limit,omitempty"`
 	// page_token is the next_page_token of the previous page. Any server accepts it.
 	PageToken string `protobuf:"bytes,18,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// command is compared with Change.command. Servers of older releases ignore it.
+	// command is compared with Change.command.
 	Command       string `protobuf:"bytes,19,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -44,9 +44,8 @@ type HistoryServiceClient interface {
 	// ListEvents returns current and expired Events, newest first. It requires the permission to list
 	// events.
 	ListEvents(ctx context.Context, in *ListEventsRequest, opts ...grpc.CallOption) (*ListEventsResponse, error)
-	// Forget erases the past of an object on all servers, including its Events and the past of the
-	// objects that it controls. It requires the verb "delete" on the resource "history" in the API
-	// group "muster.io", and feature level 3.
+	// Forget erases the past of an object on all servers, including its Events and the past of the objects that it
+	// controls. It requires the verb "delete" on the resource "history" in the API group "muster.io".
 	Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error)
 }
 
@@ -105,9 +104,8 @@ type HistoryServiceServer interface {
 	// ListEvents returns current and expired Events, newest first. It requires the permission to list
 	// events.
 	ListEvents(context.Context, *ListEventsRequest) (*ListEventsResponse, error)
-	// Forget erases the past of an object on all servers, including its Events and the past of the
-	// objects that it controls. It requires the verb "delete" on the resource "history" in the API
-	// group "muster.io", and feature level 3.
+	// Forget erases the past of an object on all servers, including its Events and the past of the objects that it
+	// controls. It requires the verb "delete" on the resource "history" in the API group "muster.io".
 	Forget(context.Context, *ForgetRequest) (*ForgetResponse, error)
 	mustEmbedUnimplementedHistoryServiceServer()
 }

@@ -31,8 +31,8 @@ const (
 // LeaseService keeps a Lease in kube-system valid without writing it.
 type LeaseServiceClient interface {
 	// Heartbeat promises that no server releases the Lease within the timeout. The stored Lease gets a long
-	// duration, which keeps other candidates waiting, and the servers release it when the heartbeats end.
-	// It needs feature level 6 and a response from every server. After any error, the holder updates the Lease.
+	// duration, which keeps other candidates waiting, and the servers release it when the heartbeats end. It needs a
+	// response from every server. After any error, the holder updates the Lease.
 	Heartbeat(ctx context.Context, in *HeartbeatRequest, opts ...grpc.CallOption) (*HeartbeatResponse, error)
 }
 
@@ -61,8 +61,8 @@ func (c *leaseServiceClient) Heartbeat(ctx context.Context, in *HeartbeatRequest
 // LeaseService keeps a Lease in kube-system valid without writing it.
 type LeaseServiceServer interface {
 	// Heartbeat promises that no server releases the Lease within the timeout. The stored Lease gets a long
-	// duration, which keeps other candidates waiting, and the servers release it when the heartbeats end.
-	// It needs feature level 6 and a response from every server. After any error, the holder updates the Lease.
+	// duration, which keeps other candidates waiting, and the servers release it when the heartbeats end. It needs a
+	// response from every server. After any error, the holder updates the Lease.
 	Heartbeat(context.Context, *HeartbeatRequest) (*HeartbeatResponse, error)
 	mustEmbedUnimplementedLeaseServiceServer()
 }

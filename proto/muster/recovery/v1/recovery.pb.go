@@ -697,8 +697,8 @@ type RestoreResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// target is the PVC that is created.
 	Target string `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
-	// replaced_volume is the PersistentVolume that an in-place restore replaces. From feature level 6, a PVC keeps its
-	// PersistentVolume if it can, and this is empty.
+	// replaced_volume is the PersistentVolume that an in-place restore replaces. A PVC keeps its PersistentVolume if
+	// it can, and this is empty.
 	ReplacedVolume string `protobuf:"bytes,2,opt,name=replaced_volume,json=replacedVolume,proto3" json:"replaced_volume,omitempty"`
 	// pods are the pods that are restarted.
 	Pods []string `protobuf:"bytes,3,rep,name=pods,proto3" json:"pods,omitempty"`

@@ -40,12 +40,12 @@ type RecoveryServiceClient interface {
 	ListPoints(ctx context.Context, in *ListPointsRequest, opts ...grpc.CallOption) (*ListPointsResponse, error)
 	// Restore starts a restore, which the servers complete without the caller. It creates a PVC, and a missing
 	// namespace, as the caller. Backups need an administrator, and the trash has the rules of TrashService.
-	// Replacing data needs feature level 5, `delete` on the PVC, and `list` and `delete` on `pods`.
+	// Replacing data needs `delete` on the PVC, and `list` and `delete` on `pods`.
 	Restore(ctx context.Context, in *RestoreRequest, opts ...grpc.CallOption) (*RestoreResponse, error)
 	// ListMoments groups the restore points of a target's PVCs into moments. It has the permissions of ListPoints.
 	ListMoments(ctx context.Context, in *ListMomentsRequest, opts ...grpc.CallOption) (*ListMomentsResponse, error)
 	// RestoreMoment starts the restore of all of a moment's points, with the permissions of Restore. It creates the
-	// missing PVCs, and replaces the data of the others together. It requires feature level 6.
+	// missing PVCs, and replaces the data of the others together.
 	RestoreMoment(ctx context.Context, in *RestoreMomentRequest, opts ...grpc.CallOption) (*RestoreMomentResponse, error)
 	// GetProgress describes the restore into a PVC. The caller needs `get` on the PVC.
 	GetProgress(ctx context.Context, in *GetProgressRequest, opts ...grpc.CallOption) (*GetProgressResponse, error)
@@ -121,12 +121,12 @@ type RecoveryServiceServer interface {
 	ListPoints(context.Context, *ListPointsRequest) (*ListPointsResponse, error)
 	// Restore starts a restore, which the servers complete without the caller. It creates a PVC, and a missing
 	// namespace, as the caller. Backups need an administrator, and the trash has the rules of TrashService.
-	// Replacing data needs feature level 5, `delete` on the PVC, and `list` and `delete` on `pods`.
+	// Replacing data needs `delete` on the PVC, and `list` and `delete` on `pods`.
 	Restore(context.Context, *RestoreRequest) (*RestoreResponse, error)
 	// ListMoments groups the restore points of a target's PVCs into moments. It has the permissions of ListPoints.
 	ListMoments(context.Context, *ListMomentsRequest) (*ListMomentsResponse, error)
 	// RestoreMoment starts the restore of all of a moment's points, with the permissions of Restore. It creates the
-	// missing PVCs, and replaces the data of the others together. It requires feature level 6.
+	// missing PVCs, and replaces the data of the others together.
 	RestoreMoment(context.Context, *RestoreMomentRequest) (*RestoreMomentResponse, error)
 	// GetProgress describes the restore into a PVC. The caller needs `get` on the PVC.
 	GetProgress(context.Context, *GetProgressRequest) (*GetProgressResponse, error)

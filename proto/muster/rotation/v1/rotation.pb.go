@@ -159,11 +159,10 @@ type BeginRequest struct {
 	Key Key `protobuf:"varint,1,opt,name=key,proto3,enum=muster.rotation.v1.Key" json:"key,omitempty"`
 	// skip lists members that the rotation does not wait for.
 	Skip []string `protobuf:"bytes,2,rep,name=skip,proto3" json:"skip,omitempty"`
-	// algorithm is "ES256" or "RS256", for KEY_SIGNING only. Empty keeps the current algorithm. It
-	// requires feature level 5.
+	// algorithm is "ES256" or "RS256", for KEY_SIGNING only. Empty keeps the current algorithm.
 	Algorithm string `protobuf:"bytes,3,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
-	// delay_seconds is the least time for which the new key is published before it signs, for
-	// KEY_SIGNING only. During PHASE_TRUST, it changes the running rotation. It requires feature level 5.
+	// delay_seconds is the least time for which the new key is published before it signs, for KEY_SIGNING only.
+	// During PHASE_TRUST, it changes the running rotation.
 	DelaySeconds  *uint32 `protobuf:"varint,4,opt,name=delay_seconds,json=delaySeconds,proto3,oneof" json:"delay_seconds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -36,9 +36,8 @@ const (
 // RotationService rotates one key at a time, in phases. Members are named "server/NAME",
 // "node/NAME", "scheduler/NAME" and "controller-manager/NAME".
 type RotationServiceClient interface {
-	// Begin generates a new key and starts a rotation, which the leader then drives. It returns
-	// FAILED_PRECONDITION if another rotation is running, below feature level 2, or if a node cannot
-	// take part.
+	// Begin generates a new key and starts a rotation, which the leader then drives. It returns FAILED_PRECONDITION
+	// if another rotation is running, or if a node cannot take part.
 	Begin(ctx context.Context, in *BeginRequest, opts ...grpc.CallOption) (*BeginResponse, error)
 	// Skip continues the rotation without waiting for the named members. It returns NOT_FOUND for an
 	// unknown member.
@@ -132,9 +131,8 @@ func (c *rotationServiceClient) Exchange(ctx context.Context, in *ExchangeReques
 // RotationService rotates one key at a time, in phases. Members are named "server/NAME",
 // "node/NAME", "scheduler/NAME" and "controller-manager/NAME".
 type RotationServiceServer interface {
-	// Begin generates a new key and starts a rotation, which the leader then drives. It returns
-	// FAILED_PRECONDITION if another rotation is running, below feature level 2, or if a node cannot
-	// take part.
+	// Begin generates a new key and starts a rotation, which the leader then drives. It returns FAILED_PRECONDITION
+	// if another rotation is running, or if a node cannot take part.
 	Begin(context.Context, *BeginRequest) (*BeginResponse, error)
 	// Skip continues the rotation without waiting for the named members. It returns NOT_FOUND for an
 	// unknown member.

@@ -44,11 +44,10 @@ type UserServiceClient interface {
 	RenewPassword(ctx context.Context, in *RenewPasswordRequest, opts ...grpc.CallOption) (*RenewPasswordResponse, error)
 	// ListUsers returns the users that the caller may impersonate.
 	ListUsers(ctx context.Context, in *ListUsersRequest, opts ...grpc.CallOption) (*ListUsersResponse, error)
-	// InviteUser binds roles to a new user, and creates an invitation. It returns ALREADY_EXISTS if ListUsers has the
-	// name, unless the caller is creating their first password. It requires feature level 6.
+	// InviteUser binds roles to a new user, and creates an invitation. It returns ALREADY_EXISTS if ListUsers has
+	// the name, unless the caller is creating their first password.
 	InviteUser(ctx context.Context, in *InviteUserRequest, opts ...grpc.CallOption) (*InviteUserResponse, error)
-	// ReinviteUser creates an invitation for an existing user, and ends the user's earlier invitation. It requires
-	// feature level 6.
+	// ReinviteUser creates an invitation for an existing user, and ends the user's earlier invitation.
 	ReinviteUser(ctx context.Context, in *ReinviteUserRequest, opts ...grpc.CallOption) (*ReinviteUserResponse, error)
 	// SetRoles replaces a user's standard roles. Bindings to other roles remain.
 	SetRoles(ctx context.Context, in *SetRolesRequest, opts ...grpc.CallOption) (*SetRolesResponse, error)
@@ -151,11 +150,10 @@ type UserServiceServer interface {
 	RenewPassword(context.Context, *RenewPasswordRequest) (*RenewPasswordResponse, error)
 	// ListUsers returns the users that the caller may impersonate.
 	ListUsers(context.Context, *ListUsersRequest) (*ListUsersResponse, error)
-	// InviteUser binds roles to a new user, and creates an invitation. It returns ALREADY_EXISTS if ListUsers has the
-	// name, unless the caller is creating their first password. It requires feature level 6.
+	// InviteUser binds roles to a new user, and creates an invitation. It returns ALREADY_EXISTS if ListUsers has
+	// the name, unless the caller is creating their first password.
 	InviteUser(context.Context, *InviteUserRequest) (*InviteUserResponse, error)
-	// ReinviteUser creates an invitation for an existing user, and ends the user's earlier invitation. It requires
-	// feature level 6.
+	// ReinviteUser creates an invitation for an existing user, and ends the user's earlier invitation.
 	ReinviteUser(context.Context, *ReinviteUserRequest) (*ReinviteUserResponse, error)
 	// SetRoles replaces a user's standard roles. Bindings to other roles remain.
 	SetRoles(context.Context, *SetRolesRequest) (*SetRolesResponse, error)

@@ -258,9 +258,8 @@ type Transaction struct {
 	Id []byte `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// expire deletes expired entries. A transaction that sets it has no operations.
 	Expire *Expire `protobuf:"bytes,3,opt,name=expire,proto3" json:"expire,omitempty"`
-	// authors name who requested the operations, ordered by first_operation. There are several if
-	// independent requests share the transaction. They do not affect the state, and are set from
-	// feature level 3 on.
+	// authors name who requested the operations, ordered by first_operation. There are several if independent
+	// requests share the transaction. They do not affect the state.
 	Authors       []*Author `protobuf:"bytes,4,rep,name=authors,proto3" json:"authors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -338,10 +337,8 @@ type Author struct {
 	// first_operation is the index of the request's first operation.
 	FirstOperation uint32 `protobuf:"varint,5,opt,name=first_operation,json=firstOperation,proto3" json:"first_operation,omitempty"`
 	// command is the same in all requests of one run of kubectl or muster, if the client reports it.
-	// It is set from feature level 4 on.
 	Command string `protobuf:"bytes,6,opt,name=command,proto3" json:"command,omitempty"`
-	// git_source is the Git source whose runner sent the request, as "namespace/name". It is set from
-	// feature level 5 on.
+	// git_source is the Git source whose runner sent the request, as "namespace/name".
 	GitSource string `protobuf:"bytes,7,opt,name=git_source,json=gitSource,proto3" json:"git_source,omitempty"`
 	// git_commit is the commit that the runner deployed, in hexadecimal.
 	GitCommit string `protobuf:"bytes,8,opt,name=git_commit,json=gitCommit,proto3" json:"git_commit,omitempty"`

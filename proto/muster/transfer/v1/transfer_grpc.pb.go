@@ -189,8 +189,8 @@ type NodeTransferServiceClient interface {
 	Unpack(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[UnpackRequest, UnpackResponse], error)
 	// Pack is a node's part of Export.
 	Pack(ctx context.Context, in *PackRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PackResponse], error)
-	// Exchange gives two volumes of the node each other's data, atomically and durably. It requires feature level 6,
-	// and returns ABORTED while a pod uses one of the volumes.
+	// Exchange gives two volumes of the node each other's data, atomically and durably. It returns ABORTED while a
+	// pod uses one of the volumes.
 	Exchange(ctx context.Context, in *ExchangeRequest, opts ...grpc.CallOption) (*ExchangeResponse, error)
 }
 
@@ -254,8 +254,8 @@ type NodeTransferServiceServer interface {
 	Unpack(grpc.BidiStreamingServer[UnpackRequest, UnpackResponse]) error
 	// Pack is a node's part of Export.
 	Pack(*PackRequest, grpc.ServerStreamingServer[PackResponse]) error
-	// Exchange gives two volumes of the node each other's data, atomically and durably. It requires feature level 6,
-	// and returns ABORTED while a pod uses one of the volumes.
+	// Exchange gives two volumes of the node each other's data, atomically and durably. It returns ABORTED while a
+	// pod uses one of the volumes.
 	Exchange(context.Context, *ExchangeRequest) (*ExchangeResponse, error)
 	mustEmbedUnimplementedNodeTransferServiceServer()
 }

@@ -27,7 +27,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// NodeCaptureService is served by agents of feature level 6.
+// NodeCaptureService is served by every agent.
 type NodeCaptureServiceClient interface {
 	// CaptureVolumes copies volumes at one instant into entries with REASON_CAPTURED, and returns when the entries
 	// are durable. It may pause the volumes' pods for up to 2 seconds.
@@ -68,7 +68,7 @@ func (c *nodeCaptureServiceClient) ConfirmInstant(ctx context.Context, in *Confi
 // All implementations must embed UnimplementedNodeCaptureServiceServer
 // for forward compatibility.
 //
-// NodeCaptureService is served by agents of feature level 6.
+// NodeCaptureService is served by every agent.
 type NodeCaptureServiceServer interface {
 	// CaptureVolumes copies volumes at one instant into entries with REASON_CAPTURED, and returns when the entries
 	// are durable. It may pause the volumes' pods for up to 2 seconds.

@@ -39,7 +39,7 @@ const (
 	Reason_REASON_ORPHANED Reason = 3
 	// REASON_SET_ASIDE is a copy that may have writes that its volume lacks, as after a failover. It does not expire.
 	Reason_REASON_SET_ASIDE Reason = 4
-	// REASON_CAPTURED is a copy of a volume that stayed in use, as before an update. It requires feature level 6.
+	// REASON_CAPTURED is a copy of a volume that stayed in use, as before an update.
 	Reason_REASON_CAPTURED Reason = 5
 )
 
@@ -117,7 +117,7 @@ type Entry struct {
 	EarlierNamespace bool `protobuf:"varint,11,opt,name=earlier_namespace,json=earlierNamespace,proto3" json:"earlier_namespace,omitempty"`
 	// empty means that the volume had no files.
 	Empty bool `protobuf:"varint,12,opt,name=empty,proto3" json:"empty,omitempty"`
-	// moment is set if one operation has created this entry together with others. It requires feature level 6.
+	// moment is set if one operation has created this entry together with others.
 	Moment        *Moment `protobuf:"bytes,13,opt,name=moment,proto3" json:"moment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -559,7 +559,7 @@ type ListRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// namespace selects the entries of PVCs in namespaces of this name. Empty selects all entries.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// captured includes the entries with REASON_CAPTURED, which an older client would mistake for deleted data.
+	// captured includes the entries with REASON_CAPTURED, which are not deleted data.
 	Captured      bool `protobuf:"varint,2,opt,name=captured,proto3" json:"captured,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -615,9 +615,7 @@ type ListResponse struct {
 	// entries are ordered newest first.
 	Entries []*Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// silent_nodes are the nodes whose entries are missing, because they are not ready or did not respond.
-	SilentNodes []string `protobuf:"bytes,2,rep,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"`
-	// old_nodes are the nodes whose agents have no trash.
-	OldNodes      []string `protobuf:"bytes,3,rep,name=old_nodes,json=oldNodes,proto3" json:"old_nodes,omitempty"`
+	SilentNodes   []string `protobuf:"bytes,2,rep,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -662,13 +660,6 @@ func (x *ListResponse) GetEntries() []*Entry {
 func (x *ListResponse) GetSilentNodes() []string {
 	if x != nil {
 		return x.SilentNodes
-	}
-	return nil
-}
-
-func (x *ListResponse) GetOldNodes() []string {
-	if x != nil {
-		return x.OldNodes
 	}
 	return nil
 }
@@ -1160,11 +1151,10 @@ const file_muster_trash_v1_trash_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"G\n" +
 	"\vListRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
-	"\bcaptured\x18\x02 \x01(\bR\bcaptured\"\x80\x01\n" +
+	"\bcaptured\x18\x02 \x01(\bR\bcaptured\"t\n" +
 	"\fListResponse\x120\n" +
 	"\aentries\x18\x01 \x03(\v2\x16.muster.trash.v1.EntryR\aentries\x12!\n" +
-	"\fsilent_nodes\x18\x02 \x03(\tR\vsilentNodes\x12\x1b\n" +
-	"\told_nodes\x18\x03 \x03(\tR\boldNodes\"\x9a\x01\n" +
+	"\fsilent_nodes\x18\x02 \x03(\tR\vsilentNodesJ\x04\b\x03\x10\x04R\told_nodes\"\x9a\x01\n" +
 	"\x0eRestoreRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1c\n" +

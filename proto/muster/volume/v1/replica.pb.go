@@ -213,7 +213,7 @@ type ReplicaStatus struct {
 	Error string `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
 	// lease_error says why this node, as the primary, does not request a lease in an armed term.
 	LeaseError string `protobuf:"bytes,7,opt,name=lease_error,json=leaseError,proto3" json:"lease_error,omitempty"`
-	// disk_full is true if error means that the copy does not fit on this node's disk. Agents of v0.4.0 leave it unset.
+	// disk_full is true if error means that the copy does not fit on this node's disk.
 	DiskFull      *bool `protobuf:"varint,8,opt,name=disk_full,json=diskFull,proto3,oneof" json:"disk_full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

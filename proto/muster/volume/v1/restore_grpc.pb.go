@@ -28,8 +28,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// RestoreService restores parts of a backup into the running cluster. Every server serves it, and
-// reads the backups in its own destination. It requires feature level 3.
+// RestoreService restores parts of a backup into the running cluster. Every server serves it, and reads the
+// backups in its own destination.
 type RestoreServiceClient interface {
 	// RestoreNamespace creates the objects of a namespace that do not exist, and then reports the
 	// progress of their volumes. The volumes are restored even if the call ends. Repeating a call
@@ -112,8 +112,8 @@ type RestoreService_RestoreHostPathClient = grpc.ServerStreamingClient[RestoreHo
 // All implementations must embed UnimplementedRestoreServiceServer
 // for forward compatibility.
 //
-// RestoreService restores parts of a backup into the running cluster. Every server serves it, and
-// reads the backups in its own destination. It requires feature level 3.
+// RestoreService restores parts of a backup into the running cluster. Every server serves it, and reads the
+// backups in its own destination.
 type RestoreServiceServer interface {
 	// RestoreNamespace creates the objects of a namespace that do not exist, and then reports the
 	// progress of their volumes. The volumes are restored even if the call ends. Repeating a call
