@@ -97,7 +97,9 @@ func (k Kubectl) Output(t *testing.T, args ...string) string {
 // Command is a call that was not made yet; it ends with the test.
 func (k Kubectl) Command(t *testing.T, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), k.Path, slices.Concat(k.Args, withTimeout(args))...)
-	cmd.Env = append(cmd.Environ(), k.Env...)
+	// kubectl exits soon, and a third of its CPU time would be garbage collection.
+	cmd.Env = append(cmd.Environ(), "GOGC=off", "GOMEMLIMIT=512MiB")
+	cmd.Env = append(cmd.Env, k.Env...)
 	return cmd
 }
 

@@ -148,6 +148,9 @@ func copyDir(t testing.TB, from string) string {
 		if entry.IsDir() {
 			return os.MkdirAll(target, 0o700)
 		}
+		if entry.Name() == "spare" || entry.Name() == "snapshots.ballast" { // They only reserve space, and are large.
+			return nil
+		}
 		content, err := os.ReadFile(path)
 		if err != nil {
 			return err
