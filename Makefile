@@ -210,9 +210,6 @@ debian-sshd:
 released-latest: setup-go
 	@scripts/released "$$(awk '/^v/ {commit = $$2} END {print commit}' scripts/releases.txt)" >/dev/null
 
-released: setup-go
-	@for commit in $$(awk '/^v/ {print $$2}' scripts/releases.txt); do scripts/released $$commit >/dev/null; done
-
 cni-plugins:
 	@GOWORK=off GOBIN='$(CURDIR)/build/cni' go install github.com/containernetworking/plugins/plugins/{main/bridge,ipam/host-local,meta/portmap}@v1.10.0
 

@@ -23,7 +23,7 @@ const maxFileName = 255
 // Store is where a node keeps the logs of its pods.
 type Store struct {
 	// Dir has an entry for each pod with logs: a symlink to its directory in Public, or the directory itself
-	// if an older version created it. Release 4b3ab64 finds all logs through these entries. They also
+	// if an older version created it. The entries
 	// distinguish this agent's directories in Public from others.
 	Dir string
 	// Public is /var/log, where log collectors look. If it is empty, logs are stored only in Dir.
@@ -109,8 +109,8 @@ func (s Store) Adopt() error {
 	return nil
 }
 
-// findLost recreates the missing entries of directories in Public. Release 4b3ab64 removes a pod's entry but
-// not its target.
+// findLost recreates the missing entries of directories in Public. A directory outlives its entry if
+// the data directory was deleted.
 func (s Store) findLost() error {
 	pods, err := os.ReadDir(filepath.Join(s.Public, "pods"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -110,10 +110,18 @@ func TestTheOnlyServerKeepsACopyUntilTheUpgradeIsConfirmed(t *testing.T) {
 		expectLevel(t, cluster, level.Floor-1)
 		upgrade(server)
 		server.WaitReady()
-		upgrade(server)
+
+		// A crash can leave the raise in the log, and the old format in member.json.
+		server.Stop()
+		identity := must(os.ReadFile(filepath.Join(kept, "member.json")))
+		before := must(os.Stat(kept))
+		if err := os.WriteFile(filepath.Join(raft, "member.json"), identity, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		server.Start()
 		server.WaitReady()
-		if _, err := os.Stat(kept); err != nil {
-			t.Errorf("before the confirmation: %v", err)
+		if !os.SameFile(before, must(os.Stat(kept))) {
+			t.Error("the copy was replaced with data that has the raise")
 		}
 
 		if _, err := cluster.RaiseFeatureLevel(t.Context(), &clusterv1.RaiseFeatureLevelRequest{}); err != nil {

@@ -26,6 +26,7 @@ const (
 // startupGate delays requests until the server has applied what was committed before it started.
 type startupGate struct {
 	waitReady func(context.Context) error
+	obstacle  func() error
 	// catchingUp is closed when caughtUp is set, or when the server stops before that.
 	catchingUp chan struct{}
 	caughtUp   atomic.Bool
@@ -49,10 +50,13 @@ func (g *startupGate) waitCaughtUp(ctx context.Context) error {
 		return nil
 	}
 	wait.For(ctx, g.catchingUp, rpc.CallTimeout)
-	if !g.caughtUp.Load() {
-		return apierrors.NewServiceUnavailable("the server has not reached a quorum since it started")
+	if g.caughtUp.Load() {
+		return nil
 	}
-	return nil
+	if g.obstacle() != nil { // Its text names servers, and the caller is not authenticated yet.
+		return apierrors.NewServiceUnavailable("the server is waiting for the upgrade of the cluster")
+	}
+	return apierrors.NewServiceUnavailable("the server has not reached a quorum since it started")
 }
 
 // checkEnrollment rejects the certificate of a revoked node.

@@ -146,9 +146,9 @@ func (s *Server) registerFeatures() {
 // featureLoops returns the features' background work. runReplica runs the journal.
 func (s *Server) featureLoops() []loop {
 	f := &s.features
-	loops := []loop{s.serveDashboard, f.images.Run, f.images.CatchUp, f.backups.Run, f.restores.Run, f.metricsHistory.Run, f.meter.Run}
+	loops := []loop{s.serveDashboard, f.images.Run, f.images.CatchUp, f.backups.Run, f.restores.Run, s.atFloor(f.metricsHistory.Run), f.meter.Run}
 	loops = append(loops, s.agents.Run, f.recovery.Run, f.projects.Run, f.kept.Run, f.settings.Run)
-	loops = append(loops, s.config.Hold.after(f.views.Run), s.config.Hold.after(f.alerts.Run))
+	loops = append(loops, s.config.Hold.after(f.views.Run), s.config.Hold.after(s.atFloor(f.alerts.Run)))
 	return append(loops, f.customMetrics.Run)
 }
 

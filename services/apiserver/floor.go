@@ -19,6 +19,17 @@ const floorCopyInterval = time.Second
 // Obstacle returns why this server has a quorum but does not serve, or nil. The usual cause is a server of an older release.
 func (s *Server) Obstacle() error { return s.replica.Obstacle() }
 
+// atFloor returns a loop that starts when the server's state is at the floor. Until then, the older release must be able to
+// read the server's files, and a read that waits does not mean that the quorum is lost.
+func (s *Server) atFloor(run loop) loop {
+	return func(ctx context.Context) error {
+		if !s.replica.AwaitFloor(ctx) {
+			return nil
+		}
+		return run(ctx)
+	}
+}
+
 // migration returns what the steps of a migration read and write.
 func (s *Server) migration(view state.View) migrate.Cluster {
 	return migrate.Cluster{

@@ -76,7 +76,7 @@ func (s *Server) wire() error {
 
 func (s *Server) wireCore(kinds *registry.Table) error {
 	s.gate.Follow(s.replica.Store())
-	s.startup = &startupGate{waitReady: s.waitCurrent, catchingUp: make(chan struct{})}
+	s.startup = &startupGate{waitReady: s.waitCurrent, obstacle: s.Obstacle, catchingUp: make(chan struct{})}
 	s.wireAgents()
 	if err := s.wireAccess(); err != nil {
 		return err

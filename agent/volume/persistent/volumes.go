@@ -45,8 +45,8 @@ type Events interface {
 
 // Config configures Volumes.
 type Config struct {
-	// Dir holds a directory for each pod. It must be outside the pods' own directories, which agents of the
-	// first release delete without checking for mounts.
+	// Dir holds a directory for each pod. It must be outside the pods' own directories, so that deleting those
+	// directories can never reach a mounted volume.
 	Dir string
 	// Local is the driver for volumes under the data directory.
 	Local directory.Driver

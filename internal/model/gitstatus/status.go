@@ -64,8 +64,7 @@ type Failure struct {
 	Since time.Time `json:"since,omitzero"`
 	// HostKeys has the known_hosts lines of the keys that the server offers, with CauseHostKey. They are not verified.
 	HostKeys []string `json:"hostKeys,omitempty"`
-	// Parts is stored from feature level 6.
-	Parts Parts `json:"parts,omitzero"`
+	Parts    Parts    `json:"parts,omitzero"`
 }
 
 // Parts separate what a failure's Message says in one text. Each part can be empty.

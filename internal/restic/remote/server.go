@@ -188,6 +188,9 @@ func EvaluateHostPath(ctx context.Context, conn grpc.ClientConnInterface, path s
 	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
 	response, err := volumev1.NewNodeBackupServiceClient(conn).EvaluateHostPath(ctx, &volumev1.EvaluateHostPathRequest{Path: path})
+	if status.Code(err) == codes.Unimplemented { // The agent of v0.6.0 lacks the call.
+		return nil, errors.New("the node's agent is too old: upgrade the node")
+	}
 	if err != nil {
 		return nil, streamError(err)
 	}

@@ -1,4 +1,5 @@
-// Package migrate brings the stored state of an older release up to date. No other package knows an old form.
+// Package migrate brings the stored state of an older release up to date. No other package knows an old form of the
+// replicated state, except that features/recovery/points finishes a restore that v0.5.0 has begun.
 //
 // ToFloor converts the forms of releases before level.Floor. BeforeRaise records what a cluster uses, just before a
 // feature level makes a default stricter. Every step can be repeated, and writes only what the servers of the current

@@ -186,6 +186,7 @@ func (d *deployment) translate() (err error) {
 	if len(d.bystanders) == 0 { // Otherwise the plan lacks some routers.
 		d.remembered.Protections = d.Plan.Protections
 	}
+	d.remembered.markCurrent(d.Plan, d.file)
 	if d.Plan.Pinned {
 		d.remembered.Node = d.Node
 	}

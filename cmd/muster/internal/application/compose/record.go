@@ -12,6 +12,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/images"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/traefik"
+	"github.com/musterhq/muster/cmd/muster/internal/application/compose/translate"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/txn"
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/watched"
 	"github.com/musterhq/muster/internal/model/application"
@@ -41,6 +42,9 @@ type record struct {
 	Skip []string `json:"skip,omitempty"`
 	// Hostnames has, by service, the hostnames that its replicas had before they had numbers.
 	Hostnames map[string][]string `json:"hostnames,omitempty"`
+	// Current lists the services that v0.6.0 or a later release has planned. Only v0.6.0 reads it: after a rollback, that
+	// release would otherwise ignore the removal of :ro from a file's mount.
+	Current []string `json:"current,omitempty"`
 	// Protections are what the project's routers owe to Traefik's configuration.
 	Protections []traefik.Protection `json:"protections,omitempty"`
 	images.Record
@@ -97,3 +101,13 @@ func mergeDomains(remembered, given []string) []string {
 
 // domainService returns the service of SERVICE:PORT=HOST or SERVICE=HOST.
 func domainService(domain string) string { return domain[:strings.IndexAny(domain+"=", ":=")] }
+
+// markCurrent adds a plan's services to Current, and removes those that the file no longer has.
+func (r *record) markCurrent(plan *translate.Plan, file File) {
+	names := slices.Clone(r.Current)
+	for _, s := range plan.Services {
+		names = append(names, s.Name)
+	}
+	slices.Sort(names)
+	r.Current = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !file.Declares(name) })
+}

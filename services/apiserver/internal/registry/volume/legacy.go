@@ -51,7 +51,7 @@ func RemovedWarnings(source any, path *field.Path) []string {
 
 // LegacyWarnings reports a pod's volume that no node can mount, with Kubernetes' warning if there is one.
 func LegacyWarnings(v *corev1.Volume, path *field.Path) []string {
-	name := LegacyType(v)
+	name := legacyType(v)
 	if name == "" {
 		return nil
 	}
@@ -75,8 +75,8 @@ func legacyFields() []string {
 	return paths
 }
 
-// LegacyType returns the name of a volume's type if it is a legacy type, and otherwise "".
-func LegacyType(v *corev1.Volume) string {
+// legacyType returns the name of a volume's type if it is a legacy type, and otherwise "".
+func legacyType(v *corev1.Volume) string {
 	if v.EmptyDir != nil || v.Projected != nil || v.ConfigMap != nil || v.Secret != nil { // the common types, without reflection
 		return ""
 	}

@@ -43,7 +43,7 @@ func validateOne(v *corev1.Volume, path *field.Path) field.ErrorList {
 	if given == 0 {
 		errs = append(errs, field.Required(path, "must specify a volume type"))
 	}
-	if given == 1 && LegacyType(v) != "" {
+	if given == 1 && legacyType(v) != "" {
 		errs = append(errs, validateLegacy(v, path)...)
 	}
 	if v.EmptyDir != nil {

@@ -108,6 +108,12 @@ func (r *Replica) Obstacle() error {
 	return *last
 }
 
+// AwaitFloor waits until this server's own state is at the floor, which needs no quorum if its snapshot is. It is for work
+// that does not read or write through the replica, and returns false if ctx ends first.
+func (r *Replica) AwaitFloor(ctx context.Context) bool {
+	return r.Store().View().Level() >= level.Floor || r.await(ctx) == nil
+}
+
 // await returns the errors that the member returns without a leader, so that callers need no other handling.
 func (r *Replica) await(ctx context.Context) error {
 	if r.isServing() {

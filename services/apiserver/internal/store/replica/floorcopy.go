@@ -7,8 +7,12 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/musterhq/muster/internal/linux/durable"
 	"github.com/musterhq/muster/internal/model/level"
+	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 	"github.com/musterhq/muster/services/apiserver/internal/store/replica/datadir"
 )
 
@@ -28,22 +32,49 @@ func CopyBelowFloor(config Config) (copied bool, _ error) {
 	if err != nil {
 		return false, fmt.Errorf("inspect %s: %w", config.Dir, err)
 	}
-	if len(found.Members) != 1 {
-		return false, s.close()
+	// After a crash, the log can have the raise although the identity does not. The copy is then from before the raise.
+	isRaised, err := raisesToFloor(s)
+	if err != nil || isRaised || len(found.Members) != 1 {
+		return false, errors.Join(err, s.close())
 	}
 	err = replaceCopy(FloorCopy(config.Dir), config.Dir)
 	return err == nil, errors.Join(err, s.close())
 }
 
+// raisesToFloor reports whether a log has an entry that raises the feature level to the floor or above.
+func raisesToFloor(s *storage) (bool, error) {
+	first, firstErr := s.logs.FirstIndex()
+	last, lastErr := s.logs.LastIndex()
+	if err := errors.Join(firstErr, lastErr); err != nil {
+		return false, err
+	}
+	for index := last; index >= max(first, 1); index-- {
+		var entry raft.Log
+		if err := s.logs.GetLog(index, &entry); err != nil {
+			return false, err
+		}
+		encoded, isRaise := datadir.RaiseOf(entry.Data)
+		if entry.Type == raft.LogCommand && isRaise {
+			var to storev1.Raise
+			err := proto.Unmarshal(encoded, &to)
+			return to.GetLevel() >= level.Floor, err
+		}
+	}
+	return false, nil
+}
+
 // replaceCopy replaces an earlier copy, because the old release may have written more since then.
 func replaceCopy(to, from string) error {
 	unfinished := to + ".tmp"
-	if err := errors.Join(os.RemoveAll(unfinished), os.RemoveAll(to)); err != nil {
+	if err := os.RemoveAll(unfinished); err != nil {
 		return err
 	}
 	if err := copyTree(unfinished, from); err != nil {
 		_ = os.RemoveAll(unfinished) // It may have filled the disk.
-		return fmt.Errorf("copy the data of the older release to %s: %w", to, err)
+		return fmt.Errorf("copy the data of the older release to %s, which needs as much free space as %s takes: %w", to, from, err)
+	}
+	if err := os.RemoveAll(to); err != nil {
+		return err
 	}
 	if err := durable.RenameNoSync(unfinished, to); err != nil {
 		return err

@@ -152,7 +152,8 @@ func (r *Replica) status(request *clusterv1.StatusRequest) *clusterv1.StatusResp
 	view := r.config.Store.View()
 	s := &clusterv1.StatusResponse{
 		Term: r.raft.CurrentTerm(), LastIndex: r.raft.LastIndex(), CommitIndex: r.raft.CommitIndex(), AppliedIndex: r.raft.AppliedIndex(),
-		Leads: r.IsLeader(), NonVoter: r.config.NonVoter, Waits: true, DiskFull: r.diskReserve.full.Load(),
+		Leads: r.IsLeader(), NonVoter: r.config.NonVoter, DiskFull: r.diskReserve.full.Load(),
+		Waits: true, // A leader of v0.6.0 would otherwise give a second member its vote immediately.
 		Level: r.config.Store.Supports(), Version: r.config.Version, HashIndex: view.Index(),
 	}
 	if failure := r.diskReserve.failure(); failure != "" {

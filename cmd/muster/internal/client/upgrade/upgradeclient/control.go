@@ -8,6 +8,7 @@ import (
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/upgradestatus"
+	"github.com/musterhq/muster/internal/model/level"
 )
 
 // Resume continues a stopped upgrade or rollback, without the machines in skip.
@@ -31,13 +32,17 @@ func (u *Client) Rollback(ctx context.Context, skip []string) error {
 			o, err = installed, nil
 			o.Timeout = order.DefaultTimeout
 		}
-		if err == nil && v.Level > o.Level { // The message names the alias, which the old version has too.
+		if err == nil && preventsRollback(v.Level, o) {
 			err = fmt.Errorf("cannot roll back: the feature level was raised from %d to %d; to return to the old version, restore an earlier backup (`muster backup restore-cluster`)", o.Level, v.Level)
 		}
 		o.Back, o.Only, o.Skip = true, nil, nil
 		return o, err
 	})
 }
+
+// preventsRollback reports whether the feature level has risen beyond the versions that an order has replaced. The first
+// upgraded server raises a lower level to the floor, which those versions support.
+func preventsRollback(current uint32, o order.Order) bool { return current > max(o.Level, level.Floor) }
 
 // reissue submits the last order again, as changed by next.
 func (u *Client) reissue(ctx context.Context, skip []string, next func(Status) (order.Order, error)) error {

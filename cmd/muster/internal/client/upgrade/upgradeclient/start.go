@@ -13,6 +13,8 @@ import (
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/release"
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/upgradestatus"
+	"github.com/musterhq/muster/internal/model/level"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 )
 
@@ -25,13 +27,17 @@ func (u *Client) Start(ctx context.Context, o order.Order, sources []release.Sou
 	if before.Board.Progress.Phase == upgradestatus.Running {
 		return errRunning
 	}
+	if err := checkServersAtFloor(before.members.GetMembers()); err != nil {
+		return err
+	}
 	// A stopped upgrade may need a new order, and a rotation cannot finish until the upgrade has.
 	if before.Board.Progress.Phase != upgradestatus.Stopped {
 		if err := checkNoRotation(ctx, rotationv1.NewRotationServiceClient(u.client.Conn())); err != nil {
 			return err
 		}
 	}
-	o.Binaries, o.Level = map[string]order.Binary{}, before.Level
+	o.Binaries = map[string]order.Binary{}
+	o.Level = max(before.Level, level.Floor) // The command of v0.6.0 rejects a rollback above this level.
 	programs, err := u.readPrograms(ctx, &o, sources, before.Machines)
 	defer programs.close()
 	if err != nil {
@@ -77,6 +83,17 @@ func (u *Client) upload(ctx context.Context, programs []*release.Program, old ma
 	for _, b := range old {
 		if len(programs) > 0 {
 			_ = release.Remove(ctx, servers[0], b) // A blob that remains only takes space.
+		}
+	}
+	return nil
+}
+
+// checkServersAtFloor rejects a rolling upgrade during which the upgraded servers would not serve.
+func checkServersAtFloor(members []*clusterv1.Member) error {
+	for _, m := range members {
+		if m.GetLevel() < level.Floor {
+			return fmt.Errorf("server %s runs a release before %s: upgrade the cluster with that release's muster command first, "+
+				"or follow \"Upgrade from before %[2]s\" in the manual", m.GetId(), level.FloorRelease)
 		}
 	}
 	return nil

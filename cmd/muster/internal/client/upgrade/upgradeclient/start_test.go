@@ -8,6 +8,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
+	"github.com/musterhq/muster/internal/model/level"
+	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
 )
 
@@ -29,6 +32,24 @@ func TestNoUpgradeDuringARotation(t *testing.T) {
 	} {
 		if err := checkNoRotation(t.Context(), cluster); (err == nil) != allowed {
 			t.Errorf("phase %v, code %v: %v", cluster.phase, cluster.code, err)
+		}
+	}
+}
+
+func TestNoRollingUpgradeFromBelowTheFloor(t *testing.T) {
+	for supported, allowed := range map[uint32]bool{level.Floor - 1: false, level.Floor: true} {
+		members := []*clusterv1.Member{{Id: "a", Level: level.Max}, {Id: "b", Level: supported}}
+		if err := checkServersAtFloor(members); (err == nil) != allowed {
+			t.Errorf("a server that supports level %d: %v", supported, err)
+		}
+	}
+}
+
+func TestTheRaiseToTheFloorDoesNotPreventARollback(t *testing.T) {
+	begun := order.Order{Level: level.Floor - 1}
+	for current, want := range map[uint32]bool{level.Floor: false, level.Floor + 1: true} {
+		if got := preventsRollback(current, begun); got != want {
+			t.Errorf("level %d prevents a rollback: %v", current, got)
 		}
 	}
 }

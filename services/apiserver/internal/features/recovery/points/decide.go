@@ -113,7 +113,7 @@ func (s *step) isPlaced(p *pair) bool {
 
 // isPrepared asks the node whether it can exchange the directories, if the volume can keep its identity.
 func (s *step) isPrepared(p *pair) bool {
-	if p.Directory != "" || s.r.ID == "" || !canKeep(s.view, p.volume) {
+	if p.Directory != "" || p.Rebinds || s.r.ID == "" || !canKeep(s.view, p.volume) {
 		return true
 	}
 	if volumebinding.Size(p.staged.Spec.Capacity) > volumebinding.Size(p.volume.Spec.Capacity) {

@@ -46,6 +46,8 @@ type part struct {
 	Disposable bool `json:"disposable,omitempty"`
 	// Directory is the node's identity of the restored data. With it, the node exchanges the directories.
 	Directory string `json:"directory,omitempty"`
+	// Rebinds means that the node's file system cannot do that, so that the PVCs exchange their PersistentVolumes.
+	Rebinds bool `json:"rebinds,omitempty"`
 	// Swapped means that the node has exchanged the directories.
 	Swapped bool `json:"swapped,omitempty"`
 }

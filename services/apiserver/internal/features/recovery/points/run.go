@@ -100,20 +100,28 @@ func (s *Service) callNode(ctx context.Context, next *step) error {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	p := next.call
-	request := p.Directory
-	directory, err := s.Transfers.Exchange(ctx, p.target, p.copied, next.r.ID, request)
+	directory, err := s.Transfers.Exchange(ctx, p.target, p.copied, next.r.ID, p.Directory)
+	return next.recordCall(directory, err)
+}
+
+// recordCall adds the node's response to the step. It returns an error if the call must be repeated.
+func (s *step) recordCall(directory string, err error) error {
+	p := s.call
+	wasPrepared := p.Directory != ""
 	switch code := status.Code(err); {
 	case err == nil:
 		p.Directory = directory
-		p.Swapped = request != ""
-	case code == codes.DataLoss:
-		next.fail(status.Convert(err).Message())
+		p.Swapped = wasPrepared
+	case code == codes.Unimplemented && !wasPrepared: // The file system cannot exchange directories.
+		p.Rebinds = true
+	case code == codes.Unimplemented, code == codes.DataLoss:
+		s.fail(status.Convert(err).Message())
 	case code == codes.Aborted: // A pod releases its volumes shortly after it has terminated.
 		return nil
 	default:
 		return err
 	}
-	next.changed = true
+	s.changed = true
 	return nil
 }
 

@@ -26,7 +26,7 @@ type Identity struct {
 	// Epoch is how many times the cluster has been recovered.
 	Epoch uint64 `json:"epoch,omitempty"`
 	// Version is a version of Muster that reads the format; empty for format 1. The checksum excludes it,
-	// because the first release verifies the checksum before it checks the format.
+	// because v0.1.0 verifies the checksum before it checks the format.
 	Version  string `json:"version,omitempty"`
 	Checksum uint32 `json:"checksum"`
 }

@@ -8,8 +8,7 @@ import (
 	storev1 "github.com/musterhq/muster/proto/muster/store/v1"
 )
 
-// raisePrefix starts a log entry that raises the feature level. No protobuf message starts with it, so the
-// first release stops at such an entry.
+// raisePrefix starts a log entry that raises the feature level. No protobuf message starts with it.
 const raisePrefix = 0
 
 // EncodeRaise encodes a log entry that raises the feature level.
