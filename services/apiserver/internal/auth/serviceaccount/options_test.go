@@ -15,8 +15,6 @@ import (
 	"github.com/musterhq/muster/services/apiserver/internal/objects/objectstest"
 )
 
-const builtIn = "https://kubernetes.default.svc.cluster.local"
-
 func (r rig) server(key []byte, options serviceaccount.Options) *serviceaccount.Tokens {
 	r.Helper()
 	tokens, err := serviceaccount.New(serviceaccount.Config{Replica: r.replica, Keys: r.tokens(key).Keys(), Options: options})

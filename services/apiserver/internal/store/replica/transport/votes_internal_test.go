@@ -42,24 +42,3 @@ func TestTheEndOfAConnectionIsKnown(t *testing.T) {
 		t.Errorf("a call that is refused counts as one on a connection that ended: %v", err)
 	}
 }
-
-// follower runs Raft as the last of some voters, whose others it cannot reach.
-func follower(t *testing.T, voters ...raft.ServerID) *raft.Raft {
-	t.Helper()
-	logs, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-	_, transport := raft.NewInmemTransport("")
-	config := raft.DefaultConfig()
-	config.LocalID, config.Logger = voters[len(voters)-1], hclog.NewNullLogger()
-	var all raft.Configuration
-	for _, id := range voters {
-		all.Servers = append(all.Servers, raft.Server{ID: id, Address: raft.ServerAddress(id)})
-	}
-	if err := raft.BootstrapCluster(config, logs, logs, snapshots, transport, all); err != nil {
-		t.Fatal(err)
-	}
-	r, err := raft.NewRaft(config, &raft.MockFSM{}, logs, logs, snapshots, transport)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r
-}
