@@ -64,7 +64,8 @@ func TestTransfersAreAuthorizedAndAudited(t *testing.T) {
 	bindRole(t, admin, "default", "edit", rbacv1.Subject{Kind: "User", Name: "editor"})
 	bindRole(t, admin, "kube-public", "edit", rbacv1.Subject{Kind: "User", Name: "neighbour"})
 
-	for user, want := range map[string]string{"viewer": "forbidden", "neighbour": "forbidden", "editor": "upgrade the node"} {
+	const reachedAgent = "unknown service"
+	for user, want := range map[string]string{"viewer": "forbidden", "neighbour": "forbidden", "editor": reachedAgent} {
 		client := transferv1.NewTransferServiceClient(server.sdkClient(t, func(c *sdk.Config) { c.Impersonate.User = user }).Conn())
 		out, errExport := client.Export(t.Context(), &transferv1.ExportRequest{Namespace: "default", Claim: "data"})
 		in, errImport := client.Import(t.Context())
