@@ -747,8 +747,8 @@ type StatusResponse struct {
 	StateHash *uint64 `protobuf:"fixed64,12,opt,name=state_hash,json=stateHash,proto3,oneof" json:"state_hash,omitempty"`
 	// hash_index is the log index of state_hash.
 	HashIndex uint64 `protobuf:"varint,13,opt,name=hash_index,json=hashIndex,proto3" json:"hash_index,omitempty"`
-	// waits is true if the member can serve requests while it waits for promotion. A member that does
-	// not set it is promoted as soon as it has caught up.
+	// waits is true if the member can serve requests while it waits for promotion. Every member sets it,
+	// and only a leader of v0.6.0 reads it.
 	Waits bool `protobuf:"varint,14,opt,name=waits,proto3" json:"waits,omitempty"`
 	// awaiting lists the IDs of members that have caught up and become voters when a third member has
 	// too. Only the leader sets it.

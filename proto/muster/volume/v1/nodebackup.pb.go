@@ -194,7 +194,7 @@ type HasDataRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// handle identifies the volume on the node.
 	Handle string `protobuf:"bytes,1,opt,name=handle,proto3" json:"handle,omitempty"`
-	// host_path selects a path of the node instead. It requires the declared feature MusterLevel5.
+	// host_path selects a path of the node instead.
 	HostPath      string `protobuf:"bytes,2,opt,name=host_path,json=hostPath,proto3" json:"host_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -663,8 +663,7 @@ type TransferVolume struct {
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// tree is the ID of the tree to restore, or of the optional parent of a backup.
 	Tree []byte `protobuf:"bytes,3,opt,name=tree,proto3" json:"tree,omitempty"`
-	// host_path, if set, is the directory of the node that takes the place of a local volume. It
-	// requires the declared feature MusterLevel5.
+	// host_path, if set, is the directory of the node that takes the place of a local volume.
 	HostPath      string `protobuf:"bytes,4,opt,name=host_path,json=hostPath,proto3" json:"host_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

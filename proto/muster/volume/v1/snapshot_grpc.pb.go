@@ -45,7 +45,7 @@ type SnapshotServiceClient interface {
 	DeleteSnapshot(ctx context.Context, in *DeleteSnapshotRequest, opts ...grpc.CallOption) (*DeleteSnapshotResponse, error)
 	// Synchronize opens a barrier, through which the caller steps one capture on this node together with captures
 	// on other nodes. Each request gets one response. Once the caller closes its side, the capture finishes
-	// alone, and then the stream ends. It requires the declared feature MusterLevel6.
+	// alone, and then the stream ends.
 	Synchronize(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[SynchronizeRequest, SynchronizeResponse], error)
 }
 
@@ -120,7 +120,7 @@ type SnapshotServiceServer interface {
 	DeleteSnapshot(context.Context, *DeleteSnapshotRequest) (*DeleteSnapshotResponse, error)
 	// Synchronize opens a barrier, through which the caller steps one capture on this node together with captures
 	// on other nodes. Each request gets one response. Once the caller closes its side, the capture finishes
-	// alone, and then the stream ends. It requires the declared feature MusterLevel6.
+	// alone, and then the stream ends.
 	Synchronize(grpc.BidiStreamingServer[SynchronizeRequest, SynchronizeResponse]) error
 	mustEmbedUnimplementedSnapshotServiceServer()
 }
