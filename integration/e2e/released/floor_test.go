@@ -25,7 +25,7 @@ func newClusterBelowFloor(t *testing.T) session {
 
 func (s session) expectLevel(want int) {
 	s.Helper()
-	s.await("muster member list -o json | tr -d ' \n'", fmt.Sprintf(`"level":%d}`, want))
+	s.await("muster member list -o json | tr -d ' \n'", fmt.Sprintf(`"epoch":"0","level":%d,`, want))
 }
 
 // TestRollingUpgradeBelowTheFloor starts from the previous release, in a cluster whose upgrade to it was never confirmed.

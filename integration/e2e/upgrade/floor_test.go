@@ -26,7 +26,7 @@ kubectl create deployment hello --image jwilder/whoami && kubectl rollout status
 	expect := func(version, level string) {
 		t.Helper()
 		m.Wait(t, "muster health && muster version", version)
-		m.Must(t, `muster member list -o json | tr -d ' \n'`, `"level":`+level+"}")
+		m.Must(t, `muster member list -o json | tr -d ' \n'`, `"epoch":"0","level":`+level+",")
 		m.Wait(t, printContainer, container)
 		m.Wait(t, "muster upgrade status >status; grep yes status | grep -v 'no upgrader'")
 	}
