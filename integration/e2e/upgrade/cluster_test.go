@@ -37,7 +37,7 @@ func newCluster(t *testing.T) *cluster {
 	for i, m := range c.all {
 		role := map[bool]string{true: "server", false: "agent"}[i < len(c.servers)]
 		m.Must(t, fmt.Sprintf(`cp %s /usr/bin/muster
-sed 's|--config .*|%s|; /^Type=notify/d' %s/deploy/package/muster-%s.service >/etc/systemd/system/muster-%[4]s.service
+sed 's|--config .*|%s|; /^Type=notify/d; /^ExecStartPost=/d' %s/deploy/package/muster-%s.service >/etc/systemd/system/muster-%[4]s.service
 systemctl enable --now muster-%[4]s`, old, join, harness.Root(), role))
 		if role == "server" {
 			c.await(m, "muster health")
