@@ -54,13 +54,13 @@
 # Muster's long tests. They are recorded in parts, so that a failure does not discard hours.
 - name: test-long
   about: Upgrades, key rotation, rollouts, volume backups, disk faults, random seeds and the race detector
-  minutes: 155
+  minutes: 167
   needs: root
   steps: scripts/stages test-random crash-points test-kernel-long test-upgrade test-{cluster,workloads,volumes}-long race
   report: none
 - name: test-upgrade
   about: Upgrades from the latest release, rollbacks, and the data of every release
-  minutes: 14
+  minutes: 26
   sets: [release]
   needs: root
   setup: setup images debian-kubectl nfpm released-latest
@@ -187,7 +187,7 @@
   setup: setup-go
   steps: scripts/suites/fuzz $(or $(DURATION),30s) "$(ONLY)"
   report: fuzz
-- {name: fuzz-short, about: Five seconds of each fuzz target, minutes: 12, sets: [release], make: fuzz DURATION=5s}
+- {name: fuzz-short, about: Five seconds of each fuzz target, minutes: 12, make: fuzz DURATION=5s}
 - name: test-repeat
   about: The quick tests with new seeds, to find flaky tests
   minutes: 20
@@ -225,8 +225,8 @@
   minutes: 51
   needs: root
   options: ARGS='-run TestFive -keep' keeps the machines
-  setup: setup-machines images debian-docker debian-sshd
-  steps: scripts/setup openssh-client && scripts/debian/unpack ufw ufw iptables && scripts/debian/unpack sudo sudo && scripts/debian/unpack tcsh tcsh
+  setup: setup-machines images debian-docker debian-sshd released-latest
+  steps: scripts/released v0.5.0 >/dev/null && scripts/setup openssh-client && scripts/debian/unpack ufw ufw iptables && scripts/debian/unpack sudo sudo && scripts/debian/unpack tcsh tcsh
   test: {packages: integration/e2e/ssh, tags: 'e2e,long', timeout: 60m, plain: true}
 - name: test-closed
   about: Exposure to other machines, and the switch to WireGuard

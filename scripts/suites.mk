@@ -86,8 +86,8 @@ test-hosts: setup setup-vm images debian-docker ## The quick start and a traffic
 	@$(MAKE) package OUT=build/hosts/release >/dev/null
 	@go test ./integration/e2e/hosts -count 1 -v -tags e2e,long -run 'TestHosts' -timeout 120m -parallel 2 $(ARGS)
 
-test-ssh: setup-machines images debian-docker debian-sshd ## Installation over OpenSSH, with interruptions; ARGS='-run TestFive -keep' keeps the machines; needs root
-	@scripts/setup openssh-client && scripts/debian/unpack ufw ufw iptables && scripts/debian/unpack sudo sudo && scripts/debian/unpack tcsh tcsh
+test-ssh: setup-machines images debian-docker debian-sshd released-latest ## Installation over OpenSSH, with interruptions; ARGS='-run TestFive -keep' keeps the machines; needs root
+	@scripts/released v0.5.0 >/dev/null && scripts/setup openssh-client && scripts/debian/unpack ufw ufw iptables && scripts/debian/unpack sudo sudo && scripts/debian/unpack tcsh tcsh
 	@go test ./integration/e2e/ssh -count 1 -v -tags e2e,long -timeout 60m $(ARGS)
 
 test-closed: setup-machines images released-latest ## Exposure to other machines, and the switch to WireGuard; ARGS=-guest runs one node with IPVS under QEMU; needs root
