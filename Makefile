@@ -20,9 +20,6 @@ KUBERNETES  = $(shell sed -n 's|.*k8s.io/kubectl v0\(\S*\).*|v1\1|p' integration
 KUBECTL     = $(foreach m,component-base/version client-go/pkg/version,-X k8s.io/$m.gitVersion=$(KUBERNETES) -X k8s.io/$m.gitMajor=1 -X k8s.io/$m.gitMinor=$(word 2,$(subst ., ,$(KUBERNETES))))
 TOOL       := scripts/tool
 ISOLATE    := -exec "'$(CURDIR)/scripts/isolate'"
-# Go reuses a result only for the same -exec command, so a change to this host repeats the kernel tests.
-HOST_SUM    = $$({ uname -a; containerd --version; runc --version; nft --version; cat scripts/isolate Makefile; } | cksum | tr -d ' ')
-ON_HOST     = -exec "env HOST_CHECKSUM=$(HOST_SUM) '$(CURDIR)/scripts/isolate'"
 INPLACE    := $(foreach p,muster/store muster/api muster/cluster/v1/replica.proto muster/history/v1/journal.proto,--path proto/$p)
 GENERATE   := $(TOOL) buf generate && $(TOOL) buf generate --template buf.gen.inplace.yaml $(INPLACE) && go generate ./services/apiserver/internal/endpoints/openapi ./services/apiserver/internal/endpoints/descriptors \
 	./services/apiserver/internal/features/alerts/receiver/typelist ./cmd/muster/internal/{application/apply/gatewayapi,application/apply/snapshotapi,docgen} \
@@ -139,7 +136,7 @@ test-quickstart: images ## The README's quick start on a real cluster; needs roo
 	@scripts/go-test $@ e2e integration/e2e/quickstart -- -tags e2e -count 1 $(ARGS)
 
 test-kernel: setup-volumes setup-machines images cni-plugins debian-sshd ## Packages against the kernel and containerd, each in its own namespaces; needs root
-	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal sdk services integration -- -tags root $(ON_HOST) -p 2 -timeout 15m $(ARGS)
+	@OCI_CONFORMANCE=$$($(TOOL) -n conformance) scripts/go-test $@ root agent cmd internal sdk services integration -- -tags root $(ISOLATE) -p 2 -count 1 -timeout 15m $(ARGS)
 
 test-e2e: setup images debian-docker debian-kubectl debian-nginx released-latest browser ## End-to-end tests: real clusters, the dashboard, released data, the manual under systemd; needs root
 	@scripts/go-test $@-cluster e2e integration/e2e/{cluster,dashboard} -- -tags e2e $(E2E) -timeout 25m $(ARGS) || failed=1; \
