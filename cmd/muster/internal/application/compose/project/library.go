@@ -49,7 +49,7 @@ var unsetVariable = regexp.MustCompile(`^The "(.*)" variable is not set.*`)
 
 // Fire implements logrus.Hook.
 func (h warningHook) Fire(entry *logrus.Entry) error {
-	message := entry.Message
+	message := strings.ReplaceAll(entry.Message, h.project.copies, "")
 	if found := unsetVariable.FindStringSubmatch(message); found != nil {
 		h.project.Unset = append(h.project.Unset, found[1])
 		h.project.noteMissing(found[1], false)
@@ -103,16 +103,16 @@ func recoverAsError(err *error) {
 // model returns the merged files. Their paths are still relative.
 func (l *projectLoader) model(ctx context.Context) (model map[string]any, err error) {
 	defer recoverAsError(&err)
-	restore, err := l.checkReferences(ctx)
-	defer func() {
-		if failed := restore(); failed != nil {
-			err = failed
-		}
-	}()
-	if err != nil {
-		return nil, err
+	if l.project.InRepository() {
+		return l.modelOfCheckout(ctx)
 	}
+	return l.modelOfLocalFiles(ctx)
+}
+
+// merge reads the files of include and extends relative to a directory.
+func (l *projectLoader) merge(ctx context.Context, dir string) (map[string]any, error) {
 	details := l.details
+	details.WorkingDir = dir
 	details.Environment = maps.Clone(details.Environment)
 	return loader.LoadModelWithContext(ctx, details, l.configure, func(o *loader.Options) {
 		o.ResolvePaths = false

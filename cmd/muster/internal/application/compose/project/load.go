@@ -53,6 +53,8 @@ type Project struct {
 	decrypted  []string
 	sources    *sources
 	repository *Repository
+	// copies is the directory of modelOfLocalFiles, which messages omit from paths. It is usually empty.
+	copies string
 }
 
 // Load reads a project. If the files are not valid Compose, each line of the error has one mistake.

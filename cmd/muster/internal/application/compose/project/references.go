@@ -33,8 +33,7 @@ type referenceChecker struct {
 	*Project
 	name  string
 	files int
-	// originals has the former content of the files that were rewritten.
-	originals []types.ConfigFile
+	found references
 }
 
 // scope is what the paths in a file depend on.
@@ -55,13 +54,9 @@ func parseOnly(o *loader.Options) {
 	o.ResolvePaths = false
 }
 
-// checkReferences also rewrites the checkout's files whose syntax the library would reject. The caller calls restore
-// when the library has read them, also after an error, because a service may mount such a file.
-func (l *projectLoader) checkReferences(ctx context.Context) (restore func() error, err error) {
+// checkReferences returns what the library will read for include and extends.
+func (l *projectLoader) checkReferences(ctx context.Context) (references, error) {
 	c := &referenceChecker{Project: l.project}
-	if !l.project.InRepository() {
-		return c.restore, nil
-	}
 	// The library puts the project's name into the variables before it loads the files. Errors recur below.
 	details := l.details
 	details.Environment = maps.Clone(details.Environment)
@@ -70,17 +65,10 @@ func (l *projectLoader) checkReferences(ctx context.Context) (restore func() err
 	s := scope{dir: details.WorkingDir, variables: details.Environment, bases: map[string]bool{}}
 	for _, file := range details.ConfigFiles {
 		if err := c.checkText(ctx, s, file.Filename, file.Content); err != nil {
-			return c.restore, err
+			return references{}, err
 		}
 	}
-	return c.restore, nil
-}
-
-func (c *referenceChecker) restore() (err error) {
-	for _, file := range c.originals {
-		err = errors.Join(err, os.WriteFile(file.Filename, file.Content, 0))
-	}
-	return err
+	return c.found, nil
 }
 
 func (c *referenceChecker) checkFile(ctx context.Context, s scope, path string) error {
@@ -101,12 +89,7 @@ func (c *referenceChecker) checkFile(ctx context.Context, s scope, path string) 
 		return err
 	}
 	conforming := conform(text)
-	if !bytes.Equal(conforming, text) {
-		c.originals = append(c.originals, types.ConfigFile{Filename: path, Content: text})
-		if err := os.WriteFile(path, conforming, 0); err != nil { // The file keeps its mode.
-			return err
-		}
-	}
+	c.found.files = append(c.found.files, referencedFile{path: path, original: text, conforming: conforming})
 	return c.checkText(ctx, s, path, conforming)
 }
 
@@ -154,7 +137,7 @@ func (c *referenceChecker) checkDocument(ctx context.Context, s scope, path stri
 	if err != nil {
 		return err
 	}
-	if s.isIncluded || s.isBase { // The library expands ~ in these files.
+	if c.InRepository() && (s.isIncluded || s.isBase) { // The library expands ~ in these files.
 		if err := c.rejectHomeMounts(model); err != nil {
 			return err
 		}
@@ -211,10 +194,6 @@ func (c *referenceChecker) checkInclude(ctx context.Context, outer scope, includ
 	if len(include.Path) == 0 {
 		return locatedError{errors.New("an entry of include has no path: add one")}
 	}
-	if outer.isIncluded && (include.ProjectDirectory != "" || len(include.EnvFile) > 0) {
-		return locatedError{errors.New("env_file and project_directory of a nested include depend on the current directory: " +
-			"move the entry to the include of the project's own file")}
-	}
 	var paths []string
 	for _, name := range include.Path {
 		path, err := c.resolve(outer.dir, name)
@@ -256,6 +235,8 @@ func (c *referenceChecker) scopeOf(outer scope, include types.IncludeConfig) (sc
 	if err != nil {
 		return scope{}, locatedError{fmt.Errorf("an env file of %s is unreadable: save it as UTF-8", include.Path[0])}
 	}
+	c.found.envFiles = append(c.found.envFiles, envFiles...)
+	c.found.directories = append(c.found.directories, dir)
 	return scope{dir: dir, variables: outer.variables.Clone().Merge(added), isIncluded: true, bases: map[string]bool{}}, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/musterhq/muster/cmd/muster/internal/application/compose/project"
@@ -67,5 +68,38 @@ func TestLaxSyntaxInReferencedFilesOfRepository(t *testing.T) {
 		if string(after) != text {
 			t.Errorf("%s has changed:\n%s", name, after)
 		}
+	}
+}
+
+func TestLaxSyntaxInLocalReferencedFiles(t *testing.T) {
+	scratch := t.TempDir()
+	t.Setenv("TMPDIR", scratch)
+	p := mustLoad(t, files{
+		"compose.yaml":        "include: [a/included.yaml]\nservices: {derived: {extends: {file: ../common/base.yaml, service: web}}}",
+		"a/included.yaml":     "version: '3'\ninclude: [lax.yaml]\nservices: {db: {image: 'db:$TAG', volumes: [./data:/data]}}",
+		"a/.env":              "TAG=17",
+		"a/lax.yaml":          laxFile,
+		"../common/base.yaml": laxFile,
+	}, project.Options{})
+	checkLaxService(t, p, "web")
+	checkLaxService(t, p, "derived")
+	db := p.Services["db"]
+	got := append([]string{db.Image, db.Volumes[0].Source}, p.Warnings...)
+	want := []string{"db:17", filepath.Join(p.WorkingDir, "a/data"), "a/included.yaml: version has no effect; you can remove it"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if left, _ := filepath.Glob(filepath.Join(scratch, "muster-*")); len(left) > 0 {
+		t.Errorf("the copies remain: %v", left)
+	}
+}
+
+func TestMistakeInALaxFileNamesTheOriginal(t *testing.T) {
+	_, err := load(t, files{
+		"compose.yaml": "include: [lax.yaml]",
+		"lax.yaml":     "services: {web: {image: web, command: [wget, -O, -], imgae: web}}",
+	}, project.Options{})
+	if err == nil || !strings.Contains(err.Error(), "imgae") || strings.Contains(err.Error(), "muster-compose-") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -71,6 +71,8 @@ func TestEveryFileIsChecked(t *testing.T) {
 		"included .env":     {"include: [a/c.yaml]", files{"a/c.yaml": web("user: $A"), "a/.env": variables}},
 		"included env_file": {"include: [{path: a/c.yaml, env_file: e}]", files{"a/c.yaml": web("user: $A"), "e": variables}},
 		"nested include":    {"include: [a/c.yaml]", files{"a/c.yaml": "include: [$F]", "a/.env": "F=d", "a/d": base}},
+		"nested env_file":   {"include: [a/c]", files{"a/c": "include: [{path: d, env_file: e}]", "a/d": web("user: $A"), "a/e": variables}},
+		"nested directory":  {"include: [a/c]", files{"a/c": "include: [{path: d, project_directory: b}]", "a/d": extends("e"), "a/b/e": base}},
 		"project_directory": {"include: [{path: c, project_directory: a}]", files{"c": extends("d"), "a/d": base}},
 		"nested extends":    {extends("a/b"), files{"a/b": extends("c"), "a/c": base}},
 		"earlier document":  {extends("a") + "---\n" + extends("b"), files{"a": base, "b": web("")}},
@@ -118,7 +120,6 @@ func TestErrorsNameTheAlternative(t *testing.T) {
 		web("pull_policy: refresh, pull_refresh_after: x"): "such as 12h",
 		"services: {}":                                     "nothing is deployed or deleted",
 		"include: [home.yaml]":                             "named volume",
-		"include: [nested.yaml]":                           "nested include",
 		"include: [{path: [plain.yaml, compose.yaml]}]":    "cycle",
 		"include: ['oci://registry.invalid/a']":            "commit a copy",
 	} {
@@ -126,7 +127,6 @@ func TestErrorsNameTheAlternative(t *testing.T) {
 			"compose.yaml": text,
 			"plain.yaml":   "{}",
 			"home.yaml":    web("volumes: [~/a:/a]"),
-			"nested.yaml":  "include: [{path: plain.yaml, env_file: a}]",
 		}
 		if _, err := load(t, tree, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", text, err, want)
