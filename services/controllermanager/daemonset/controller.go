@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/musterhq/muster/internal/model/completion"
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/process/batch"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/sdk/controller"
@@ -102,7 +103,7 @@ func selectorOf(set *appsv1.DaemonSet) *metav1.LabelSelector { return set.Spec.S
 
 // ofNode returns the DaemonSets that lack a pod on the node or have one too many. It is called with the node
 // before and after each change. Most node changes affect no DaemonSet. A checked rollout also depends on the
-// node's readiness and on the stable template.
+// node's readiness and on the stable template, and any update waits for the upgrade of an outdated node.
 func (c *Controller) ofNode(node *corev1.Node) []controller.Request {
 	has := map[string]bool{}
 	for _, pod := range c.byNode.On(node.Name) {
@@ -114,7 +115,8 @@ func (c *Controller) ofNode(node *corev1.Node) []controller.Request {
 	var out []controller.Request
 	for _, set := range c.sets.List() {
 		placement := PlacementOf(set)
-		if run, _ := placement.On(node); run != has[string(set.UID)] || !there || unsettled(set) {
+		run, _ := placement.On(node)
+		if run != has[string(set.UID)] || !there || unsettled(set) || nodefeatures.Outdated(node) {
 			out = append(out, controller.Request{Namespace: set.Namespace, Name: set.Name})
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/musterhq/muster/internal/model/configrestart"
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/model/podstate"
 	"github.com/musterhq/muster/services/controllermanager/internal/replacement"
 	"github.com/musterhq/muster/services/controllermanager/internal/requeue"
@@ -67,6 +68,8 @@ type nodePods struct {
 	old, new *corev1.Pod
 	// waits is true while a failed pod is in backoff.
 	waits bool
+	// outdated is true if the node gets no new pods, so that an update must not remove its old pod.
+	outdated bool
 }
 
 // decision is the working state of Decide.
@@ -107,7 +110,8 @@ func Decide(o Observed) (Plan, error) {
 		slices.SortFunc(pods, older)
 		status.add(run, pods, d.updated)
 		if run || len(pods) > 0 {
-			nodes = append(nodes, d.manage(nodePods{node: node.Name, run: run}, stay, pods))
+			p := nodePods{node: node.Name, run: run, outdated: nodefeatures.Outdated(node)}
+			nodes = append(nodes, d.manage(p, stay, pods))
 		}
 	}
 	d.abandon(byNode)
@@ -175,7 +179,7 @@ func (d *decision) manage(p nodePods, stay bool, pods []*corev1.Pod) nodePods {
 				p.waits = true
 			}
 			vacant = vacant && d.surges
-		case d.replacesUnready(pod):
+		case !p.outdated && d.replacesUnready(pod):
 			d.delete(pod)
 			vacant = vacant && d.surges
 		case !d.keep(&p, pod):

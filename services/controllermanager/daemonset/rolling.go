@@ -74,6 +74,10 @@ func (d *decision) rollInPlace(nodes []nodePods, b budget) {
 	left := d.maxUnavailable(b)
 	for _, p := range nodes {
 		switch {
+		case p.old != nil && p.outdated:
+			if d.available(p.old) {
+				continue
+			}
 		case p.old != nil && d.available(p.old):
 			candidates = append(candidates, p.old)
 			continue
@@ -111,7 +115,7 @@ func (d *decision) rollBySurge(nodes []nodePods, b budget) {
 			available++
 		}
 		switch {
-		case p.old == nil:
+		case p.old == nil, p.outdated:
 		case p.new != nil && (d.available(p.new) || !podstate.ReadyReplica(p.old)):
 			d.delete(p.old)
 		case p.new != nil || p.waits:

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/musterhq/muster/internal/model/nodefeatures"
 	"github.com/musterhq/muster/internal/testing/script"
 )
 
@@ -47,6 +48,10 @@ func (s *sim) command(t *testing.T, at **sim, words []string) string {
 		s.nodes = slices.DeleteFunc(s.nodes, func(n *corev1.Node) bool { return n.Name == node })
 	case "taint":
 		s.node(node).Spec.Taints = []corev1.Taint{{Key: args["key"], Effect: corev1.TaintEffect(args["effect"])}}
+	case "outdate":
+		s.node(node).Status.NodeInfo.KubeletVersion = "v1.36.0+muster"
+	case "upgrade":
+		s.node(node).Status.DeclaredFeatures = nodefeatures.Declared()
 	case "untaint":
 		s.node(node).Spec.Taints = nil
 	case "die":
