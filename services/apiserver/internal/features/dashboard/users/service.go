@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -24,7 +25,10 @@ import (
 // maxNameBytes limits the name of an existing user, which an OIDC issuer may have chosen.
 const maxNameBytes = 1024
 
-var newName = regexp.MustCompile(`^[\pL\pN][\pL\pN._+@-]{0,99}$`)
+// maxNewName limits the characters of a new user's name. In the pattern, that limit would cost megabytes.
+const maxNewName = 100
+
+var newName = regexp.MustCompile(`^[\pL\pN][\pL\pN._+@-]*$`)
 
 // Config is what New needs.
 type Config struct {
@@ -142,7 +146,7 @@ func (s *Service) InviteUser(ctx context.Context, r *sessionv1.InviteUserRequest
 
 func (s *Service) checkNewUser(view state.View, name string) error {
 	switch {
-	case !newName.MatchString(name):
+	case !newName.MatchString(name) || utf8.RuneCountInString(name) > maxNewName:
 		return status.Error(codes.InvalidArgument, "a user name begins with a letter or a digit, and has at most 100 letters, digits and the characters . _ - + @")
 	case name == pki.AdminIdentity().User:
 		return status.Errorf(codes.InvalidArgument, "the name %s is reserved for the administrator's certificate", name)
