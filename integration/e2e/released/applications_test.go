@@ -64,7 +64,7 @@ func (s session) run(command string) string {
 // await pauses before each attempt, to leave CPU time for the upgrade.
 func (s session) await(command, want string) {
 	s.Helper()
-	s.shell.Wait(s, "sleep 0.5; "+command, want)
+	s.shell.Wait(s, command, want)
 }
 
 // request sends requests from the node to the address that a command prints, each on a new connection. The returned function

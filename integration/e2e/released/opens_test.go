@@ -115,7 +115,7 @@ func (c recordedCluster) expectInPVC(namespace, name string) {
 func (c recordedCluster) expect(command, want string) {
 	c.Helper()
 	const done = "succeeded"
-	out := c.shell.Wait(c, command+" && echo "+done+" || sleep 0.5", done)
+	out := c.shell.Wait(c, command+" && echo "+done, done)
 	got := strings.Join(strings.Fields(strings.TrimSuffix(out, done+"\n")), " ")
 	if got != want {
 		c.Errorf("%s printed %q, want %q", command, got, want)

@@ -101,7 +101,7 @@ func (c recordedCluster) recordVolumes() {
 	c.run("basename $(ls backups/*.age | tail -1) >backup-name")
 	c.run(write("live"))
 	c.run("kubectl annotate pv $(kubectl get pvc data -o jsonpath={.spec.volumeName}) muster.io/standby=true")
-	c.await("sleep 0.5; $OLD volume list -n default -o json", `"Current"`)
+	c.await("$OLD volume list -n default -o json", `"Current"`)
 
 	if c.release.Level >= trashAndGitLevel {
 		const volume = `-n deleted -f "$FILES/../volume.yaml"`

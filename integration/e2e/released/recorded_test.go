@@ -93,7 +93,7 @@ func (c recordedCluster) run(command string) string {
 // await pauses before each attempt, to leave CPU time for the cluster.
 func (c recordedCluster) await(command, want string) {
 	c.Helper()
-	c.shell.Wait(c, command+" || sleep 0.5", want)
+	c.shell.Wait(c, command, want)
 }
 
 // inDeployment returns the command that runs a script in a Deployment's pod.

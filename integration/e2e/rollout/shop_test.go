@@ -51,7 +51,7 @@ func (s shop) await(command string, texts ...string) string {
 // awaitStatus waits for texts in the status, in which single spaces separate the columns.
 func (s shop) awaitStatus(texts ...string) {
 	s.Helper()
-	s.Log(s.await("sleep 0.5; muster rollout status deployment/shop --watch=false 2>&1 | tr -s ' '", texts...))
+	s.Log(s.await("muster rollout status deployment/shop --watch=false 2>&1 | tr -s ' '", texts...))
 }
 
 // curl returns a command that requests the ingress. The flags may set another host, because curl uses the first.
@@ -89,7 +89,7 @@ func (s shop) restore() {
 // awaitStable waits until only the pods of one revision are left.
 func (s shop) awaitStable() {
 	s.Helper()
-	s.await("sleep 0.5; echo pods=$(kubectl get pods -l app=shop -o name | wc -l).", "pods=2.")
+	s.await("echo pods=$(kubectl get pods -l app=shop -o name | wc -l).", "pods=2.")
 }
 
 // load sends up to 25 requests a second from a node, each on a new connection. The returned function stops the load,

@@ -19,11 +19,12 @@ import (
 // for the rest of the package.
 const Limit = 2 * time.Minute
 
-// The interval between checks doubles, so that quick conditions are seen quickly and expensive
-// checks do not starve what they wait for.
+// The interval between checks doubles, so that quick conditions are seen quickly. A check that starts a program takes
+// 100 ms of CPU time, and would starve what it waits for. The interval is therefore also twice the check's duration.
 const (
-	firstInterval = time.Millisecond
-	maxInterval   = 200 * time.Millisecond
+	firstInterval   = time.Millisecond
+	maxInterval     = 200 * time.Millisecond
+	maxSlowInterval = 500 * time.Millisecond
 )
 
 // Until calls check until it returns nil. If ctx ends or Limit passes first, Until returns the
@@ -34,11 +35,13 @@ func Until(ctx context.Context, check func() error) error {
 	defer cancel()
 	backoff := wait.Backoff{Initial: firstInterval, Max: maxInterval}
 	for {
+		started := time.Now()
 		err := check()
 		if err == nil {
 			return nil
 		}
-		if !wait.Sleep(ctx, backoff.Next()) {
+		rest := min(2*time.Since(started), maxSlowInterval)
+		if !wait.Sleep(ctx, max(backoff.Next(), rest)) {
 			return fmt.Errorf("gave up after %v: %w", time.Since(begin).Round(time.Second), err)
 		}
 	}

@@ -34,3 +34,18 @@ func TestUntilGivesUpWithTheLastError(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowChecksLeaveTimeForOtherWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begin := time.Now()
+		calls := 0
+		poll.True(t, "the third call", func() bool {
+			time.Sleep(100 * time.Millisecond)
+			calls++
+			return calls == 3
+		})
+		if got := time.Since(begin); got != 700*time.Millisecond {
+			t.Errorf("three checks of 100 ms took %v, want 700ms", got)
+		}
+	})
+}
