@@ -81,7 +81,7 @@ func isSuspect(t *target) bool  { return t.Crashes >= suspectAfter }
 
 // isAwaited is false during a retry after a backoff. Otherwise targets that fail slowly would keep a request open forever.
 func isAwaited(t *target) bool {
-	return t.State == gitstatus.Pending || t.stopping || (t.due.IsZero() && t.action() != "")
+	return t.State == gitstatus.Pending || t.stopping || t.running == Inspect || (t.due.IsZero() && t.action() != "")
 }
 
 func (s *Source) count(match func(*target) bool) int {

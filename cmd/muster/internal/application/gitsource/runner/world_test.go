@@ -270,6 +270,9 @@ func (s *snapshot) Run(ctx context.Context, job plan.Job, progress func(string))
 	case plan.Inspect:
 		var drifted bool
 		s.locked(func() { drifted = s.live[job.Path] == "" })
+		if drifted { // The other targets finish first.
+			time.Sleep(5 * time.Second)
+		}
 		return plan.Result{Drifted: drifted}
 	case plan.Survey:
 		return plan.Result{Remaining: true}
