@@ -77,7 +77,7 @@ type sources struct {
 func (s *sources) add(path string, text []byte, dir string) (err error) {
 	file := &source{name: display(path), dir: dir, text: text}
 	s.files[path] = file
-	file.documents, err = userfile.Documents(text, file.name)
+	file.documents, err = parse(text, file.name)
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (s *sources) include(path string) error {
 func (s *sources) base(path string) *source {
 	text, err := s.read(path)
 	if err == nil && s.files[path] == nil {
-		documents, _ := userfile.Documents(text, path) // compose-go reports syntax errors.
+		documents, _ := parse(text, path) // compose-go reports syntax errors.
 		s.files[path] = &source{name: display(path), dir: filepath.Dir(path), text: text, documents: documents}
 	}
 	return s.files[path]

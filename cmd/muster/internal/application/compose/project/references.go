@@ -1,12 +1,10 @@
 package project
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -95,19 +93,9 @@ func (c *referenceChecker) checkFile(ctx context.Context, s scope, path string) 
 
 // checkText checks each document separately, because a later document can hide a path that the library has read.
 func (c *referenceChecker) checkText(ctx context.Context, s scope, path string, text []byte) error {
-	var documents []*yaml.Node
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	for {
-		var document yaml.Node
-		err := decoder.Decode(&document)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			_, explained := userfile.Documents(text, display(path))
-			return locatedError{cmp.Or(explained, fmt.Errorf("%s: invalid YAML", display(path)))}
-		}
-		documents = append(documents, &document)
+	documents, err := parse(text, display(path))
+	if err != nil {
+		return locatedError{err}
 	}
 	if len(documents) <= 1 {
 		return c.checkDocument(ctx, s, path, text)

@@ -3,10 +3,13 @@ package project
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 
 	"go.yaml.in/yaml/v3"
 	strict "go.yaml.in/yaml/v4"
+
+	"github.com/musterhq/muster/internal/userfile"
 )
 
 // conform returns a Compose file in a syntax that compose-go's parser accepts. That parser rejects some deviations from
@@ -62,4 +65,48 @@ func simplify(node *yaml.Node) {
 	for _, child := range node.Content {
 		simplify(child)
 	}
+}
+
+// parse returns the top nodes of a Compose file's documents, with their original positions. Each parser accepts some
+// syntax that the other rejects: only compose-go's reads the question mark in [curl, URL?full=1].
+func parse(text []byte, name string) ([]*yaml.Node, error) {
+	tops, rejection := userfile.Documents(text, name)
+	if rejection == nil {
+		return tops, nil
+	}
+	converted := map[*strict.Node]*yaml.Node{}
+	decoder := strict.NewDecoder(bytes.NewReader(text))
+	for {
+		var document strict.Node
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			return tops, nil
+		}
+		if err != nil {
+			return nil, rejection
+		}
+		if top := document.Content[0]; top.Tag != "!!null" {
+			tops = append(tops, convert(top, converted))
+		}
+	}
+}
+
+// convert converts each node once, so that aliases keep their targets.
+func convert(from *strict.Node, converted map[*strict.Node]*yaml.Node) *yaml.Node {
+	if from == nil || converted[from] != nil {
+		return converted[from]
+	}
+	to := &yaml.Node{Kind: yaml.Kind(from.Kind), Style: yaml.Style(from.Style), Tag: from.Tag, Value: from.Value, Line: from.Line, Column: from.Column}
+	converted[from] = to
+	if from.Anchor != "" {
+		to.Anchor = fmt.Sprint("anchor", len(converted)) // The encoder rejects a name such as a.b.
+	}
+	to.Alias = convert(from.Alias, converted)
+	if to.Alias != nil {
+		to.Value = to.Alias.Anchor
+	}
+	for _, child := range from.Content {
+		to.Content = append(to.Content, convert(child, converted))
+	}
+	return to
 }

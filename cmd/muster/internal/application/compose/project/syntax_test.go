@@ -103,3 +103,38 @@ func TestMistakeInALaxFileNamesTheOriginal(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestSyntaxThatOnlyOneParserAccepts(t *testing.T) {
+	repository := &project.Repository{Name: "shop", Check: func(string) error { return nil }}
+	for command, want := range map[string]string{
+		"[curl, http://localhost/health?full=1]": "curl http://localhost/health?full=1",
+		"[serve, :80]":                           "serve :80",
+		"[&a.b serve, *a.b]":                     "serve serve",
+		"[serve]#comment":                        "serve",
+		`"serve"#comment`:                        "serve",
+		"|#comment\n      serve":                 "serve",
+	} {
+		text := "services:\n  web:\n    image: web\n    command: " + command + "\n---\nx-second: document\n"
+		for _, tree := range []files{
+			{"compose.yaml": text},
+			{"compose.yaml": "include: [other.yaml]", "other.yaml": text},
+			{"compose.yaml": "services: {web: {extends: {file: other.yaml, service: web}}}", "other.yaml": text},
+		} {
+			for _, options := range []project.Options{{}, {Directory: ".", Repository: repository}} {
+				p, err := load(t, tree, options)
+				if err != nil {
+					t.Errorf("%q: %v", tree, err)
+				} else if got := strings.Join(p.Services["web"].Command, " "); got != want {
+					t.Errorf("%q: got %q, want %q", tree, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestMistakeBesideNewerSyntaxHasItsLine(t *testing.T) {
+	_, err := load(t, files{"compose.yaml": "services:\n  web:\n    command: [serve, :80]\n    imgae: web\n"}, project.Options{})
+	if err == nil || !strings.HasPrefix(err.Error(), "compose.yaml:4:") {
+		t.Errorf("got %v", err)
+	}
+}
