@@ -33,6 +33,8 @@ func TestEnvironmentAsSaved(t *testing.T) {
 	const saved = "HTTPS_PROXY='http://u:pa$s@p:3128'\r\n\r\n# note\r\nNO_PROXY=old\r\nNO_PROXY=\"a, b\"\r\n"
 	for _, content := range []string{
 		"\ufeff" + saved, "\xff\xfe" + asUTF16(saved), "# caf\xe9\n" + saved,
+		"\xff\xfe" + asUTF16("HTTPS_PROXY=http://u:pa$s@p:3128\r\nNO_PROXY=a, b \r\n"),
+		"export\tHTTPS_PROXY='http://u:pa$s@p:3128' # office\nexport HTTPS_PROXY\nexport NO_PROXY='a, b'",
 		"export HTTPS_PROXY='http://u:pa$s@p:3128' \n\texport NO_PROXY=\"a, b\"",
 	} {
 		err := startWith(t, content, nil)
@@ -61,7 +63,7 @@ func TestEnvironmentUsesTheLastLine(t *testing.T) {
 
 func TestEnvironmentReportsLinesWithoutEffect(t *testing.T) {
 	for _, line := range []string{
-		"A: secret", "set A=secret", "```sh", asUTF16("A=secret"), "export GOMEMLIMIT=2GiB",
+		"A: secret", "set A=secret", "```sh", asUTF16("A=secret"), "export GOMEMLIMIT=2GiB", `Environment="A=secret"`,
 		"export A=secret B=2", "export A=$secret", `export A="$(cat secret)"`, "export A=secret # note", `export A="secret`,
 	} {
 		got := fmt.Sprint(startWith(t, "B='1\n2'\n"+line+"\n", nil))
@@ -72,10 +74,22 @@ func TestEnvironmentReportsLinesWithoutEffect(t *testing.T) {
 }
 
 func TestEnvironmentReportsShellSyntaxInProxySettings(t *testing.T) {
-	for _, value := range []string{"http://secret@p:3128 # office", "http://secret@$HOST", "“http://secret@p”", "http://secret@p;"} {
+	for _, value := range []string{"http://secret@p:3128 # office", "http://secret@$HOST", "“http://secret@p”", "http://secret@p;", "http://secret@p NO_PROXY=a"} {
 		got := fmt.Sprint(startWith(t, "HTTPS_PROXY="+value+"\n", map[string]string{"HTTPS_PROXY": value}))
 		if !strings.Contains(got, "HTTPS_PROXY contains") || strings.Contains(got, "secret") {
 			t.Errorf("%q: %s", value, got)
 		}
+	}
+}
+
+func TestEnvironmentWithAComment(t *testing.T) {
+	err := startWith(t, "A=\"pa$s\" # backups\n", map[string]string{"A": "pa$s# backups"})
+	if err != nil || os.Getenv("A") != "pa$s" {
+		t.Errorf("after a quoted value: %q, %v", os.Getenv("A"), err)
+	}
+	err = startWith(t, "B='1 # 2'\nC=1#2\nA=secret # backups\n", map[string]string{"A": "secret # backups"})
+	got := fmt.Sprint(err)
+	if !strings.Contains(got, "environment:3: the text after #") || strings.Contains(got, "secret") || strings.Contains(got, "\n") {
+		t.Errorf("after an unquoted value: %s", got)
 	}
 }
