@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/version"
+
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/upgradestatus"
 	"github.com/musterhq/muster/internal/model/level"
@@ -32,7 +34,7 @@ func (u *Client) Rollback(ctx context.Context, skip []string) error {
 			o, err = installed, nil
 			o.Timeout = order.DefaultTimeout
 		}
-		if err == nil && preventsRollback(v.Level, o) {
+		if err == nil && v.preventsRollback(o) {
 			err = fmt.Errorf("cannot roll back: the feature level was raised from %d to %d; to return to the old version, restore an earlier backup (`muster backup restore-cluster`)", o.Level, v.Level)
 		}
 		o.Back, o.Only, o.Skip = true, nil, nil
@@ -41,8 +43,22 @@ func (u *Client) Rollback(ctx context.Context, skip []string) error {
 }
 
 // preventsRollback reports whether the feature level has risen beyond the versions that an order has replaced. The first
-// upgraded server raises a lower level to the floor, which those versions support.
-func preventsRollback(current uint32, o order.Order) bool { return current > max(o.Level, level.Floor) }
+// upgraded server raises a lower level to the floor, which prevents only the return to a release before the floor's.
+func (v Status) preventsRollback(o order.Order) bool {
+	if v.Level <= o.Level {
+		return false
+	}
+	return v.Level > level.Floor || slices.ContainsFunc(v.Machines, func(m upgradestatus.Machine) bool {
+		others := slices.DeleteFunc(slices.Clone(m.Report.Present), func(name string) bool { return order.SameVersion(name, o.Version) })
+		return m.Server && len(others) > 0 && !slices.ContainsFunc(others, supportsFloor)
+	})
+}
+
+// supportsFloor is false for a version that is only a commit, because its feature level is unknown.
+func supportsFloor(name string) bool {
+	parsed, err := version.ParseGeneric(name)
+	return err == nil && parsed.AtLeast(version.MustParseGeneric(level.FloorRelease))
+}
 
 // reissue submits the last order again, as changed by next.
 func (u *Client) reissue(ctx context.Context, skip []string, next func(Status) (order.Order, error)) error {

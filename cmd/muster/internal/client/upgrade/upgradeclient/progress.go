@@ -94,7 +94,7 @@ func (v Status) Summary() string {
 		return strings.TrimSpace("No upgrade has been started. " + memberclient.LevelHint(v.members))
 	case len(v.Order.Only)+len(v.Order.Skip) > 0:
 		return title + " is done on the selected machines. The other machines keep their version."
-	case v.Order.Back || preventsRollback(v.Level, v.Order):
+	case v.Order.Back || v.preventsRollback(v.Order):
 		return fmt.Sprintf("%s is done. The cluster is at feature level %d.", title, v.Level)
 	case memberclient.LevelHint(v.members) == "":
 		return title + " is done. To undo it, run `muster upgrade rollback`."

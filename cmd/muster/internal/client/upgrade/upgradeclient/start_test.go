@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/order"
+	"github.com/musterhq/muster/cmd/muster/internal/client/upgrade/upgradestatus"
 	"github.com/musterhq/muster/internal/model/level"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	rotationv1 "github.com/musterhq/muster/proto/muster/rotation/v1"
@@ -45,11 +46,24 @@ func TestNoRollingUpgradeFromBelowTheFloor(t *testing.T) {
 	}
 }
 
-func TestTheRaiseToTheFloorDoesNotPreventARollback(t *testing.T) {
-	begun := order.Order{Level: level.Floor - 1}
-	for current, want := range map[uint32]bool{level.Floor: false, level.Floor + 1: true} {
-		if got := preventsRollback(current, begun); got != want {
-			t.Errorf("level %d prevents a rollback: %v", current, got)
+func TestTheRaiseToTheFloorPreventsOnlyARollbackBelowIt(t *testing.T) {
+	for _, c := range []struct {
+		previous       string
+		begun, current uint32
+		prevents       bool
+	}{
+		{"0.6.0", level.Floor - 1, level.Floor, false},
+		{"0.6.0+20270108.319bb08f", level.Floor - 1, level.Floor, false},
+		{"0.6.0", level.Floor - 1, level.Floor + 1, true},
+		{"0.5.0", level.Floor - 1, level.Floor, true},
+		{"0.5.0", level.Floor - 1, level.Floor - 1, false},
+		{"f018909b", level.Floor - 1, level.Floor, true},
+		{"319bb08f", level.Floor, level.Floor, false},
+	} {
+		server := upgradestatus.Machine{Server: true, Report: upgradestatus.Report{Present: []string{c.previous, "0.7.0"}}}
+		v := Status{Level: c.current, Machines: []upgradestatus.Machine{server}}
+		if got := v.preventsRollback(order.Order{Version: "0.7.0", Level: c.begun}); got != c.prevents {
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }
