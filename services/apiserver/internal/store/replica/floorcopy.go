@@ -69,7 +69,11 @@ func replaceCopy(to, from string) error {
 	if err := os.RemoveAll(unfinished); err != nil {
 		return err
 	}
-	if err := copyTree(unfinished, from); err != nil {
+	err := copyTree(unfinished, from)
+	if err == nil {
+		err = CheckDiskSpace(from) // The copy must not take the space that the log needs.
+	}
+	if err != nil {
 		_ = os.RemoveAll(unfinished) // It may have filled the disk.
 		return fmt.Errorf("copy the data of the older release to %s, which needs as much free space as %s takes: %w", to, from, err)
 	}

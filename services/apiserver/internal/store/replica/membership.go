@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc/codes"
@@ -85,7 +86,8 @@ func (r *Replica) viaLeader(ctx context.Context, here func(context.Context) erro
 		case err == nil, errors.Is(err, errRejected):
 			return err
 		case status.Code(err) == codes.FailedPrecondition:
-			return fmt.Errorf("%w: %s", errRejected, status.Convert(err).Message())
+			message := strings.TrimPrefix(status.Convert(err).Message(), errRejected.Error()+": ")
+			return fmt.Errorf("%w: %s", errRejected, message)
 		}
 		wait.For(ctx, changed, retryDelay)
 		if ctx.Err() != nil {

@@ -175,8 +175,15 @@ func copyTree(to, from string) error {
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
 		return err
 	}
-	err := filepath.WalkDir(to, func(path string, _ os.DirEntry, err error) error {
+	err := filepath.WalkDir(to, func(path string, entry os.DirEntry, err error) error {
 		if err != nil {
+			return err
+		}
+		mode := os.FileMode(0o600) // CopyFS lets everyone read.
+		if entry.IsDir() {
+			mode = 0o700
+		}
+		if err := os.Chmod(path, mode); err != nil {
 			return err
 		}
 		file, err := os.Open(path)
