@@ -61,7 +61,6 @@ func (s session) run(command string) string {
 	return s.shell.Must(s, command)
 }
 
-// await pauses before each attempt, to leave CPU time for the upgrade.
 func (s session) await(command, want string) {
 	s.Helper()
 	s.shell.Wait(s, command, want)

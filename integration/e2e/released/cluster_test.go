@@ -47,7 +47,8 @@ func (c *cluster) dial(t *testing.T) *sdk.Client {
 	for _, server := range servers {
 		addresses = append(addresses, c.Member(t, server).IP+":6442")
 	}
-	client, err := sdk.Dial(sdk.Config{Servers: addresses, TLS: admin.PeerTLS(pki.IsServer, "h2")})
+	// On a busy machine, a server can be silent for a second. The client would then fail over, and fail its pending writes.
+	client, err := sdk.Dial(sdk.Config{Servers: addresses, TLS: admin.PeerTLS(pki.IsServer, "h2"), ProbeTimeout: poll.Limit})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,6 +59,7 @@ func TestUpgradeWithALostOldServer(t *testing.T) {
 		harness.MustOutput(t, harness.Muster(), c.startArgs(server)...)
 	}
 	s.await("cat "+filepath.Join(c.Dir, "logs", "server1-server.log"), "`muster member remove server3`")
+	s.await("muster status", "`muster member remove server3`")
 	s.expectLevel(level.Floor - 1)
 
 	s.run("muster member remove server3 --yes")

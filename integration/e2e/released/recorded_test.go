@@ -90,7 +90,6 @@ func (c recordedCluster) run(command string) string {
 	return c.shell.Must(c, command)
 }
 
-// await pauses before each attempt, to leave CPU time for the cluster.
 func (c recordedCluster) await(command, want string) {
 	c.Helper()
 	c.shell.Wait(c, command, want)
