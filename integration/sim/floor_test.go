@@ -16,6 +16,7 @@ import (
 	"github.com/musterhq/muster/internal/testing/randtest"
 	apiv1 "github.com/musterhq/muster/proto/muster/api/v1"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
+	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
 	"github.com/musterhq/muster/sdk"
 	"github.com/musterhq/muster/services/apiserver"
 )
@@ -52,7 +53,7 @@ func TestALostOldServerHoldsTheClusterBelowTheFloor(t *testing.T) {
 		expectLevel(t, cluster, level.Floor-1)
 		const advice = "muster member remove server3"
 		for _, s := range []*sim.Server{first, second} {
-			if err := s.Obstacle(); err == nil || !strings.Contains(err.Error(), advice) {
+			if err := s.Obstacle(); err == nil || !strings.Contains(err.Error(), advice) || strings.Count(err.Error(), "rejected") != 1 {
 				t.Errorf("%s reports %v", s.Name, err)
 			}
 		}
@@ -60,6 +61,13 @@ func TestALostOldServerHoldsTheClusterBelowTheFloor(t *testing.T) {
 		_, err := apiv1.NewObjectServiceClient(conn).Get(t.Context(), &apiv1.GetRequest{Key: key})
 		if err == nil || !strings.Contains(err.Error(), advice) {
 			t.Errorf("a read below the floor: %v", err)
+		}
+		watching, stop := context.WithCancel(t.Context())
+		stream := must(viewv1.NewViewServiceClient(conn).WatchProblems(watching, &viewv1.WatchProblemsRequest{}))
+		problems := must(stream.Recv()).GetProblems()
+		stop()
+		if len(problems) != 1 || !strings.Contains(problems[0].GetExplanation(), advice) {
+			t.Errorf("the problems below the floor: %v", problems)
 		}
 		if _, err := cluster.RaiseFeatureLevel(t.Context(), &clusterv1.RaiseFeatureLevelRequest{}); err == nil {
 			t.Error("an administrator has raised the level before the migration")
@@ -98,6 +106,9 @@ func TestTheOnlyServerKeepsACopyUntilTheUpgradeIsConfirmed(t *testing.T) {
 		// The old release opens the copy, and a second upgrade copies again.
 		server.Stop()
 		raft, kept := filepath.Join(dir, "raft"), filepath.Join(dir, "raft.before-level-6")
+		if mode := must(os.Stat(filepath.Join(kept, "member.json"))).Mode(); mode != 0o600 {
+			t.Errorf("a file of the copy has the mode %v", mode)
+		}
 		if err := os.RemoveAll(raft); err != nil {
 			t.Fatal(err)
 		}

@@ -22,6 +22,7 @@ func (s *Server) newViews() *view.Service {
 		OtherProblems: func() []*viewv1.Problem { return f.alerts.Problems() },
 		Incidents:     func(v state.View) diagnosis.Incidents { return f.alerts.Incidents(v) },
 		Dismissed:     alerts.DismissedNotices,
+		Obstacle:      s.Obstacle,
 	})
 }
 

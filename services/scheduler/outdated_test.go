@@ -16,7 +16,7 @@ func TestOutdatedNodeGetsNoPodsUntilItsUpgrade(t *testing.T) {
 		create(f, old)
 		f.start("s")
 		create(f, pod("p", "1"))
-		f.wantPending("p", "need an upgrade")
+		f.wantPending("p", "needs an upgrade")
 		updateStatus(f, "", "a", func(n *corev1.Node) { n.Status.DeclaredFeatures = nodefeatures.Declared() })
 		f.wantNode("p", "a")
 	})

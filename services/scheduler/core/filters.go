@@ -20,7 +20,7 @@ const (
 	reasonNodeName      = "node(s) didn't match the requested node name"
 	reasonAffinity      = "node(s) didn't match Pod's node affinity/selector"
 	reasonPorts         = "node(s) didn't have free ports for the requested pod ports"
-	reasonOutdated      = "node(s) ran a version of Muster before v0.6.0 and need an upgrade"
+	reasonOutdated      = "node(s) ran a version of Muster before v0.6.0, which needs an upgrade"
 	reasonFeatures      = "node(s) didn't match Pod's required features"
 	reasonPods          = "Too many pods"
 	// reasonInsufficient precedes the name of a resource.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/musterhq/muster/internal/model/advice"
 	"github.com/musterhq/muster/internal/model/finding"
+	"github.com/musterhq/muster/internal/model/level"
 	"github.com/musterhq/muster/internal/process/instant"
 	clusterv1 "github.com/musterhq/muster/proto/muster/cluster/v1"
 	viewv1 "github.com/musterhq/muster/proto/muster/view/v1"
@@ -17,10 +18,25 @@ const withoutQuorum = "Reads and writes fail. Running pods keep running, but no 
 // because any other may be out of date. controlPlane is nil if the caller may not read it.
 func WithoutQuorum(source Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) *viewv1.WatchProblemsResponse {
 	s := &serverRules{scan: newScan(source, "", now)}
-	lost := s.quorumLost(controlPlane.GetServer(), controlPlane.GetRaft().GetMembers())
+	return s.only(s.quorumLost(controlPlane.GetServer(), controlPlane.GetRaft().GetMembers()))
+}
+
+// NotServing replaces Find on a server that has a quorum, but waits for an upgrade of the others or for a migration.
+func NotServing(source Source, obstacle error, now time.Time) *viewv1.WatchProblemsResponse {
+	s := &serverRules{scan: newScan(source, "", now)}
+	return s.only(&problem{
+		id: string(finding.QuorumLost), cause: finding.QuorumLost, health: failing,
+		title:       "The server cannot finish its upgrade",
+		explanation: fmt.Sprintf("The server rejects reads and writes: %v. Running pods keep running.", obstacle),
+		next:        `Follow "Upgrade from before ` + level.FloorRelease + `" in the manual.`,
+		command:     forAdmin("muster member list"),
+	})
+}
+
+func (s *serverRules) only(p *problem) *viewv1.WatchProblemsResponse {
 	return &viewv1.WatchProblemsResponse{
 		Total:      1,
-		Problems:   []*viewv1.Problem{s.message(lost)},
+		Problems:   []*viewv1.Problem{s.message(p)},
 		Incomplete: []string{"Nothing else was checked, because the server's copy of the cluster's state may be out of date."},
 	}
 }

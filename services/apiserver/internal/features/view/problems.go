@@ -76,7 +76,7 @@ func (s *Service) WatchProblems(request *viewv1.WatchProblemsRequest, stream grp
 		}
 		find := seeker.finder.Find
 		if !current {
-			find = diagnosis.WithoutQuorum
+			find = s.whyNotCurrent
 		}
 		if fetch := seeker.scan(snap, func(source diagnosis.Source) { response = find(source, controlPlane, snap.now) }); fetch != nil {
 			snap.prepare = fetch
@@ -109,6 +109,16 @@ func (s *Service) isCurrent(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Objects.ReadTimeout(quorumTimeout))
 	defer cancel()
 	return s.config.Objects.Ready(ctx) == nil
+}
+
+// whyNotCurrent replaces the search for problems on a server whose reads fail.
+func (s *Service) whyNotCurrent(source diagnosis.Source, controlPlane *viewv1.GetControlPlaneResponse, now time.Time) *viewv1.WatchProblemsResponse {
+	if s.config.Obstacle != nil {
+		if obstacle := s.config.Obstacle(); obstacle != nil {
+			return diagnosis.NotServing(source, obstacle, now)
+		}
+	}
+	return diagnosis.WithoutQuorum(source, controlPlane, now)
 }
 
 const controlPlaneUnknown = "The servers and backups were not checked, because their state could not be read."

@@ -54,6 +54,8 @@ type Config struct {
 	Incidents func(view state.View) diagnosis.Incidents
 	// Held returns why the server holds back its controllers, or "". It may be nil.
 	Held func() string
+	// Obstacle returns why the server has a quorum but does not serve, or nil. It may be nil.
+	Obstacle func() error
 	// Audit may be nil.
 	Audit *audit.Log
 }

@@ -67,11 +67,11 @@ func evaluateMembers(m Members) Finding {
 		"  "+openPorts, "A node behind NAT needs the overlay wireguard, and a server behind NAT needs `external-ip`.")}
 	if m.Unlisted != nil {
 		if len(detail) == 0 {
-			f.Remedy = lines("Check the servers: muster member list", "If they are healthy, the network may drop large packets: lower the MTU of this machine's interface.")
+			f.Remedy = lines("Check the servers: muster status", "If they are healthy, the network may drop large packets: lower the MTU of this machine's interface.")
 		} else {
 			f.Remedy = lines(f.Remedy, "If the servers' addresses have changed, set `server-address` in muster.yaml and restart muster-agent.")
 		}
-		detail = append(detail, "No server returned the member list.")
+		detail = append(detail, "No server returned the lists of members and nodes.")
 	}
 	if len(detail) == 0 {
 		f = passed(fmt.Sprintf("All members accept TCP connections (%d ports). Gossip over UDP is not tested.", len(m.Endpoints)))

@@ -181,7 +181,7 @@ func TestExamine(t *testing.T) {
 			m.Traffic = reads([]connectivity.Fault{{Reason: nodefault.DNSBlocked, Message: "no DNS"}})
 		}, "pod traffic", failed, "No DNS.", ""},
 		"a failing node":      {func(m *doctor.Machine) { m.Failures = reads([]string{"no /dev/net/tun"}) }, "service", failed, "/dev/net/tun", "retries"},
-		"no list":             {func(m *doctor.Machine) { m.Members = reads(doctor.Members{Unlisted: errors.New("x")}) }, "members", failed, "No server returned", "muster member list"},
+		"no list":             {func(m *doctor.Machine) { m.Members = reads(doctor.Members{Unlisted: errors.New("x")}) }, "members", failed, "No server returned", "muster status"},
 		"no DNS":              {func(m *doctor.Machine) { m.DNS = fails[string](&doctor.Fault{Detail: "silent", Remedy: "start"}) }, "dns", failed, "silent", "start"},
 		"not root":            {func(m *doctor.Machine) { m.Forwarding = fails[firewall.Plan](fs.ErrPermission) }, "forwarding", warning, "requires root", "sudo"},
 		"nobody knows":        {func(m *doctor.Machine) { m.Clock = fails[bool](errors.New("broken")) }, "clock", warning, "Not checked: broken", ""},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
@@ -21,6 +22,7 @@ import (
 	"github.com/musterhq/muster/internal/model/nodelink"
 	"github.com/musterhq/muster/internal/security/pki"
 	agentv1 "github.com/musterhq/muster/proto/muster/agent/v1"
+	supportv1 "github.com/musterhq/muster/proto/muster/support/v1"
 	"github.com/musterhq/muster/services/apiserver"
 )
 
@@ -67,9 +69,20 @@ func (m member) serves(ctx context.Context, pair, address string, check func(pki
 		return failed(errors.New(errorText(address, err)))
 	}
 	if response.GetStatus() != healthv1.HealthCheckResponse_SERVING {
-		return failed(errors.New("running but not serving; check its log"))
+		return failed(errors.New("running but not serving: " + whyNotServing(ctx, conn)))
 	}
 	return Check{"serving", OK, "at " + address}
+}
+
+// whyNotServing returns the member's own explanation. Only an API server has one.
+func whyNotServing(ctx context.Context, conn grpc.ClientConnInterface) string {
+	report, _ := supportv1.NewSupportServiceClient(conn).Report(ctx, &supportv1.ReportRequest{})
+	for _, check := range report.GetChecks() {
+		if check.GetStatus() == agentv1.HealthStatus_HEALTH_STATUS_FAILED {
+			return check.GetMessage()
+		}
+	}
+	return "check its log"
 }
 
 // checkDisk inspects the disk directly, because a server that cannot write does not respond.
