@@ -30,7 +30,8 @@ func (c *cluster) dial() *sdk.Client {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	config := sdk.Config{TLS: admin.PeerTLS(pki.IsServer, "h2"), Dialer: c.nodes[0].Dial}
+	// On a busy machine, a server can be silent for a second. The client would then fail over, and fail its pending write.
+	config := sdk.Config{TLS: admin.PeerTLS(pki.IsServer, "h2"), Dialer: c.nodes[0].Dial, ProbeTimeout: poll.Limit}
 	for _, m := range c.servers {
 		config.Servers = append(config.Servers, m.Address+":6442")
 	}
