@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/nftables"
+
 	"github.com/musterhq/muster/agent/network/nettest"
 	"github.com/musterhq/muster/agent/network/podnetwork"
 	"github.com/musterhq/muster/agent/network/proxy"
@@ -78,7 +80,11 @@ func TestPublishedPortNeedsNoOtherTable(t *testing.T) {
 	m, outside := newMesh(t, false, clusternetwork.OverlayVXLAN, 2)
 	a, b := m[0], m[1]
 	a.publish(t, a.peer.NodeIP, b.podIP)
-	a.Shell(t, "nft delete table ip muster-network")
+	a.Do(t, func() error { // The virtual machine has no nft.
+		conn := new(nftables.Conn)
+		conn.DelTable(&nftables.Table{Name: "muster-network", Family: nftables.TableFamilyIPv4})
+		return conn.Flush()
+	})
 	reach(t, outside, a.peer.NodeIP, a.peer.PodCIDR.Addr())
 }
 
