@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc/codes"
@@ -18,6 +17,12 @@ import (
 
 // errRejected marks errors that a retry cannot fix.
 var errRejected = errors.New("rejected")
+
+// leaderRejection is errRejected on a follower, and reads as it does on the leader.
+type leaderRejection string
+
+func (r leaderRejection) Error() string { return string(r) }
+func (leaderRejection) Unwrap() error   { return errRejected }
 
 // AddVoter adds a member, which must be running and reachable, or changes a member's address. It waits until
 // the member has caught up. The member then votes; a second member votes only once a third has caught up.
@@ -86,8 +91,7 @@ func (r *Replica) viaLeader(ctx context.Context, here func(context.Context) erro
 		case err == nil, errors.Is(err, errRejected):
 			return err
 		case status.Code(err) == codes.FailedPrecondition:
-			message := strings.TrimPrefix(status.Convert(err).Message(), errRejected.Error()+": ")
-			return fmt.Errorf("%w: %s", errRejected, message)
+			return leaderRejection(status.Convert(err).Message())
 		}
 		wait.For(ctx, changed, retryDelay)
 		if ctx.Err() != nil {
