@@ -51,8 +51,9 @@ type outcome struct {
 	changesNothing bool
 }
 
+// Each seed takes about two seconds. MUSTER_TEST_SEED is the first of them, so several runs can cover a larger range.
 func TestAllWritersKeepTheInvariants(t *testing.T) {
-	for _, seed := range randtest.Seeds(t, randtest.Iterations(8, 1000)) {
+	for _, seed := range randtest.Seeds(t, randtest.Iterations(8, 125)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			simulate(t, func(c *cluster) {
 				w := &writers{cluster: c, random: rand.New(rand.NewPCG(seed, 1)), migrations: map[int]int{}}
