@@ -122,13 +122,13 @@
   test: {packages: integration/limits, tags: long, timeout: 60m, verbose: true}
 - name: test-random
   about: Property tests with random seeds
-  minutes: 15
+  minutes: 25
   sets: [release]
   setup: setup-go
   test: {env: MUSTER_TEST_SEED=random, packages: $(RANDOMIZED), timeout: 25m}
 - name: race
   about: The concurrent packages with the race detector
-  minutes: 32
+  minutes: 25
   sets: [release]
   setup: setup-go
   steps: command -v gcc >/dev/null || scripts/setup gcc libc6-dev
@@ -246,7 +246,7 @@
   test: {packages: integration/e2e/wan, tags: 'e2e,long', skip: ^TestConformance$, timeout: 60m, flags: -soak 10m, plain: true}
 - name: test-vm
   about: IPVS, cgroup v2, kernel WireGuard and project quotas
-  minutes: 30
+  minutes: 19
   sets: [release]
   needs: root, QEMU
   setup: setup setup-vm images
@@ -313,7 +313,7 @@
   setup: setup-volumes setup-machines images mmdebstrap
   steps: scripts/build/database-image
   test: {packages: integration/thirdparty/databases, tags: long, timeout: 60m}
-- {name: test-databases-short, about: The same databases with 10 random faults instead of 100, minutes: 13, sets: [release], make: test-databases ARGS='-faults 10'}
+- {name: test-databases-short, about: The same databases with 10 random faults instead of 100, minutes: 15, sets: [release], make: test-databases ARGS='-faults 10'}
 - name: test-docker-compose
   about: The same projects with Docker Compose
   minutes: 24
