@@ -50,14 +50,14 @@ func (v Status) preventsRollback(o order.Order) bool {
 	}
 	return v.Level > level.Floor || slices.ContainsFunc(v.Machines, func(m upgradestatus.Machine) bool {
 		others := slices.DeleteFunc(slices.Clone(m.Report.Present), func(name string) bool { return order.SameVersion(name, o.Version) })
-		return m.Server && len(others) > 0 && !slices.ContainsFunc(others, supportsFloor)
+		return m.Server && len(others) > 0 && !slices.ContainsFunc(others, maySupportFloor)
 	})
 }
 
-// supportsFloor is false for a version that is only a commit, because its feature level is unknown.
-func supportsFloor(name string) bool {
+// maySupportFloor is also true for a version that is only a commit, because its feature level is unknown.
+func maySupportFloor(name string) bool {
 	parsed, err := version.ParseGeneric(name)
-	return err == nil && parsed.AtLeast(version.MustParseGeneric(level.FloorRelease))
+	return err != nil || parsed.AtLeast(version.MustParseGeneric(level.FloorRelease))
 }
 
 // reissue submits the last order again, as changed by next.

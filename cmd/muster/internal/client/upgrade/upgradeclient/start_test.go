@@ -57,7 +57,7 @@ func TestTheRaiseToTheFloorPreventsOnlyARollbackBelowIt(t *testing.T) {
 		{"0.6.0", level.Floor - 1, level.Floor + 1, true},
 		{"0.5.0", level.Floor - 1, level.Floor, true},
 		{"0.5.0", level.Floor - 1, level.Floor - 1, false},
-		{"f018909b", level.Floor - 1, level.Floor, true},
+		{"319bb08f", level.Floor - 1, level.Floor, false},
 		{"319bb08f", level.Floor, level.Floor, false},
 	} {
 		server := upgradestatus.Machine{Server: true, Report: upgradestatus.Report{Present: []string{c.previous, "0.7.0"}}}
